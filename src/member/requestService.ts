@@ -121,7 +121,7 @@ export class RequestService implements MemberService {
     this.#components.admission.readIndex(completion);
   }
 
-  readOn(completion: ReadCompletion): void {
+  continueRead(completion: ReadCompletion): void {
     if (this.#accepts(completion)) this.#components.reads.addLong(completion);
   }
 

@@ -224,7 +224,7 @@ export interface MemberService {
   /** Confirms a read with the quorum round of this turn. */
   readIndex(completion: ReadCompletion): void;
   /** Continues a read in later turns that needs no quorum round. */
-  readOn(completion: ReadCompletion): void;
+  continueRead(completion: ReadCompletion): void;
   /** Hashes the history up to `revision`, or the current one if 0, in small steps between turns. */
   hashKv(revision: number, completion: Completion<KeySpaceHash>): void;
   /**

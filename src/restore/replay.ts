@@ -16,7 +16,7 @@ import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
 import type { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { EtcdFile } from "../state/apply/etcdFile.ts";
 import { EtcdRows } from "../state/apply/etcdRows.ts";
-import { closeUnread } from "../state/apply/outcome.ts";
+import { closeDeferred } from "../state/apply/outcome.ts";
 import { DbFileWriter, headPages } from "../storage/bolt/dbFile.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
@@ -89,7 +89,7 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
       if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
-      closeUnread(outcome);
+      closeDeferred(outcome);
     }
     if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
   }

@@ -20,7 +20,12 @@ import { CheckedTxn, wantComparedRows } from "../server/api/checkedTxn.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { closeUnread, type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
+import {
+  closeDeferred,
+  firstDeferredOf,
+  type Outcome,
+  type RangeOutcome,
+} from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { override } from "./doubles.ts";
 import type { Features } from "./features.ts";
@@ -99,7 +104,7 @@ export class Call {
       } else if (wantsComparedRows(service, write)) {
         this.#parts.sites.count("read.fetchedCompares");
         const parts = { member: service, call, message: Buffer.from(write.body), completion };
-        service.readOn(new CheckedTxn({ ...parts, hasWantedRows: true }));
+        service.continueRead(new CheckedTxn({ ...parts, hasWantedRows: true }));
       } else service.propose(write.kind, write.body, completion);
       return;
     }
@@ -120,7 +125,7 @@ export class Call {
     if (!isStale) service.readIndex(read);
     else {
       read.onReady();
-      if (read.hasMore) service.readOn(read);
+      if (read.hasMore) service.continueRead(read);
     }
   }
 
@@ -141,8 +146,8 @@ export class Call {
         };
         service.propose(kind, body, override(completion, { onOutcome }));
       },
-      readOn: (read) => {
-        if (id % 3 > 0) return service.readOn(read);
+      continueRead: (read) => {
+        if (id % 3 > 0) return service.continueRead(read);
         this.#parts.sites.count("write.responseLost");
         rejectRead(read, id >> 1);
       },
@@ -249,17 +254,17 @@ export class Call {
       this.#parts.onEnd(this, "failed", outcome.error);
       return;
     }
-    if (unreadOf(outcome) === undefined) {
+    if (firstDeferredOf(outcome) === undefined) {
       this.#onWritten(outcome);
       return;
     }
     if (this.op.action.kind === "clear") this.#parts.sites.count("read.prevKv");
     const onRejected = (error: EtcdError): void => {
       // The task has not closed them if it was rejected before its first step.
-      closeUnread(outcome);
+      closeDeferred(outcome);
       this.#parts.onEnd(this, "unknown", error);
     };
-    service.readOn(
+    service.continueRead(
       new StepwiseRead(readRest(outcome), this.at.coverage, {
         onResult: (result) =>
           result instanceof EtcdError ? onRejected(result) : this.#onWritten(result),
@@ -294,7 +299,7 @@ export class Call {
     const { revision } = outcome;
     if (action.kind === "put" && outcome.kind === "put") {
       responses.put(op, action.key, action.value, revision);
-      responses.previous(op, action.key, outcome.prevRow ?? outcome.unread?.rows[0], revision);
+      responses.previous(op, action.key, outcome.prevRow ?? outcome.deferred?.rows[0], revision);
     } else if (action.kind === "delete" && outcome.kind === "deleteRange") {
       responses.deleted(op, action.key, { count: outcome.deleted, revision });
       if (outcome.deleted > 0) responses.previous(op, action.key, outcome.prevRows[0], revision);

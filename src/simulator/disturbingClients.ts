@@ -5,7 +5,7 @@ import type { EtcdError } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest, encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import type { LaterParts } from "../server/api/call.ts";
+import type { StreamedParts } from "../server/api/call.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -34,7 +34,7 @@ export class DisturbingClients {
   readonly #world: World;
   /** Incremented to end the repeating puts. */
   #generation = 0;
-  #paused: { readonly member: SimMember; readonly rest: LaterParts } | undefined;
+  #paused: { readonly member: SimMember; readonly rest: StreamedParts } | undefined;
 
   constructor(world: World) {
     this.#world = world;

@@ -1,7 +1,7 @@
 // Sends a request through the server's handlers, so that the checkers see the error that a client gets.
 import { type EtcdError, errNoLeader, errTooManyRequests } from "../base/errors.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
-import type { LaterParts, UnaryCall, UnaryMethod } from "../server/api/call.ts";
+import type { StreamedParts, UnaryCall, UnaryMethod } from "../server/api/call.ts";
 import { withMethodRules } from "../server/api/methodRules.ts";
 import type { Removals } from "../server/api/removals.ts";
 
@@ -13,7 +13,7 @@ export interface HandlerRequest {
   /** Receives undefined for a response. */
   readonly onEnd: (error: EtcdError | undefined) => void;
   /** Receives the end of a response that the member reads only on request. */
-  readonly onRest?: (rest: LaterParts) => void;
+  readonly onRest?: (rest: StreamedParts) => void;
   readonly removals?: Removals;
 }
 

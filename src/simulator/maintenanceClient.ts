@@ -201,7 +201,7 @@ export class MaintenanceClient {
       onRejected: end,
     });
     read.isScan = true;
-    if (serializable) service.readOn(read);
+    if (serializable) service.continueRead(read);
     else service.readIndex(read);
   }
 

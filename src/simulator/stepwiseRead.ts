@@ -8,17 +8,17 @@ import type { Task } from "../base/task.ts";
 import type { ClientCall } from "../member/requester.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
 import { Reader } from "../protocol/proto/reader.ts";
-import type { LaterRows } from "../state/apply/laterRows.ts";
 import {
-  closeUnread,
+  closeDeferred,
+  type DeferredRows,
+  firstDeferredOf,
   type LongRangeOutcome,
   type Outcome,
   type RangeOutcome,
-  type Unread,
-  unreadOf,
 } from "../state/apply/outcome.ts";
 import type { ReadTask } from "../state/apply/readTask.ts";
 import { StreamedRange } from "../state/apply/streamedRange.ts";
+import type { StreamedRows } from "../state/apply/streamedRows.ts";
 import type { Coverage } from "./coverage.ts";
 import type { Operation } from "./operation.ts";
 import { checkCompare, guardedRead } from "./rangeGuard.ts";
@@ -110,19 +110,19 @@ export const readForms = {
 /** Reads the rows that a write has left for later. */
 export function* readRest<T extends Outcome>(outcome: T): Task<T> {
   try {
-    for (let op = unreadOf(outcome); op !== undefined; op = unreadOf(outcome)) {
-      op.unread?.read(2, 1_000);
-      if (op.unread?.isRead) yield* compareSecondReading(op.unread);
+    for (let op = firstDeferredOf(outcome); op !== undefined; op = firstDeferredOf(outcome)) {
+      op.deferred?.read(2, 1_000);
+      if (op.deferred?.isRead) yield* compareSecondReading(op.deferred);
       yield;
     }
     return outcome;
   } finally {
-    closeUnread(outcome);
+    closeDeferred(outcome);
   }
 }
 
 /** A long response to a write is read a second time while its client receives it. */
-function* compareSecondReading({ source, rows }: Unread): Task {
+function* compareSecondReading({ source, rows }: DeferredRows): Task {
   if (source === undefined) return;
   const release = source.hold();
   try {
@@ -151,7 +151,7 @@ export function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
 }
 
 /** Reads rows that were only measured a second time. */
-function* readAgain(service: MemberService, later: LaterRows): Task<readonly Uint8Array[]> {
+function* readAgain(service: MemberService, later: StreamedRows): Task<readonly Uint8Array[]> {
   const release = later.source.hold();
   try {
     const parts: Uint8Array[] = [];

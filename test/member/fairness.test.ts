@@ -167,18 +167,18 @@ test("each command of a batch has its own timeout", () => {
 });
 
 test("the rows that were kept for the response of a timed-out command are released", () => {
-  const unread = {
+  const deferred = {
     wantRows: () => false,
     rows: [],
     isRead: false,
     read: () => 0,
     source: undefined,
     close: (): void => {
-      unread.isRead = true;
+      deferred.isRead = true;
     },
   };
-  completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, unread }]);
-  assert.equal(unread.isRead, true);
+  completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, deferred }]);
+  assert.equal(deferred.isRead, true);
 });
 
 test("a queued write that its client has abandoned is not proposed", () => {

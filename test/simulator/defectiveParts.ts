@@ -91,7 +91,7 @@ export const localReader: Doubles = {
     override(member, {
       readIndex: (completion) => {
         completion.onReady();
-        if (completion.hasMore === true) member.readOn(completion);
+        if (completion.hasMore === true) member.continueRead(completion);
       },
     }),
 };

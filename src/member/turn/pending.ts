@@ -17,7 +17,7 @@ import {
   type CommandKind,
   restampBatch,
 } from "../../state/apply/command.ts";
-import { closeUnread, type Outcome } from "../../state/apply/outcome.ts";
+import { closeDeferred, type Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
@@ -459,7 +459,7 @@ export function completeAll(
     const completion = completions[i];
     if (outcome === undefined) continue;
     if (completion === undefined) {
-      closeUnread(outcome);
+      closeDeferred(outcome);
       continue;
     }
     if (outcome.kind !== "rejected") completion.call?.onPossibleEffect?.();

@@ -1,10 +1,10 @@
 // What a member found out about the compares of a txn before it proposed it (src/docs/internals/background-work.md). The
-// findings are the only field of an operation that is appended to the failure branch. Every release
+// compare results are the only field of an operation that is appended to the failure branch. Every release
 // rejects such an empty operation from a client, and ignores it in the log.
 //
-//   RequestOp { Findings findings = 15; }
-//   Findings  { int64 revision = 1; repeated Finding compares = 2; }
-//   Finding   { repeated bytes failed = 1; bool complete = 2; }
+//   RequestOp { CompareResults results = 15; }
+//   CompareResults { int64 revision = 1; repeated CompareResult compares = 2; }
+//   CompareResult   { repeated bytes failed = 1; bool complete = 2; }
 import { joinBytes } from "../../base/bytes.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
@@ -30,7 +30,7 @@ export const compareResultsBytesMax = 262_144;
 /** Most bytes of a finding without its keys, and of a key's tag and length. */
 const fieldBytesMax = 8;
 
-/** @returns the request with as many of the findings as fit. */
+/** @returns the request with as many of the compare results as fit. */
 export function withCompareResults(
   request: Uint8Array,
   { revision, compares }: CompareResults,

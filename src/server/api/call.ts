@@ -24,7 +24,7 @@ export interface CallMetadata {
 export const singlePartBytesMax = 131_072;
 
 /** The end of a response that is too long to keep in memory. It is read as the client receives it. */
-export interface LaterParts {
+export interface StreamedParts {
   /** Of all parts. */
   readonly length: number;
   /** The memory that reading needs. It counts as an unread response until the last part. */
@@ -44,7 +44,7 @@ export interface PartReceiver {
   onFailed(error: EtcdError): void;
 }
 
-export const responseBytesOf = (parts: readonly Uint8Array[], later?: LaterParts): number =>
+export const responseBytesOf = (parts: readonly Uint8Array[], later?: StreamedParts): number =>
   totalBytes(parts) + (later?.length ?? 0);
 
 export interface UnaryCall extends CallMetadata {
@@ -83,7 +83,7 @@ export interface UnaryCall extends CallMetadata {
    * sends them as fast as the client reads, and releases each after it is sent.
    * @param later follows `parts`. The call must read it to its end or close it, even if it is cancelled.
    */
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void;
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void;
   /** Whether the listener only copies parts out. A part may then be shared, and may end within a field. */
   readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;

@@ -14,8 +14,8 @@ import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type {
   CallMetadata,
-  LaterParts,
   StreamCall,
+  StreamedParts,
   StreamHandler,
   StreamMethod,
   UnaryCall,
@@ -235,7 +235,7 @@ class ObservedCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.#request.responseBytes = responseBytesOf(parts, later);
     this.#request.end();
     this.call.respondInParts(parts, later);

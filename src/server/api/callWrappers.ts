@@ -4,8 +4,8 @@ import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type {
   CallMetadata,
-  LaterParts,
   StreamCall,
+  StreamedParts,
   StreamHandler,
   StreamMethod,
   UnaryCall,
@@ -45,7 +45,7 @@ export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMet
 
 export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements UnaryCall {
   abstract respond(message: Uint8Array): void;
-  abstract respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void;
+  abstract respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void;
 
   get responseBytesMax(): number {
     return this.call.responseBytesMax;
@@ -86,7 +86,7 @@ export class ForwardingCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.call.respondInParts(parts, later);
   }
 }

@@ -1,5 +1,5 @@
 // A txn that writes, and whose compares are long or need rows from the disk. They are checked first,
-// and the txn is then proposed with the findings (src/docs/internals/background-work.md).
+// and the txn is then proposed with the compare results (src/docs/internals/background-work.md).
 
 import { unreachable } from "../../base/assert.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
@@ -29,7 +29,7 @@ interface CheckedTxnParts {
   readonly hasWantedRows?: boolean;
 }
 
-/** Pass it to `readIndex`: findings of a member that lags would leave many changes to check. */
+/** Pass it to `readIndex`: compare results of a member that lags would leave many changes to check. */
 export class CheckedTxn implements ReadCompletion {
   readonly #parts: CheckedTxnParts;
   #compares: LongCompares | undefined;
@@ -70,16 +70,16 @@ export class CheckedTxn implements ReadCompletion {
   /** @returns whether there is more to check. */
   #step(compares: LongCompares): boolean {
     const { member, message, completion } = this.#parts;
-    const findings = member.state.step(compares);
-    if (findings === undefined) return true;
-    member.propose(CommandKind.txn, withCompareResults(message, findings), completion);
+    const results = member.state.step(compares);
+    if (results === undefined) return true;
+    member.propose(CommandKind.txn, withCompareResults(message, results), completion);
     return false;
   }
 }
 
 /**
- * With findings, no member reads these rows when it applies the txn, which would delay later writes.
- * @returns whether any must be fetched. Pass a `CheckedTxn` to `readOn` then.
+ * With compare results, no member reads these rows when it applies the txn, which would delay later writes.
+ * @returns whether any must be fetched. Pass a `CheckedTxn` to `continueRead` then.
  */
 export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>
   state.wantRows?.({ ranges: () => comparedRanges(request) }) === true;

@@ -36,21 +36,21 @@ import { CommandKind } from "../../state/apply/command.ts";
 import { mayHaveLongCompares } from "../../state/apply/longCompares.ts";
 import {
   type DeleteRangeOutcome,
+  firstDeferredOf,
   type Outcome,
   type PutOutcome,
   type RejectedResult,
   rowBytesOf,
   type TxnOutcome,
-  unreadOf,
 } from "../../state/apply/outcome.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
+import { DeferredResponse, type RowsCallback } from "./deferredResponse.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
-import { respondWithParts } from "./laterResponse.ts";
 import { RangeStream } from "./rangeStream.ts";
 import { type ReadContext, readNow, rejectionOf } from "./read.ts";
-import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
+import { respondWithParts } from "./streamedResponse.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 import { WriteCall } from "./writeCall.ts";
 
@@ -169,7 +169,7 @@ export class KvService {
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
     else if (wantComparedRows(member.state, request)) {
       const parts = { member, call, message: Buffer.from(message), completion };
-      member.readOn(new CheckedTxn({ ...parts, hasWantedRows: true }));
+      member.continueRead(new CheckedTxn({ ...parts, hasWantedRows: true }));
     } else member.propose(CommandKind.txn, message, completion);
   }
 
@@ -229,8 +229,8 @@ class ResponseEncoder {
     const hasRows =
       outcome.kind === "deleteRange" ||
       outcome.kind === "txn" ||
-      (outcome.kind === "put" && outcome.unread !== undefined);
-    if (hasRows && unreadOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
+      (outcome.kind === "put" && outcome.deferred !== undefined);
+    if (hasRows && firstDeferredOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
     else this.#respondAtOnce(call, outcome);
   }
 
@@ -246,10 +246,10 @@ class ResponseEncoder {
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       respondWithParts(this.#member, call, parts, true);
     };
-    const read = new UnreadOutcome(call, outcome, onRows, this.user, this.#member.limits);
+    const read = new DeferredResponse(call, outcome, onRows, this.user, this.#member.limits);
     // A read that waits for a fetch takes its first step without waiting for large reads.
-    unreadOf(outcome)?.unread?.wantRows();
-    this.#member.readOn(read);
+    firstDeferredOf(outcome)?.deferred?.wantRows();
+    this.#member.continueRead(read);
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {

@@ -23,8 +23,8 @@ import type {
   TxnOutcome,
 } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
-import type { ResponsePart } from "./laterResponse.ts";
 import { type LongRead, Read, type ReadContext, type ReadReply } from "./read.ts";
+import type { ResponsePart } from "./streamedResponse.ts";
 
 export class RangeRead extends Read {
   readonly #request: RangeRequest;

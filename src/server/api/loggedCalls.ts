@@ -4,7 +4,7 @@
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { decodeWatchHead } from "../../protocol/proto/watchCodec.ts";
-import type { LaterParts, StreamCall, UnaryCall } from "./call.ts";
+import type { StreamCall, StreamedParts, UnaryCall } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
 /** A logged request. Only the first result counts. */
@@ -27,7 +27,7 @@ export class LoggedCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.#logged.onSuccess(parts[0]);
     this.call.respondInParts(parts, later);
   }

@@ -50,7 +50,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     else if (!(request instanceof Malformed)) {
       const range = new StreamedRange(request);
       this.#next = () => member.state.step(range);
-      if (request.serializable) member.readOn(this);
+      if (request.serializable) member.continueRead(this);
       else member.readIndex(this);
     }
   }
@@ -71,7 +71,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   onDrain(): void {
     if (!this.#isWaiting || this.#isOver) return;
     this.#isWaiting = false;
-    this.#readContext.member.readOn(this);
+    this.#readContext.member.continueRead(this);
   }
 
   onHalfClose(): void {}
@@ -95,7 +95,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     if (last !== undefined) {
       this.#isOver = true;
       this.call.end();
-    } else if (hasSpace) this.#readContext.member.readOn(this);
+    } else if (hasSpace) this.#readContext.member.continueRead(this);
     else this.#isWaiting = true;
   }
 }

@@ -16,7 +16,12 @@ import type { Writer } from "../../protocol/proto/writer.ts";
 import type { ReadProgress } from "../../state/apply/readTask.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { isStreamed, memoryOfParts, type ResponsePart, respondWithParts } from "./laterResponse.ts";
+import {
+  isStreamed,
+  memoryOfParts,
+  type ResponsePart,
+  respondWithParts,
+} from "./streamedResponse.ts";
 
 export interface ReadContext {
   readonly member: MemberService;
@@ -111,7 +116,7 @@ export abstract class Read implements ReadCompletion {
 
   onCapacity(): void {
     if (this.#longRead === undefined) this.onReady();
-    if (this.#longRead !== undefined || this.hasMore) this.readContext.member.readOn(this);
+    if (this.#longRead !== undefined || this.hasMore) this.readContext.member.continueRead(this);
   }
 
   onRejected(error: EtcdError): void {
@@ -138,7 +143,7 @@ export abstract class Read implements ReadCompletion {
     if (this.#mustReadAgain(memoryBytes, true)) return true;
     if (!wasModerate) return false;
     this.#discard();
-    this.readContext.member.readOn(this);
+    this.readContext.member.continueRead(this);
     return true;
   }
 
@@ -181,7 +186,7 @@ export abstract class Read implements ReadCompletion {
 /** Starts a read that needs no quorum round. */
 export function readNow(read: ReadCompletion, { member }: Pick<ReadContext, "member">): void {
   read.onReady();
-  if (read.hasMore === true) member.readOn(read);
+  if (read.hasMore === true) member.continueRead(read);
 }
 
 /** `counts` describes the response for the log. */

@@ -10,7 +10,7 @@ import type { ClientKey } from "../../base/fairQueue.ts";
 import { type ClientCall, clientOf } from "../../member/requester.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { pathsWhere } from "../../protocol/methods.ts";
-import type { LaterParts, MethodTable, UnaryCall, UnaryMethod } from "./call.ts";
+import type { MethodTable, StreamedParts, UnaryCall, UnaryMethod } from "./call.ts";
 import { ForwardingCall } from "./callWrappers.ts";
 
 export class Removals {
@@ -143,7 +143,7 @@ class RemovalCall extends ForwardingCall {
     this.end({ hasFailed: false });
   }
 
-  override respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  override respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     super.respondInParts(parts, later);
     this.end({ hasFailed: false });
   }

@@ -46,7 +46,7 @@ export class UsageStream implements StreamHandler, ReadCompletion {
       const rejection = member.access.existingUser();
       if (rejection !== undefined) throw rejection;
       this.#request = decodeRequest(message);
-      if (this.#request.serializable) member.readOn(this);
+      if (this.#request.serializable) member.continueRead(this);
       else if (member.rejectsClients) throw errLearnerRejectsStream;
       else member.readIndex(this);
     } catch (error) {

@@ -5,9 +5,9 @@ import type { Clock } from "../../base/ports.ts";
 import { methodProperties } from "../../protocol/methods.ts";
 import type { UserLimit } from "../../state/config/clusterConfig.ts";
 import type {
-  LaterParts,
   MethodTable,
   StreamCall,
+  StreamedParts,
   StreamMethod,
   UnaryCall,
   UnaryMethod,
@@ -16,7 +16,7 @@ import { noopStreamHandler, responseBytesOf } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
 /** A token bucket that may be overdrawn, since the size of a response is known only afterwards. */
-class Allowance {
+class TokenBucket {
   readonly #perSecond: number;
   #left: number;
 
@@ -40,8 +40,8 @@ class Allowance {
 
 interface Account {
   readonly limit: UserLimit;
-  readonly requests: Allowance;
-  readonly bytes: Allowance;
+  readonly requests: TokenBucket;
+  readonly bytes: TokenBucket;
   refilledMs: number;
 }
 
@@ -70,8 +70,8 @@ export class UserLimits {
     this.#limits = limits;
     this.#accounts = new Map();
     for (const [user, limit] of limits) {
-      const requests = new Allowance(limit.requestsPerSecond);
-      const bytes = new Allowance(limit.bytesPerSecond);
+      const requests = new TokenBucket(limit.requestsPerSecond);
+      const bytes = new TokenBucket(limit.bytesPerSecond);
       this.#accounts.set(user, { limit, requests, bytes, refilledMs: this.#clock.nowMs() });
     }
   }
@@ -150,9 +150,9 @@ export class UserLimits {
 }
 
 class MeteredCall extends UnaryWrapper {
-  readonly #bytes: Allowance;
+  readonly #bytes: TokenBucket;
 
-  constructor(call: UnaryCall, bytes: Allowance) {
+  constructor(call: UnaryCall, bytes: TokenBucket) {
     super(call);
     this.#bytes = bytes;
   }
@@ -162,16 +162,16 @@ class MeteredCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.#bytes.take(responseBytesOf(parts, later));
     this.call.respondInParts(parts, later);
   }
 }
 
 class MeteredStream extends StreamWrapper {
-  readonly #bytes: Allowance;
+  readonly #bytes: TokenBucket;
 
-  constructor(call: StreamCall, bytes: Allowance) {
+  constructor(call: StreamCall, bytes: TokenBucket) {
     super(call);
     this.#bytes = bytes;
   }

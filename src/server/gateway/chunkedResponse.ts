@@ -1,6 +1,6 @@
 // Sends a long response as JSON: one part per turn, as fast as the client reads. The complete text
 // never exists in memory, and sent parts are released.
-import type { LaterParts, PartReceiver } from "../api/call.ts";
+import type { PartReceiver, StreamedParts } from "../api/call.ts";
 import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
 import { type HttpReply, responseFields } from "./exchange.ts";
 import type { JsonParts } from "./jsonWriter.ts";
@@ -10,7 +10,7 @@ export interface ChunkedResponseParts {
   readonly json: JsonParts;
   readonly message: readonly Uint8Array[];
   /** Follows `message`. */
-  readonly later?: LaterParts | undefined;
+  readonly later?: StreamedParts | undefined;
   readonly deadlines: DeadlineWheel;
   /** The response is aborted if the client reads nothing for this long. */
   readonly stallMsMax: number;
@@ -21,7 +21,7 @@ export class ChunkedResponse implements Expiring, PartReceiver {
   /** In reverse order. */
   readonly #unsentParts: Uint8Array[];
   /** Undefined once it has been read. */
-  #later: LaterParts | undefined;
+  #later: StreamedParts | undefined;
   /** Set while sending waits for the client to read. */
   #deadline: Deadline | undefined;
   /** Backlog when the deadline was set. */

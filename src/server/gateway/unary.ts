@@ -13,7 +13,7 @@ import {
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
 import {
-  type LaterParts,
+  type StreamedParts,
   singlePartBytesMax,
   type UnaryCall,
   type UnaryMethod,
@@ -140,7 +140,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     this.#reply.respond(200, responseFields, text);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     const length = totalBytes(parts);
     if (later === undefined && length < singlePartBytesMax) {
       this.respond(Buffer.concat(parts));

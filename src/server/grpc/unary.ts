@@ -13,7 +13,12 @@ import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import { viewOf } from "../../protocol/proto/reader.ts";
-import { type LaterParts, responseBytesOf, type UnaryCall, type UnaryMethod } from "../api/call.ts";
+import {
+  responseBytesOf,
+  type StreamedParts,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import {
   errManyRequestMessages,
@@ -22,13 +27,13 @@ import {
   errTruncatedMessage,
 } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
-import { LaterSender } from "./laterSender.ts";
 import {
   MessageReader,
   type MessageSink,
   messagePrefixBytes,
   prefixRejection,
 } from "./messageReader.ts";
+import { StreamedSender } from "./streamedSender.ts";
 
 export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Expiring {
   readonly #call: CallHead;
@@ -105,7 +110,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#countResponse(this.#stream.respond(prefix, message), message.length);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     if (!this.#claimResponse()) {
       later?.close();
       return;
@@ -115,7 +120,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     const isTaken =
       later === undefined
         ? this.#stream.respondInParts(prefix, parts)
-        : LaterSender.start(this.#stream, prefix, parts, later);
+        : StreamedSender.start(this.#stream, prefix, parts, later);
     this.#countResponse(isTaken, length);
   }
 

@@ -3,7 +3,7 @@
 
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { LaterParts } from "../api/call.ts";
+import type { StreamedParts } from "../api/call.ts";
 
 /** The last record: it completes a response, a message of a stream or the stream itself, or more follows. */
 type LastKind = "response" | "message" | "end" | "part";
@@ -32,7 +32,7 @@ export class LargeResponses {
   /** By call; the next one to send is first. */
   readonly #waiting = new Map<number, LargeResponse[]>();
   /** The ends of responses that are read as the client receives them. */
-  readonly #later = new Map<number, LaterParts>();
+  readonly #later = new Map<number, StreamedParts>();
   readonly #hooks: LaterHooks;
   #bytes = 0;
 
@@ -66,7 +66,7 @@ export class LargeResponses {
   }
 
   /** Adds a response that ends with `later`. */
-  addWithLater(id: number, parts: readonly Uint8Array[], later: LaterParts): void {
+  addWithLater(id: number, parts: readonly Uint8Array[], later: StreamedParts): void {
     this.#later.set(id, later);
     this.#bytes += later.memoryBytes;
     this.add(id, "part", parts);

@@ -29,8 +29,8 @@ import {
 } from "../../protocol/http2/responseQueue.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import {
-  type LaterParts,
   type MethodTable,
+  type StreamedParts,
   type StreamMethod,
   singlePartBytesMax,
   type UnaryMethod,
@@ -255,7 +255,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#postIfLarge();
   }
 
-  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: LaterParts): void {
+  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: StreamedParts): void {
     const bytes = totalBytes(parts) + (later?.memoryBytes ?? 0);
     if (this.#isFull(bytes)) {
       later?.close();

@@ -6,8 +6,8 @@ import { errResponseBacklog } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import {
-  type LaterParts,
   type StreamCall,
+  type StreamedParts,
   type StreamHandler,
   type StreamMethod,
   singlePartBytesMax,
@@ -27,7 +27,7 @@ export interface CallOwner {
   nowMs(): number;
   header(name: string): string | undefined;
   onResponse(id: number, message: Uint8Array): void;
-  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: LaterParts): void;
+  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: StreamedParts): void;
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
   /** @returns false if too much is waiting for the client. */
@@ -104,7 +104,7 @@ export class SessionCall implements UnaryCall {
     this.#owner.onResponse(this.#id, message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     if (this.#ended) later?.close();
     else {
       this.#ended = true;

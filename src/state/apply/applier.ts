@@ -253,36 +253,36 @@ export class Applier {
   /**
    * Applies the next entry; ignores one at or below `applied`.
    *
-   * @returns one outcome per command if `wanted`. Undefined otherwise, and if the batch was skipped
+   * @returns one outcome per command if `needsOutcome`. Undefined otherwise, and if the batch was skipped
    * because a newer one of the same origin was already applied.
    */
-  apply(entry: Entry, wanted: boolean): readonly Outcome[] | undefined {
+  apply(entry: Entry, needsOutcome: boolean): readonly Outcome[] | undefined {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
     const origin = batchOrigin(entry.data);
     if (!this.#origins.advance(origin)) return undefined;
     if (isHistoryId(origin)) this.#historyId = historyIdAmong(this.#origins.all());
     const outcomes: Outcome[] = [];
     const { data } = entry;
-    if (wanted) this.#readBudget.beginBatch();
+    if (needsOutcome) this.#readBudget.beginBatch();
     forEachCommand(data, (kind, from, to) => {
       const outcome =
         kind === CommandKind.authenticated
-          ? this.#runAuthenticated(data, from, to, wanted)
-          : this.#run(kind, data, from, to, wanted);
-      if (outcome !== undefined && wanted) outcomes.push(outcome);
+          ? this.#runAuthenticated(data, from, to, needsOutcome)
+          : this.#run(kind, data, from, to, needsOutcome);
+      if (outcome !== undefined && needsOutcome) outcomes.push(outcome);
     });
-    return wanted ? outcomes : undefined;
+    return needsOutcome ? outcomes : undefined;
   }
 
   #runAuthenticated(
     data: Uint8Array,
     from: number,
     to: number,
-    wanted: boolean,
+    needsOutcome: boolean,
   ): Outcome | undefined {
     const bodyFrom = bodyOfAuthenticated(data, from);
     this.#permission.enter(data, from, bodyFrom);
-    const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, wanted);
+    const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, needsOutcome);
     this.#permission.leave();
     return outcome;
   }
@@ -292,24 +292,24 @@ export class Applier {
     data: Uint8Array,
     from: number,
     to: number,
-    wanted: boolean,
+    needsOutcome: boolean,
   ): Outcome | undefined {
     if (
       kind === CommandKind.put &&
       this.#plainPutCheck !== "all" &&
       this.#plainPut.read(data, from, to)
     ) {
-      const outcome = this.#putPlain(wanted);
+      const outcome = this.#putPlain(needsOutcome);
       this.#counters.note(kind, outcome, 0);
       return outcome;
     }
     const leaseCount = this.lessor.count;
-    const outcome = this.#timed(kind, viewOf(data, from, to - from), wanted);
+    const outcome = this.#timed(kind, viewOf(data, from, to - from), needsOutcome);
     this.#counters.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
     return outcome;
   }
 
-  #putPlain(wanted: boolean): Outcome | undefined {
+  #putPlain(needsOutcome: boolean): Outcome | undefined {
     if (this.#plainPutCheck === "permission") {
       const { bytes, from, to } = this.#plainPut.key;
       const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
@@ -317,7 +317,7 @@ export class Applier {
     }
     const { store } = this;
     const error = store.quotas.isEmpty ? undefined : plainPutRejection(store, this.#plainPut);
-    return error === undefined ? putPlain(store, this.#plainPut, wanted) : rejected(error);
+    return error === undefined ? putPlain(store, this.#plainPut, needsOutcome) : rejected(error);
   }
 
   /** Applies the entry that changed raft's membership to `membership`. */
@@ -388,24 +388,24 @@ export class Applier {
     return true;
   }
 
-  #timed(kind: CommandKind, body: Uint8Array, wanted: boolean): Outcome | undefined {
+  #timed(kind: CommandKind, body: Uint8Array, needsOutcome: boolean): Outcome | undefined {
     const times = this.#times;
-    if (times === undefined) return this.#execute(kind, body, wanted);
+    if (times === undefined) return this.#execute(kind, body, needsOutcome);
     const startMs = times.clock.nowMs();
-    const outcome = this.#execute(kind, body, wanted);
+    const outcome = this.#execute(kind, body, needsOutcome);
     const tookMs = times.clock.nowMs() - startMs;
     if (tookMs > times.slowMsMin) times.onSlow({ kind, body, outcome, tookMs });
     return outcome;
   }
 
-  #execute(kind: CommandKind, body: Uint8Array, wanted: boolean): Outcome | undefined {
+  #execute(kind: CommandKind, body: Uint8Array, needsOutcome: boolean): Outcome | undefined {
     switch (kind) {
       case CommandKind.put:
-        return this.#put(decodePutRequest(body), wanted);
+        return this.#put(decodePutRequest(body), needsOutcome);
       case CommandKind.deleteRange:
-        return this.#deleteRange(decodeDeleteRangeRequest(body), wanted);
+        return this.#deleteRange(decodeDeleteRangeRequest(body), needsOutcome);
       case CommandKind.txn:
-        return this.#txn(decodeTxnRequest(body), wanted);
+        return this.#txn(decodeTxnRequest(body), needsOutcome);
       case CommandKind.compact:
         return this.#compact(decodeCompactionRequest(body));
       case CommandKind.leaseGrant:
@@ -449,7 +449,7 @@ export class Applier {
     return this.#gates.length === 0 ? undefined : firstRejection(this.#gates, command);
   }
 
-  #put(request: PutRequest | Malformed, wanted: boolean): Outcome | undefined {
+  #put(request: PutRequest | Malformed, needsOutcome: boolean): Outcome | undefined {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const { store } = this;
     const error =
@@ -460,31 +460,34 @@ export class Applier {
     if (error !== undefined) return rejected(error);
     store.write.begin();
     const result =
-      wanted && request.prevKv
+      needsOutcome && request.prevKv
         ? putWithPrevious(store, request, this.#readBudget.beginWrite())
-        : put(store, request, wanted);
+        : put(store, request, needsOutcome);
     store.write.end();
     return result;
   }
 
-  #deleteRange(request: DeleteRangeRequest | Malformed, wanted: boolean): Outcome | undefined {
+  #deleteRange(
+    request: DeleteRangeRequest | Malformed,
+    needsOutcome: boolean,
+  ): Outcome | undefined {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "deleteRange", request });
     if (error !== undefined) return rejected(error);
     this.store.write.begin();
-    const allowance = wanted ? this.#readBudget.beginWrite() : undefined;
-    const result = deleteRange(this.store, request, allowance);
+    const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
+    const result = deleteRange(this.store, request, budget);
     this.store.write.end();
     return result;
   }
 
-  #txn(request: TxnRequest | Malformed, wanted: boolean): Outcome | undefined {
+  #txn(request: TxnRequest | Malformed, needsOutcome: boolean): Outcome | undefined {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "txn", request });
     if (error !== undefined) return rejected(error);
     const before = this.store.revision;
-    const allowance = wanted ? this.#readBudget.beginWrite() : undefined;
-    const outcome = txn(this.store, request, allowance, this.#readBounds);
+    const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
+    const outcome = txn(this.store, request, budget, this.#readBounds);
     const { revision } = this.store;
     if (revision > before) for (const each of this.#txnObservers) each.onTxn(request, revision);
     return outcome;

@@ -1,4 +1,4 @@
-// Decides the compares of a txn from the findings in its command and the changes since.
+// Decides the compares of a txn from the compare results in its command and the changes since.
 // The result is always that of `holds`, which members of release 0.1.0 use.
 //
 // The command carries a revision and, for each compare, up to eight failing keys and whether all
@@ -21,12 +21,12 @@ export const changedRowsMax = 16_384;
 
 export type Decide = (guard: Compare) => boolean;
 
-/** @returns undefined if the txn has no findings. The function is valid until the store changes. */
+/** @returns undefined if the txn has no compare results. The function is valid until the store changes. */
 export function byCompareResults(store: Store, request: TxnRequest): Decide | undefined {
   const last = request.failure.at(-1);
-  const findings = last?.kind === "none" && last.findings && decodeCompareResults(last.findings);
-  if (!findings || findings.revision > store.revision) return undefined;
-  const { revision, compares } = findings;
+  const results = last?.kind === "none" && last.findings && decodeCompareResults(last.findings);
+  if (!results || results.revision > store.revision) return undefined;
+  const { revision, compares } = results;
   const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));
   // The index is faster for single keys.
   const keys = [...byGuard.keys()].some(({ rangeEnd }) => rangeEnd.length > 0)

@@ -117,7 +117,7 @@ export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
   return verdict(guard.result, ordered);
 }
 
-/** The compares of a txn, then those nested in its branches. Findings in the log have this order. */
+/** The compares of a txn, then those nested in its branches. Compare results in the log have this order. */
 export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
   for (const guard of request.compare) guards.push(guard);
   for (const op of [...request.success, ...request.failure]) {

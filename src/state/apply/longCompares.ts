@@ -78,7 +78,7 @@ export class LongCompares {
   /**
    * Call it in every turn, or as soon as its rows are fetched: it also reads all changes since the last call.
    * @param store the present store. After a snapshot it is another one, and checking starts again.
-   * @returns the findings for the present revision, after the last step.
+   * @returns the compare results for the present revision, after the last step.
    */
   step(store: Store, bounds: StepBounds): CompareResults | undefined {
     if (store === this.#store && this.#cursor !== undefined) this.#catchUp(store);

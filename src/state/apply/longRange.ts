@@ -11,11 +11,11 @@ import { isByKey, keyRange, Order, Target } from "../mvcc/rangeQuery.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { RowSource } from "../mvcc/rowSource.ts";
 import type { Store } from "../mvcc/store.ts";
-import { LaterRows, MeasuredRows } from "./laterRows.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { type ReadProgress, ReadTask } from "./readTask.ts";
+import { MeasuredRows, StreamedRows } from "./streamedRows.ts";
 
 export interface LongReadLimits {
   /** Most bytes of encoded rows; a longer response is rejected. */
@@ -90,7 +90,7 @@ export function* readRange(
       hold: (response) => store.hold(readRevision, response),
       open: () => store.read.steps(request, readRevision),
     };
-    const later = isDropped && { later: new LaterRows(source, measured) };
+    const later = isDropped && { later: new StreamedRows(source, measured) };
     return { kind: "longRange", revision, rowCount, parts, more, count, ...later };
   }
 }

@@ -6,7 +6,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { PreviousRows } from "../mvcc/previousRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
-import type { LaterRows } from "./laterRows.ts";
+import type { StreamedRows } from "./streamedRows.ts";
 
 export interface RangeOutcome {
   readonly kind: "range";
@@ -19,7 +19,7 @@ export interface RangeOutcome {
   readonly more: boolean;
   readonly count: number;
   /** In a txn that writes: the other fields are complete only after this was read. */
-  readonly unread?: Unread;
+  readonly deferred?: DeferredRows;
 }
 
 /** A range with very many keys. */
@@ -30,7 +30,7 @@ export interface LongRangeOutcome {
   /** Consecutive rows, encoded as in the response (protocol/proto/rangeParts.ts). */
   readonly parts: readonly Uint8Array[];
   /** Replaces `parts` if the response is too long to keep in memory. */
-  readonly later?: LaterRows;
+  readonly later?: StreamedRows;
   readonly more: boolean;
   readonly count: number;
 }
@@ -48,11 +48,11 @@ export interface PutOutcome {
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
   /** In a txn that has read much already, or in a cold store: the previous row, in place of `prevRow`. */
-  readonly unread?: Unread;
+  readonly deferred?: DeferredRows;
 }
 
 /** Rows of a long deletion or range, which are read in steps. */
-export interface Unread
+export interface DeferredRows
   extends Pick<PreviousRows, "rows" | "isRead" | "source" | "wantRows" | "read" | "close"> {
   /** The memory of the rows that wait to be sorted. */
   readonly sortBytes?: number;
@@ -64,7 +64,7 @@ export interface DeleteRangeOutcome {
   readonly deleted: number;
   readonly prevRows: readonly Uint8Array[];
   /** Further rows for `prevRows`, which must be read before the response is sent. */
-  readonly unread?: Unread;
+  readonly deferred?: DeferredRows;
 }
 
 export interface TxnOutcome {
@@ -156,21 +156,23 @@ export type Outcome =
   | RejectedResult;
 
 /** Gives up the rows that were not read. Compaction waits for them until then. */
-export function closeUnread(outcome: Outcome): void {
-  for (let op = unreadOf(outcome); op; op = unreadOf(outcome)) op.unread?.close();
+export function closeDeferred(outcome: Outcome): void {
+  for (let op = firstDeferredOf(outcome); op; op = firstDeferredOf(outcome)) op.deferred?.close();
 }
 
 /**
  * @returns the first operation whose rows must be read before the outcome can be encoded;
  * undefined if there is none.
  */
-export function unreadOf(outcome: Outcome | OpOutcome): Exclude<OpOutcome, TxnOutcome> | undefined {
+export function firstDeferredOf(
+  outcome: Outcome | OpOutcome,
+): Exclude<OpOutcome, TxnOutcome> | undefined {
   if (outcome.kind === "deleteRange" || outcome.kind === "range" || outcome.kind === "put")
-    return outcome.unread?.isRead === false ? outcome : undefined;
+    return outcome.deferred?.isRead === false ? outcome : undefined;
   if (outcome.kind !== "txn") return undefined;
   for (const inner of outcome.results) {
-    const unread = unreadOf(inner);
-    if (unread !== undefined) return unread;
+    const deferred = firstDeferredOf(inner);
+    if (deferred !== undefined) return deferred;
   }
   return undefined;
 }

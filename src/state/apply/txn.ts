@@ -16,11 +16,11 @@ import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { byCompareResults, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
+import { DeferredRange } from "./deferredRange.ts";
 import { keysToScan } from "./longRange.ts";
 import type { OpOutcome, RejectedResult, TxnOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import type { ReadBounds } from "./readBounds.ts";
-import { UnreadRange } from "./unreadRange.ts";
 import { deleteRange, keyRejection, leaseRejection, put, putWithPrevious } from "./writes.ts";
 
 /** The chosen branch, and the plans of the nested txns in it. */
@@ -32,7 +32,7 @@ type Step = Exclude<RequestOp, { kind: "txn" }> | { readonly kind: "txn"; readon
 
 interface PlanOptions {
   /** Whether the results are needed. */
-  readonly wanted: boolean;
+  readonly needsOutcome: boolean;
   /**
    * Counts the size of all ranges. Undefined for txns from the log, whose result must not depend on
    * a member's limits.
@@ -41,7 +41,7 @@ interface PlanOptions {
   /** For txns from the log: longer ranges are read after the txn. */
   readonly bounds?: ReadBounds;
   /** For txns from the log whose results are needed. */
-  readonly allowance?: ReadBudget | undefined;
+  readonly budget?: ReadBudget | undefined;
 }
 
 /** As in etcd, headers of nested txns are empty. */
@@ -49,23 +49,23 @@ const noRevision = Revision(0);
 
 /**
  * A rejected txn has changed nothing.
- * @param allowance undefined if the outcome is not needed.
+ * @param budget undefined if the outcome is not needed.
  */
 export function txn(
   store: Store,
   request: TxnRequest,
-  allowance: ReadBudget | undefined,
+  budget: ReadBudget | undefined,
   bounds: ReadBounds,
 ): TxnOutcome | RejectedResult | undefined {
-  const wanted = allowance !== undefined;
+  const needsOutcome = budget !== undefined;
   const plan = planOf(store, request, byCompareResults(store, request));
   const error =
     putRejection(store, plan) ?? rangeRejection(store, plan) ?? spaceRejection(store, plan);
-  if (error !== undefined) return wanted ? { kind: "rejected", error } : undefined;
+  if (error !== undefined) return needsOutcome ? { kind: "rejected", error } : undefined;
   store.write.begin();
-  const results = execute(store, plan, { wanted, bounds, allowance });
+  const results = execute(store, plan, { needsOutcome, bounds, budget });
   const revision = store.write.end();
-  if (!wanted) return undefined;
+  if (!needsOutcome) return undefined;
   return { kind: "txn", revision, succeeded: plan.succeeded, results };
 }
 
@@ -81,7 +81,7 @@ export function readTxn(
   const plan = planOf(store, request);
   const error = rangeRejection(store, plan);
   if (error !== undefined) throw error;
-  const results = execute(store, plan, { wanted: true, responseBytes });
+  const results = execute(store, plan, { needsOutcome: true, responseBytes });
   return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
 }
 
@@ -156,40 +156,40 @@ function execute(store: Store, plan: Plan, options: PlanOptions): readonly OpOut
 }
 
 function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome | undefined {
-  const { wanted, allowance } = options;
+  const { needsOutcome, budget } = options;
   switch (step.kind) {
     case "range":
-      return wanted ? rangeWithin(store, step.request, options) : undefined;
+      return needsOutcome ? rangeWithin(store, step.request, options) : undefined;
     case "put":
-      if (allowance && step.request.prevKv) return putWithPrevious(store, step.request, allowance);
-      return put(store, step.request, wanted);
+      if (budget && step.request.prevKv) return putWithPrevious(store, step.request, budget);
+      return put(store, step.request, needsOutcome);
     case "deleteRange":
-      return deleteRange(store, step.request, allowance);
+      return deleteRange(store, step.request, budget);
     case "txn": {
       const results = execute(store, step.plan, options);
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
     }
     case "none":
-      // The listeners reject an empty operation. In the log it carries findings, and does nothing.
+      // The listeners reject an empty operation. In the log it carries compare results, and does nothing.
       return undefined;
   }
 }
 
 function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
-  const { responseBytes, bounds, allowance } = options;
-  if (bounds === undefined || allowance === undefined) return range(store, request, responseBytes);
+  const { responseBytes, bounds, budget } = options;
+  if (bounds === undefined || budget === undefined) return range(store, request, responseBytes);
   const isOneKey = request.rangeEnd.length === 0;
-  if (!store.read.mayWait(request) && allowance.takeKeys(keysToScan(store, request))) {
+  if (!store.read.mayWait(request) && budget.takeKeys(keysToScan(store, request))) {
     const read = isOneKey
       ? new ResponseBytes(Number.POSITIVE_INFINITY)
-      : new ReadBytes(allowance.bytes);
+      : new ReadBytes(budget.bytes);
     try {
       return range(store, request, read);
     } catch (error) {
       if (!read.isOver) throw error;
     } finally {
-      allowance.noteBytes(read.bytes);
+      budget.noteBytes(read.bytes);
     }
   } else store.read.noteRange();
-  return new UnreadRange(store, request, bounds.step.keys);
+  return new DeferredRange(store, request, bounds.step.keys);
 }

@@ -27,7 +27,11 @@ export function keyRejection(store: Store, request: PutRequest): EtcdError | und
 }
 
 /** @returns undefined if the outcome is not needed. It has no previous row. */
-export function put(store: Store, request: PutRequest, wanted: boolean): PutOutcome | undefined {
+export function put(
+  store: Store,
+  request: PutRequest,
+  needsOutcome: boolean,
+): PutOutcome | undefined {
   const { key, ignoreValue, ignoreLease } = request;
   // A missing key is only possible if a txn deletes it before this put. The checks cannot see that,
   // and it must not stop the member.
@@ -36,49 +40,49 @@ export function put(store: Store, request: PutRequest, wanted: boolean): PutOutc
   if (ignoreLease) lease = version === undefined ? noLease : store.read.leaseOf(version);
   if (ignoreValue && version !== undefined) store.write.copy(key, version, lease);
   else store.write.put(pairOf(key, ignoreValue ? emptyBytes : request.value), lease);
-  return wanted ? { kind: "put", revision: store.revision, prevRow: undefined } : undefined;
+  return needsOutcome ? { kind: "put", revision: store.revision, prevRow: undefined } : undefined;
 }
 
 /** A put whose previous row is wanted, and may have to be read after the write. */
-export function putWithPrevious(
-  store: Store,
-  request: PutRequest,
-  allowance: ReadBudget,
-): PutOutcome {
-  const previous = new PreviousRows(allowance);
+export function putWithPrevious(store: Store, request: PutRequest, budget: ReadBudget): PutOutcome {
+  const previous = new PreviousRows(budget);
   store.write.notePrevious(request.key, previous);
   put(store, request, false);
   const outcome = { kind: "put", revision: store.revision, prevRow: previous.rows[0] } as const;
-  return previous.isRead ? outcome : { ...outcome, unread: previous };
+  return previous.isRead ? outcome : { ...outcome, deferred: previous };
 }
 
 /**
  * Executes a put as a complete transaction.
  * @returns undefined if the outcome is not needed.
  */
-export function putPlain(store: Store, plain: PlainPut, wanted: boolean): PutOutcome | undefined {
+export function putPlain(
+  store: Store,
+  plain: PlainPut,
+  needsOutcome: boolean,
+): PutOutcome | undefined {
   const { write } = store;
   write.begin();
   write.put(plain, noLease);
   const revision = write.end();
-  return wanted ? { kind: "put", revision, prevRow: undefined } : undefined;
+  return needsOutcome ? { kind: "put", revision, prevRow: undefined } : undefined;
 }
 
-/** @param allowance undefined if the outcome is not needed. */
+/** @param budget undefined if the outcome is not needed. */
 export function deleteRange(
   store: Store,
   request: DeleteRangeRequest,
-  allowance: ReadBudget | undefined,
+  budget: ReadBudget | undefined,
 ): DeleteRangeOutcome | undefined {
-  const prev = request.prevKv && allowance ? new PreviousRows(allowance) : undefined;
+  const prev = request.prevKv && budget ? new PreviousRows(budget) : undefined;
   const deleted =
     request.rangeEnd.length === 0
       ? store.write.deleteKey(request.key, prev)
       : store.write.deleteRange(keyRange(request.key, request.rangeEnd), prev);
-  if (allowance === undefined) return undefined;
+  if (budget === undefined) return undefined;
   const { revision } = store;
   const prevRows = prev?.rows ?? noRows;
   if (prev === undefined || prev.isRead)
     return { kind: "deleteRange", revision, deleted, prevRows };
-  return { kind: "deleteRange", revision, deleted, prevRows, unread: prev };
+  return { kind: "deleteRange", revision, deleted, prevRows, deferred: prev };
 }

@@ -1,5 +1,5 @@
 // The rows that a deletion or put replaced, for callers that request them. Those of a long deletion,
-// and those beyond the allowance of a write, are read in steps while other work continues. Their
+// and those beyond the budget of a write, are read in steps while other work continues. Their
 // history is kept until they are read or no longer needed.
 
 import { totalBytes } from "../../base/bytes.ts";
@@ -24,18 +24,18 @@ export class PreviousRows {
   readonly rows: Uint8Array[] = [];
   /** All rows, from the first one on. Undefined if they were read at once. */
   source: RowSource | undefined;
-  readonly #allowance: ReadBudget | undefined;
-  #unread: { readonly steps: PreviousRowSteps; readonly release: () => void } | undefined;
+  readonly #budget: ReadBudget | undefined;
+  #deferred: { readonly steps: PreviousRowSteps; readonly release: () => void } | undefined;
   /** The slots of `#unread`, if they are added one by one. */
   #slots: number[] | undefined;
 
-  constructor(allowance?: ReadBudget) {
-    this.#allowance = allowance;
+  constructor(budget?: ReadBudget) {
+    this.#budget = budget;
   }
 
   /** Whether `rows` is complete. */
   get isRead(): boolean {
-    return this.#unread === undefined;
+    return this.#deferred === undefined;
   }
 
   /** Adds a living key just before its change. The changes must be consecutive. */
@@ -47,14 +47,14 @@ export class PreviousRows {
     const [main, sub] = [state.index.main(slot), state.index.sub(slot)];
     if (this.#slots !== undefined) this.#slots.push(slot);
     else if (
-      this.#allowance !== undefined &&
-      (state.rows.mayWait(main, sub) || !this.#allowance.takeKeys(1))
+      this.#budget !== undefined &&
+      (state.rows.mayWait(main, sub) || !this.#budget.takeKeys(1))
     ) {
       this.#slots = [slot];
       this.addLong(state, this.#slots, change);
     } else {
       const row = state.rows.read(main, sub);
-      this.#allowance?.noteBytes(row.length);
+      this.#budget?.noteBytes(row.length);
       this.rows.push(row);
     }
   }
@@ -72,12 +72,12 @@ export class PreviousRows {
       hold: (response) => state.holds.hold(first.main - 1, response),
       open: () => new PreviousRowSteps(changes, [...earlierRows]),
     };
-    this.#unread = { steps: new PreviousRowSteps(changes, []), release: this.source.hold() };
+    this.#deferred = { steps: new PreviousRowSteps(changes, []), release: this.source.hold() };
   }
 
   /** See `RowCursor.wantRows`. */
   wantRows(): boolean {
-    return this.#unread?.steps.cursor.wantRows() === true;
+    return this.#deferred?.steps.cursor.wantRows() === true;
   }
 
   /**
@@ -88,21 +88,21 @@ export class PreviousRows {
    * be found.
    */
   read(rowsMax: number, bytesMax: number): number {
-    if (this.#unread === undefined) return 0;
+    if (this.#deferred === undefined) return 0;
     if (this.source?.isLost()) {
       this.close();
       throw errTimeoutLeaderFail;
     }
     const from = this.rows.length;
     const bounds = { keys: rowsMax, rows: rowsMax, bytes: bytesMax };
-    if (!this.#unread.steps.step(bounds, this.rows)) this.close();
+    if (!this.#deferred.steps.step(bounds, this.rows)) this.close();
     return totalBytes(this.rows.slice(from));
   }
 
   /** Ends the reading and releases the history. */
   close(): void {
-    this.#unread?.release();
-    this.#unread = undefined;
+    this.#deferred?.release();
+    this.#deferred = undefined;
   }
 }
 

@@ -59,7 +59,7 @@ const usage =
         if (report !== undefined) done(report);
       },
     };
-    service.readOn(scan);
+    service.continueRead(scan);
   };
 
 const download: Work = (service, done) => {

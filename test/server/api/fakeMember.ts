@@ -172,7 +172,7 @@ export class FakeMember implements MemberService {
     this.reads.push(completion);
   }
 
-  readOn(completion: ReadCompletion): void {
+  continueRead(completion: ReadCompletion): void {
     this.longReads.push(completion);
   }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { MemberId } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import type { LaterParts } from "../../../src/server/api/call.ts";
+import type { StreamedParts } from "../../../src/server/api/call.ts";
 import { type BoundMethods, bindMethods } from "../../../src/server/api/methods.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 
@@ -10,7 +10,7 @@ export interface CallState {
   result: "waiting" | "ok" | EtcdError;
   response?: Buffer;
   /** The end of a streamed response. */
-  later?: LaterParts | undefined;
+  later?: StreamedParts | undefined;
   cancel(): void;
 }
 

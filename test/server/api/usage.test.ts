@@ -30,7 +30,7 @@ function setUp() {
     access,
     limits: fullMemoryLimits,
     state: { step },
-    readOn() {},
+    continueRead() {},
   } as unknown as MemberService;
   const errors: EtcdError[] = [];
   const call = { fail: (error: EtcdError) => errors.push(error) } as unknown as StreamCall;

@@ -242,17 +242,17 @@ export function showRow(row: Uint8Array): string {
 export function show(outcome: Outcome | OpOutcome): string {
   switch (outcome.kind) {
     case "put": {
-      outcome.unread?.read(1, 1);
-      const row = outcome.prevRow ?? outcome.unread?.rows[0];
+      outcome.deferred?.read(1, 1);
+      const row = outcome.prevRow ?? outcome.deferred?.rows[0];
       return `@${outcome.revision} put${row ? ` was ${showRow(row)}` : ""}`;
     }
     case "deleteRange": {
-      while (outcome.unread?.isRead === false) outcome.unread.read(1, 1);
+      while (outcome.deferred?.isRead === false) outcome.deferred.read(1, 1);
       const rows = outcome.prevRows.map((row) => ` ${showRow(row)}`).join(",");
       return `@${outcome.revision} deleted ${outcome.deleted}${rows}`;
     }
     case "range": {
-      while (outcome.unread?.isRead === false) outcome.unread.read(1, 1);
+      while (outcome.deferred?.isRead === false) outcome.deferred.read(1, 1);
       const rows = outcome.rows.map(showRow).join(", ");
       return `@${outcome.revision} [${rows}] of ${outcome.count}${outcome.more ? " more" : ""}`;
     }

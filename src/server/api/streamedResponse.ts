@@ -1,17 +1,17 @@
-// The end of a response whose rows were only measured (state/apply/laterRows.ts). The listener requests
+// The end of a response whose rows were only measured (state/apply/streamedRows.ts). The listener requests
 // its parts one by one, and each is queued as a small read of its own.
 import { totalBytes } from "../../base/bytes.ts";
 import { EtcdError, errTimeout, isOutcomeUnknown } from "../../base/errors.ts";
 import { maxOf } from "../../base/extremes.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
-import { LaterRows } from "../../state/apply/laterRows.ts";
 import { defaultReadBounds } from "../../state/apply/readBounds.ts";
+import { StreamedRows } from "../../state/apply/streamedRows.ts";
 import type { HoldingResponse } from "../../state/mvcc/revisionHolds.ts";
-import type { LaterParts, PartReceiver, UnaryCall } from "./call.ts";
+import type { PartReceiver, StreamedParts, UnaryCall } from "./call.ts";
 
-export type ResponsePart = Uint8Array | LaterRows;
+export type ResponsePart = Uint8Array | StreamedRows;
 
-const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof LaterRows);
+const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof StreamedRows);
 
 export const isStreamed = (parts: readonly ResponsePart[]): boolean => !parts.every(isEncoded);
 
@@ -33,12 +33,12 @@ export function respondWithParts(
   const laterFrom = parts.findIndex((part) => !isEncoded(part));
   if (laterFrom < 0) call.respondInParts(parts.filter(isEncoded));
   else {
-    const later = new LaterResponse(member, call, parts.slice(laterFrom), hasEffect);
+    const later = new StreamedResponse(member, call, parts.slice(laterFrom), hasEffect);
     call.respondInParts(parts.slice(0, laterFrom).filter(isEncoded), later);
   }
 }
 
-class LaterResponse implements LaterParts, ReadCompletion, HoldingResponse {
+class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse {
   readonly length: number;
   readonly memoryBytes: number;
   readonly hasEffect: boolean;
@@ -61,7 +61,7 @@ class LaterResponse implements LaterParts, ReadCompletion, HoldingResponse {
     parts: readonly ResponsePart[],
     hasEffect: boolean,
   ) {
-    const rows = parts.filter((part) => part instanceof LaterRows);
+    const rows = parts.filter((part) => part instanceof StreamedRows);
     this.#member = member;
     this.call = call;
     this.user = member.access.userName;
@@ -75,7 +75,7 @@ class LaterResponse implements LaterParts, ReadCompletion, HoldingResponse {
   request(receiver: PartReceiver): void {
     this.#receiver = receiver;
     this.waitsForClient = false;
-    this.#member.readOn(this);
+    this.#member.continueRead(this);
   }
 
   close(): void {

@@ -7,7 +7,7 @@ import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { RowSource, RowSteps } from "../mvcc/rowSource.ts";
 
 /** A part ends with the row that reaches this size. Many clients may each hold one or two. */
-const laterPartBytesMin = 128 << 10;
+const streamedPartBytesMin = 128 << 10;
 
 /** What the first reading has found. */
 export class MeasuredRows {
@@ -19,7 +19,7 @@ export class MeasuredRows {
 
   /** What the second reading needs. */
   get memoryBytes(): number {
-    return laterPartBytesMin + this.rowBytesMax + this.sortBytes;
+    return streamedPartBytesMin + this.rowBytesMax + this.sortBytes;
   }
 
   /** @param part the encoded rows. */
@@ -29,7 +29,7 @@ export class MeasuredRows {
   }
 }
 
-export class LaterRows {
+export class StreamedRows {
   readonly length: number;
   readonly memoryBytes: number;
   /** Its owner must hold it from the first reading on. */
@@ -61,7 +61,7 @@ export class LaterRows {
     if (this.source.isLost()) throw errLeaderChanged;
     this.#steps ??= this.source.open();
     const rows: Uint8Array[] = [];
-    const bytes = Math.min(bounds.bytes, laterPartBytesMin);
+    const bytes = Math.min(bounds.bytes, streamedPartBytesMin);
     const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
     const part = this.#encode(rows);
     this.#unreadBytes -= part.length;

@@ -6,12 +6,17 @@ import { type EtcdError, errCanceled, errResponseTooLarge, errTimeout } from "..
 import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
-import { LaterRows, MeasuredRows } from "../../state/apply/laterRows.ts";
-import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../../state/apply/outcome.ts";
+import {
+  closeDeferred,
+  firstDeferredOf,
+  type OpOutcome,
+  type Outcome,
+} from "../../state/apply/outcome.ts";
+import { MeasuredRows, StreamedRows } from "../../state/apply/streamedRows.ts";
 import type { HoldingResponse } from "../../state/mvcc/revisionHolds.ts";
 import type { UnaryCall } from "./call.ts";
-import { memoryOfParts, type ResponsePart } from "./laterResponse.ts";
 import { rejectionOf } from "./read.ts";
+import { memoryOfParts, type ResponsePart } from "./streamedResponse.ts";
 
 /** About a millisecond of work. */
 const rowsPerStep = 128;
@@ -22,7 +27,7 @@ export type RowsCallback = (rows: RowParts<ResponsePart>) => void;
 
 type Limits = Pick<MemoryLimits, "keptResponseBytes" | "bufferedResponseBytes">;
 
-export class UnreadOutcome implements ReadCompletion, HoldingResponse {
+export class DeferredResponse implements ReadCompletion, HoldingResponse {
   readonly call: UnaryCall;
   readonly user: string;
   readonly #outcome: Outcome;
@@ -30,7 +35,7 @@ export class UnreadOutcome implements ReadCompletion, HoldingResponse {
   readonly #limits: Limits;
   /** The encoded rows, while they fit, and the same rows for a second reading. */
   readonly #kept = new Map<OpOutcome, Uint8Array[]>();
-  readonly #streamed = new Map<OpOutcome, LaterRows[]>();
+  readonly #streamed = new Map<OpOutcome, StreamedRows[]>();
   /** Of the operation that is being read. */
   #measured = new MeasuredRows();
   /** End the holds of `#streamed`. */
@@ -87,24 +92,24 @@ export class UnreadOutcome implements ReadCompletion, HoldingResponse {
   onRejected(error: EtcdError): void {
     this.waitsForClient = false;
     this.hasMore = false;
-    closeUnread(this.#outcome);
+    closeDeferred(this.#outcome);
     this.#release();
     this.call.fail(error);
   }
 
   /** @returns whether there is more to read. */
   #read(): boolean {
-    const op = unreadOf(this.#outcome);
-    if (op?.unread?.source === undefined) return false;
-    const { unread } = op;
-    const { source } = op.unread;
+    const op = firstDeferredOf(this.#outcome);
+    if (op?.deferred?.source === undefined) return false;
+    const { deferred } = op;
+    const { source } = op.deferred;
     const measured = this.#measured;
     const encode = op.kind === "deleteRange" ? encodeDeletedRows : encodeRows;
-    unread.read(rowsPerStep, bytesPerStep);
-    const rows = unread.rows.splice(0);
+    deferred.read(rowsPerStep, bytesPerStep);
+    const rows = deferred.rows.splice(0);
     const part = encode(rows);
     measured.add(rows, part);
-    measured.sortBytes = Math.max(measured.sortBytes, unread.sortBytes ?? 0);
+    measured.sortBytes = Math.max(measured.sortBytes, deferred.sortBytes ?? 0);
     this.#bytes += part.length;
     requireAtMost(this.#bytes, this.call.responseBytesMax);
     requireAtMost(measured.sortBytes, this.#limits.bufferedResponseBytes);
@@ -114,12 +119,15 @@ export class UnreadOutcome implements ReadCompletion, HoldingResponse {
       if (part.length > 0) parts.push(part);
       this.#kept.set(op, parts);
     }
-    if (unread.isRead) {
+    if (deferred.isRead) {
       this.#releases.push(source.hold(this));
-      this.#streamed.set(op, measured.length > 0 ? [new LaterRows(source, measured, encode)] : []);
+      this.#streamed.set(
+        op,
+        measured.length > 0 ? [new StreamedRows(source, measured, encode)] : [],
+      );
       this.#measured = new MeasuredRows();
     }
-    return unreadOf(this.#outcome) !== undefined;
+    return firstDeferredOf(this.#outcome) !== undefined;
   }
 
   #dropRows(): void {

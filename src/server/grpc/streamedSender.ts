@@ -1,17 +1,17 @@
-// Sends a response whose end is read as the client receives it (server/api/laterResponse.ts).
+// Sends a response whose end is read as the client receives it (server/api/streamedResponse.ts).
 import { emptyBytes } from "../../base/bytes.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
-import type { LaterParts, PartReceiver } from "../api/call.ts";
+import type { PartReceiver, StreamedParts } from "../api/call.ts";
 
 /** The next part is read when at most this much is unsent. */
 const backlogBytesLow = 64 << 10;
 
-export class LaterSender implements StreamReceiver, PartReceiver {
+export class StreamedSender implements StreamReceiver, PartReceiver {
   readonly #stream: Http2Stream;
-  readonly #later: LaterParts;
+  readonly #later: StreamedParts;
 
-  private constructor(stream: Http2Stream, later: LaterParts) {
+  private constructor(stream: Http2Stream, later: StreamedParts) {
     this.#stream = stream;
     this.#later = later;
   }
@@ -24,13 +24,13 @@ export class LaterSender implements StreamReceiver, PartReceiver {
     stream: Http2Stream,
     prefix: Uint8Array,
     parts: readonly Uint8Array[],
-    later: LaterParts,
+    later: StreamedParts,
   ): boolean {
     if (!stream.reserve(later.memoryBytes) || !stream.writeInParts(prefix, parts)) {
       later.close();
       return false;
     }
-    const sender = new LaterSender(stream, later);
+    const sender = new StreamedSender(stream, later);
     stream.receiver = sender;
     sender.#continue();
     return true;

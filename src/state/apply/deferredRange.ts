@@ -7,9 +7,9 @@ import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { RangeSteps } from "../mvcc/rangeSteps.ts";
 import type { RowSource } from "../mvcc/rowSource.ts";
 import type { Store } from "../mvcc/store.ts";
-import type { RangeOutcome, Unread } from "./outcome.ts";
+import type { DeferredRows, RangeOutcome } from "./outcome.ts";
 
-export class UnreadRange implements RangeOutcome, Unread {
+export class DeferredRange implements RangeOutcome, DeferredRows {
   readonly kind = "range";
   readonly revision: Revision;
   readonly rows: Uint8Array[] = [];
@@ -37,7 +37,7 @@ export class UnreadRange implements RangeOutcome, Unread {
     this.#steps = open();
   }
 
-  get unread(): Unread {
+  get deferred(): DeferredRows {
     return this;
   }
 
