@@ -131,7 +131,9 @@ export class SnapshotSender {
 
   /** Whether chunks are reaching the peer. The offer is small, and may arrive when they do not. */
   get isDelivering(): boolean {
-    return this.#firstUnackedSequence > 1 && this.#stalledTicks < silentTicksMax;
+    // A peer whose disk hangs has received everything, so the link is idle.
+    const isInTransit = this.#nextExpected < this.#cursor;
+    return isInTransit && this.#firstUnackedSequence > 1 && this.#stalledTicks < silentTicksMax;
   }
 
   get framesInFlight(): number {
