@@ -18,6 +18,8 @@ const accountBytesMax = 2048 * mib;
 const guaranteedShare = 1 / 16;
 /** An unwritten row is also in its log entry and in the store's batch. */
 const copiesPerUnwrittenRow = 3;
+/** An unread response also has frames, encrypted copies, and the gaps that its parts leave in malloc. */
+const costPerResponseByte = 1.5;
 const storeBacklogBytesMax = 128 * mib;
 
 interface FixedLimit {
@@ -151,6 +153,7 @@ export function memoryLimitsOf(
 export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
   const { guaranteedBytes, objectBytes } = limits;
   const backlogBytes = copiesPerUnwrittenRow * use.storeBacklogBytes;
+  const responsesBytes = costPerResponseByte * use.responseBytes;
   const lendableBytes = limits.spareBytes - use.indexBytes - use.connectionBytes;
   const borrowed = (usedBytes: number): number => Math.max(0, usedBytes - guaranteedBytes);
   const freeBytes =
@@ -159,13 +162,14 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     borrowed(use.watcherBytes) -
     borrowed(use.callBytes) -
     borrowed(use.unfinishedRequestBytes) -
-    borrowed(use.responseBytes) -
+    borrowed(responsesBytes) -
     borrowed(backlogBytes);
   const limitOf = (usedBytes: number, bytesMax: number): number => {
     const loanBytes = Math.max(0, Math.min(lendableBytes / 2, borrowed(usedBytes) + freeBytes));
     return Math.floor(Math.min(bytesMax, guaranteedBytes + loanBytes));
   };
-  const responseBytes = limitOf(use.responseBytes, accountBytesMax);
+  const responseCostBytes = limitOf(responsesBytes, costPerResponseByte * accountBytesMax);
+  const responseBytes = Math.floor(responseCostBytes / costPerResponseByte);
   // Clients do not repeat a cancelled watcher, so only the index or a lower budget takes its memory back.
   const keptWatcherBytes = Math.min(
     use.watcherBytes,
@@ -181,7 +185,7 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     ),
     // A request above it fails instead of waiting, so other accounts can lower it only so far.
     bufferedResponseBytes: Math.floor(
-      Math.min(objectBytes, Math.max(2 * guaranteedBytes, responseBytes / 2)),
+      Math.min(objectBytes, Math.max(2 * guaranteedBytes, 0.4 * responseCostBytes)),
     ),
     keptResponseBytes: Math.floor(Math.max(0, responseBytes - use.responseBytes) / 8),
   };

@@ -45,11 +45,13 @@ for (const budgetMib of [256, 1_024, 3_072, 4_096, 65_536]) {
     for (const name of borrowers) fill(name);
     const { uncommittedBytes, recentRowBytes, rowCacheBytes, guaranteedBytes } = accounts.limits;
     const usedBytes =
-      Object.values(use).reduce((sum, bytes) => sum + bytes) + 2 * use.storeBacklogBytes;
+      Object.values(use).reduce((sum, bytes) => sum + bytes) +
+      2 * use.storeBacklogBytes +
+      use.responseBytes / 2;
     assert.ok(
       usedBytes + uncommittedBytes + recentRowBytes + 2 * rowCacheBytes <= (budgetMib - 112) * mib,
     );
-    assert.ok(use.responseBytes >= guaranteedBytes);
+    assert.ok(use.unfinishedRequestBytes >= guaranteedBytes);
     assert.ok(accounts.limits.bufferedResponseBytes >= 12 * mib);
     for (const name of borrowers) assert.ok(accounts.limits[name] >= use[name], name);
   });
@@ -58,10 +60,10 @@ for (const budgetMib of [256, 1_024, 3_072, 4_096, 65_536]) {
 test("an account borrows what the index does not use, and one full account leaves another its limit", () => {
   const { accounts, fill } = accountsOf(256);
   fill("watcherBytes");
-  assert.equal(accounts.limits.responseBytes, 51 * mib);
+  assert.equal(accounts.limits.responseBytes, 34 * mib);
   const full = accountsOf(256);
   full.fill("indexBytes");
-  assert.equal(full.accounts.limits.responseBytes, 27 * mib);
+  assert.equal(full.accounts.limits.responseBytes, 18 * mib);
 });
 
 test("watchers keep their memory when other clients use more, but not when the budget falls", () => {

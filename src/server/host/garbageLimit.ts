@@ -1,5 +1,6 @@
 // Collects garbage before it exceeds its share of the memory budget. V8 lets about 64 MiB of
 // unreachable buffers accumulate, and its heap grow to several times the size of what is reachable.
+import type { MemoryBudget } from "../../base/memoryBudget.ts";
 import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { systemClock } from "../../base/system.ts";
@@ -16,10 +17,18 @@ const fullCollectionFactor = 7;
 /** From this multiple of the limit, the budget is used up, and only half as much garbage is allowed. */
 const exhaustedFactor = 8;
 
-type Memory = Pick<ThreadMemory, "usedBytes" | "collectOnce" | "collectYoung">;
+/** The same holds if the process uses this share of its limit, since V8 does not see TLS, threads and malloc. */
+const exhaustedProcessShare = 0.8;
+
+type Memory = Pick<ThreadMemory, "usedBytes" | "processBytes" | "collectOnce" | "collectYoung">;
+
+interface Accounts {
+  readonly limits: Pick<MemoryLimits, "garbageBytes">;
+  readonly budget: Pick<MemoryBudget, "bytes" | "members">;
+}
 
 export class GarbageLimit {
-  readonly #limits: Pick<MemoryLimits, "garbageBytes">;
+  readonly #accounts: Accounts;
   readonly #memory: Memory;
   readonly #clock: Clock;
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -28,12 +37,8 @@ export class GarbageLimit {
   #lowestSinceYoungBytes = Number.POSITIVE_INFINITY;
   #isCollecting = false;
 
-  constructor(
-    limits: Pick<MemoryLimits, "garbageBytes">,
-    memory: Memory = thisThread(),
-    clock: Clock = systemClock,
-  ) {
-    this.#limits = limits;
+  constructor(accounts: Accounts, memory: Memory = thisThread(), clock: Clock = systemClock) {
+    this.#accounts = accounts;
     this.#memory = memory;
     this.#clock = clock;
   }
@@ -41,7 +46,8 @@ export class GarbageLimit {
   /** Call it after each turn, and after other work that allocates much. */
   readonly check = (): void => {
     const nowMs = this.#clock.nowMs();
-    const bytesMax = this.#limits.garbageBytes;
+    const { limits, budget } = this.#accounts;
+    const bytesMax = limits.garbageBytes;
     if (this.#isCollecting || (nowMs - this.#checkedMs) * limitBytesPerCheckMs < bytesMax) return;
     this.#checkedMs = nowMs;
     const usedBytes = this.#memory.usedBytes();
@@ -49,12 +55,13 @@ export class GarbageLimit {
     this.#lowestSinceYoungBytes = Math.min(this.#lowestSinceYoungBytes, usedBytes);
     const budgetBytes = exhaustedFactor * bytesMax;
     // If what is reachable exceeds the budget, collections cannot meet it, so they become rarer.
-    const allowedBytes = Math.max(
-      usedBytes >= budgetBytes ? bytesMax / 2 : bytesMax,
-      2 * (this.#lowestUsedBytes - budgetBytes),
-    );
-    if (usedBytes - this.#lowestUsedBytes < allowedBytes) return;
-    if (usedBytes < fullCollectionFactor * bytesMax) {
+    const grownBytes = usedBytes - this.#lowestUsedBytes;
+    if (grownBytes < Math.max(bytesMax / 2, 2 * (this.#lowestUsedBytes - budgetBytes))) return;
+    const isExhausted =
+      usedBytes >= budgetBytes ||
+      this.#memory.processBytes() >= exhaustedProcessShare * budget.bytes * budget.members;
+    if (!isExhausted && grownBytes < bytesMax) return;
+    if (!isExhausted && usedBytes < fullCollectionFactor * bytesMax) {
       if (usedBytes - this.#lowestSinceYoungBytes < bytesMax) return;
       this.#lowestSinceYoungBytes = usedBytes;
       this.#memory.collectYoung();

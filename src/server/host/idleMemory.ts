@@ -5,7 +5,10 @@ import type { Session } from "node:inspector";
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { Log } from "../../base/ports.ts";
+import { anonymousBytes } from "../../base/system.ts";
 
+/** Reading the memory of the process is a few system calls. */
+const processSampleMs = 20;
 /** Time between two checks. */
 const everyMs = 5_000;
 /** Consecutive idle checks before garbage is collected. */
@@ -22,6 +25,8 @@ export interface ThreadMemory {
   /** Share of busy time since the last call. */
   busyShare(): number;
   usedBytes(): number;
+  /** The anonymous memory of a server process, as of some milliseconds ago; 0 in other programs. */
+  processBytes(): number;
   /** Also compacts the heap. */
   collect(onDone: () => void): void;
   collectOnce(onDone: () => void): void;
@@ -70,7 +75,14 @@ export class IdleMemory {
 
 export function thisThread(): ThreadMemory {
   let before = performance.eventLoopUtilization();
+  let sample = { ms: Number.NEGATIVE_INFINITY, bytes: 0 };
   return {
+    processBytes: () => {
+      const ms = performance.now();
+      if (globalThis.gc !== undefined && ms - sample.ms >= processSampleMs)
+        sample = { ms, bytes: anonymousBytes() };
+      return sample.bytes;
+    },
     busyShare: () => {
       const now = performance.eventLoopUtilization();
       const { utilization } = performance.eventLoopUtilization(now, before);

@@ -66,7 +66,7 @@ export class HostResources {
     this.memory = new MemoryAccounts(settings.memory, bytesMin);
     const { limits: memoryLimits } = this.memory;
     this.limits = serverLimitsFor(settings.requests, memoryLimits);
-    this.#garbage = new GarbageLimit(memoryLimits);
+    this.#garbage = new GarbageLimit(this.memory);
     this.post = post;
     this.log = systemLog({
       level: settings.logLevel,

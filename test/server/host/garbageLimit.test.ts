@@ -3,10 +3,11 @@ import { test } from "node:test";
 import { GarbageLimit } from "../../../src/server/host/garbageLimit.ts";
 
 /** @returns the collection that a limit of 20 bytes causes at each amount of used memory. */
-function collectionsAt(amounts: readonly number[], reachable: number): string[] {
+function collectionsAt(amounts: readonly number[], reachable: number, processBytes = 0): string[] {
   const thread = { nowMs: 0, used: 0, collection: "" };
   const memory = {
     usedBytes: () => thread.used,
+    processBytes: () => processBytes,
     collectYoung: () => {
       // The buffers that a full collection has found are counted until the next collection.
       if (thread.collection === "full") thread.used = reachable;
@@ -17,7 +18,11 @@ function collectionsAt(amounts: readonly number[], reachable: number): string[] 
       onDone();
     },
   };
-  const limit = new GarbageLimit({ garbageBytes: 20 }, memory, { nowMs: () => thread.nowMs });
+  const limit = new GarbageLimit(
+    { limits: { garbageBytes: 20 }, budget: { bytes: 300, members: 1 } },
+    memory,
+    { nowMs: () => thread.nowMs },
+  );
   return amounts.map((used) => {
     Object.assign(thread, { used, nowMs: thread.nowMs + 10, collection: "" });
     limit.check();
@@ -47,4 +52,8 @@ test("less garbage is allowed when the budget is used up", () => {
 
 test("collections become rarer if what is reachable exceeds the budget", () => {
   assert.deepEqual(collectionsAt([50, 200, 279, 280], 200), ["", "full", "", "full"]);
+});
+
+test("a process near its limit collects early, however little the thread uses", () => {
+  assert.deepEqual(collectionsAt([50, 59, 60], 50, 240), ["", "", "full"]);
 });
