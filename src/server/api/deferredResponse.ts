@@ -8,6 +8,7 @@ import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
 import {
   closeDeferred,
+  deferredKeysOf,
   firstDeferredOf,
   type OpOutcome,
   type Outcome,
@@ -30,6 +31,7 @@ type Limits = Pick<MemoryLimits, "keptResponseBytes" | "bufferedResponseBytes">;
 export class DeferredResponse implements ReadCompletion, HoldingResponse {
   readonly call: UnaryCall;
   readonly user: string;
+  readonly keysToVisit: number;
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
   readonly #limits: Limits;
@@ -54,6 +56,7 @@ export class DeferredResponse implements ReadCompletion, HoldingResponse {
     limits: Limits,
   ) {
     this.#limits = limits;
+    this.keysToVisit = deferredKeysOf(outcome);
     this.user = user;
     this.call = call;
     this.#outcome = outcome;

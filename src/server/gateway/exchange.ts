@@ -40,6 +40,7 @@ export interface HttpReply {
   end(): void;
   /** Closes early, so that the client notices the incomplete answer. */
   abort(): void;
+  /** Replaces the events of an earlier call. */
   listen(events: ReplyEvents): void;
   /** Like `UnaryCall.withholdWindow`; present if the protocol has flow control. */
   withholdWindow?(bytes: number): void;

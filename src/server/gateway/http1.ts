@@ -352,6 +352,7 @@ class Http1Reply extends SocketReply implements HttpReply {
   readonly #backlogBytesMax: number;
   /** Whether the last `write` returned false. */
   #isFull = false;
+  #events: ReplyEvents | undefined;
 
   constructor(
     response: ServerResponse,
@@ -414,19 +415,22 @@ class Http1Reply extends SocketReply implements HttpReply {
   }
 
   listen(events: ReplyEvents): void {
+    const isListening = this.#events !== undefined;
+    this.#events = events;
+    if (isListening) return;
     // Node has a lower threshold of its own, and also emits `drain` after that was exceeded.
     this.#response.on("drain", () => {
       if (!this.#isFull) return;
       this.#isFull = false;
-      events.onDrain();
+      this.#events?.onDrain();
     });
     const socket = this.#socket;
-    const onEnd = (): void => events.onIdleTimeout();
+    const onEnd = (): void => this.#events?.onIdleTimeout();
     if (socket.readableEnded) queueMicrotask(onEnd);
     else socket.once("end", onEnd);
     this.#response.on("close", () => {
       socket.off("end", onEnd);
-      if (!this.#response.writableFinished) events.onClose();
+      if (!this.#response.writableFinished) this.#events?.onClose();
     });
   }
 }

@@ -87,7 +87,7 @@ export class SessionCall implements UnaryCall {
 
   /** A deadline does not call the listener directly: the client measures it and then cancels. */
   onCancel(listener: () => void): void {
-    if (!this.cancelled) this.#onCancel = listener;
+    if (!this.#ended) this.#onCancel = listener;
   }
 
   metadata(name: string): string | undefined {

@@ -13,17 +13,19 @@ export class DeferredRange implements RangeOutcome, DeferredRows {
   readonly kind = "range";
   readonly revision: Revision;
   readonly rows: Uint8Array[] = [];
+  readonly keysToVisit: number;
   readonly source: RowSource;
   readonly #steps: RangeSteps;
   readonly #keysPerStep: number;
   #release: (() => void) | undefined;
 
   /** Call it within the transaction, after the request's revision was checked. */
-  constructor(store: Store, request: RangeRequest, keysPerStep: number) {
+  constructor(store: Store, request: RangeRequest, keysPerStep: number, keysToVisit: number) {
     const { read, write } = store;
     const isOfNow = request.revision <= 0;
     this.revision = store.revision;
     this.#keysPerStep = keysPerStep;
+    this.keysToVisit = keysToVisit;
     const heldRevision = isOfNow ? write.before : request.revision;
     const readRevision = isOfNow ? store.revision : request.revision;
     const subEnd = isOfNow && write.changed ? write.nextSub : undefined;

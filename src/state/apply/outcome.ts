@@ -56,6 +56,8 @@ export interface DeferredRows
   extends Pick<PreviousRows, "rows" | "isRead" | "source" | "wantRows" | "read" | "close"> {
   /** The memory of the rows that wait to be sorted. */
   readonly sortBytes?: number;
+  /** Set for a range. */
+  readonly keysToVisit?: number;
 }
 
 export interface DeleteRangeOutcome {
@@ -175,6 +177,15 @@ export function firstDeferredOf(
     if (deferred !== undefined) return deferred;
   }
   return undefined;
+}
+
+/** About how many keys must be visited to read the deferred rows. */
+export function deferredKeysOf(outcome: Outcome | OpOutcome): number {
+  if (outcome.kind === "txn")
+    return outcome.results.reduce((sum, inner) => sum + deferredKeysOf(inner), 0);
+  const op = firstDeferredOf(outcome);
+  if (op === undefined) return 0;
+  return op.kind === "deleteRange" ? op.deleted : (op.deferred?.keysToVisit ?? 1);
 }
 
 /** Size of all rows in the response. */

@@ -179,7 +179,8 @@ function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions):
   const { responseBytes, bounds, budget } = options;
   if (bounds === undefined || budget === undefined) return range(store, request, responseBytes);
   const isOneKey = request.rangeEnd.length === 0;
-  if (!store.read.mayWait(request) && budget.takeKeys(keysToScan(store, request))) {
+  const keys = keysToScan(store, request);
+  if (!store.read.mayWait(request) && budget.takeKeys(keys)) {
     const read = isOneKey
       ? new ResponseBytes(Number.POSITIVE_INFINITY)
       : new ReadBytes(budget.bytes);
@@ -191,5 +192,5 @@ function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions):
       budget.noteBytes(read.bytes);
     }
   } else store.read.noteRange();
-  return new DeferredRange(store, request, bounds.step.keys);
+  return new DeferredRange(store, request, bounds.step.keys, keys);
 }

@@ -18,6 +18,7 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 interface TestListener {
   readonly port: number;
@@ -530,4 +531,15 @@ test("a metrics address serves only metrics and health checks", async (t) => {
     await raw.closed();
     assert.match(raw.text, want, sent);
   }
+});
+
+test("a long response is sent completely after its method has listened for a cancellation", async (t) => {
+  const { port, hung } = await openListener(t, { limits: { streamBacklogBytesMax: 1_000 } });
+  const response = fetch(`http://127.0.0.1:${port}/v3/kv/range`, { method: "POST", body: "{}" });
+  await turnsUntil(() => hung.length === 1, "the call has arrived");
+  const part = encodeMessage("RangeResponse", { kvs: [{ value: Buffer.alloc(300_000) }] });
+  hung[0]?.onCancel(() => {});
+  hung[0]?.respondInParts([part, part, part]);
+  const { kvs } = (await (await response).json()) as { kvs: unknown[] };
+  assert.equal(kvs.length, 3);
 });
