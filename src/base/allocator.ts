@@ -51,6 +51,8 @@ export function loadAllocatorTrim(): AllocatorTrim {
   return async (isNearLimit) => {
     const reusedBytesMax = isNearLimit ? reusedBufferBytesMaxNearLimit : reusedBufferBytesMax;
     setOption(mapThreshold, reusedBytesMax);
+    // On a busy machine, the visits below take long enough for a flood to reach the limit.
+    if (isNearLimit) trim(0);
     // Each thread has an arena, and malloc_trim shortens only that of the main thread. Those of the
     // pool have held whole LMDB transactions, so a block is freed in each of them.
     const blocks: unknown[] = [];
