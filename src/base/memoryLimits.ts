@@ -20,6 +20,7 @@ const guaranteedShare = 1 / 16;
 const copiesPerUnwrittenRow = 3;
 /** An unread response also has frames, encrypted copies, and the gaps that its parts leave in malloc. */
 const costPerResponseByte = 1.5;
+const moderateResponseBytesMax = 2 * mib;
 const storeBacklogBytesMax = 128 * mib;
 
 interface FixedLimit {
@@ -187,7 +188,13 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     bufferedResponseBytes: Math.floor(
       Math.min(objectBytes, Math.max(2 * guaranteedBytes, 0.4 * responseCostBytes)),
     ),
-    keptResponseBytes: Math.floor(Math.max(0, responseBytes - use.responseBytes) / 8),
+    // Long responses that are kept whole fill at most a quarter of the account.
+    keptResponseBytes: Math.floor(
+      Math.max(
+        Math.min(moderateResponseBytesMax, Math.max(0, responseBytes - use.responseBytes) / 8),
+        responseBytes / 8 - use.responseBytes / 2,
+      ),
+    ),
   };
 }
 

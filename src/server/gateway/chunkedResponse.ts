@@ -65,6 +65,8 @@ export class ChunkedResponse implements Expiring, PartReceiver {
 
   #stop(): void {
     this.#disarm();
+    // The account no longer counts them, and the closed connection may still refer to this object.
+    this.#unsentParts.length = 0;
     this.#later?.close();
   }
 
