@@ -11,7 +11,7 @@ import type { MemberState, MemoryState } from "./memberState.ts";
 
 /** As in the member's log. */
 const nearlyFullShare = 0.8;
-/** A shorter wait ends by itself if its cause is a client that reads nothing. */
+/** Within this time, the member ends the calls of clients that read nothing. */
 const responseWaitSecMax = 15;
 
 /** @returns undefined for etcd, and for releases before 0.7.0. */

@@ -16,7 +16,7 @@ export function watchMemory(host: Host, system?: MemorySystem): () => void {
   const timer = setInterval(() => {
     followLimit(host, system);
     const { responses, limits } = host.clientMemory;
-    // Until then, the wait ends by itself if its cause is a client that reads nothing.
+    // Within this time, the member ends the calls of clients that read nothing.
     if (responses.longestWaitMs <= limits.contendedStallMsMax) return;
     warnings.warn("responses", "large responses wait until slow clients have read theirs", {
       took: `${Math.round(responses.longestWaitMs)}ms`,
