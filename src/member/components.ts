@@ -1,5 +1,6 @@
-// Creates the components of a member. Each constructor receives only components that were created before it.
-// The checks of writes are callbacks into later ones, so nothing may propose a command during construction.
+// Creates the components of a member. Each receives only components that were created before it.
+// Calls in the other direction are subscriptions: the later component registers with the earlier
+// one. `hooks` lead back to the member, and are only called once it runs.
 
 import { Admission } from "./admission.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";
@@ -60,16 +61,13 @@ export interface Components extends MemberContext {
 
 export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
   const { limits, ports, raft, state } = context;
-  const pending = createPending(context, (): boolean => !writes.isEmpty);
+  const pending = createPending(context);
   const backlog = new BacklogSpace(context);
-  const writes: WriteQueue = new WriteQueue({
+  const writes = new WriteQueue({
     pending,
     limits,
     space: backlog,
     valueBytes: (key) => state.current.store.read.valueBytes(key),
-    mustWait: (bytes) => mustWaitForQuota(maintenance.quota, bytes),
-    rejects: ({ kind, body, completion }, hasWaited) =>
-      rejectsWrite(components, kind, body, completion, hasWaited),
   });
   const reads = createReads(context);
   const rounds = createRounds(context, pending);
@@ -81,6 +79,13 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const watches = new WatchDelivery(context, localClients);
   const membership = new MembershipManager(context, admission);
   const maintenance = new AutoMaintenance(context, { admission, store, membership });
+  // The quota proposes its alarm through the queue, so the queue cannot receive it at construction.
+  const checked = { admission, maintenance, state };
+  writes.checks = {
+    mustWait: (bytes) => mustWaitForQuota(maintenance.quota, bytes),
+    rejects: ({ kind, body, completion }, hasWaited) =>
+      rejectsWrite(checked, kind, body, completion, hasWaited),
+  };
   const leases = new Leases(context, admission);
   const monitor = new LeaderMonitor(context, {
     pending,
@@ -90,7 +95,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     onReplica: (id) => membership.changes.onReplica(id),
   });
   const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
-  const components: Components = {
+  return {
     ...context,
     pending,
     writes,
@@ -110,10 +115,9 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     monitor,
     heartbeat,
   };
-  return components;
 }
 
-function createPending(context: MemberContext, isLimiting: () => boolean): Pending {
+function createPending(context: MemberContext): Pending {
   const { identity, settings, limits, raft, counters, times, rateLimitedLog } = context;
   const { timing } = settings;
   return new Pending({
@@ -131,7 +135,6 @@ function createPending(context: MemberContext, isLimiting: () => boolean): Pendi
       },
     },
     memberCount: () => raft.membership.voters.length + raft.membership.learners.length,
-    isLimiting,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
     onBatch: (commands) => counters.batchCommands.observe(commands),

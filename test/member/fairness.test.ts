@@ -51,8 +51,6 @@ class Writes {
       limits: fullMemoryLimits,
       space: { admitsAny: () => this.space.isLow, smallBytesMax: () => this.space.smallBytesMax },
       valueBytes: () => 0,
-      mustWait: () => false,
-      rejects: () => false,
     });
   }
 

@@ -96,8 +96,6 @@ export interface PendingOptions {
   readonly times?: ReadTimes;
   /** The members that share the log. Default: one. */
   readonly memberCount?: () => number;
-  /** Whether commands wait for the window. */
-  readonly isLimiting?: () => boolean;
   readonly onBatch?: (commands: number) => void;
   /** Called when commands are about to be answered, with the wait of the first one. */
   readonly onOutcome?: (commands: number, waitedTicks: number) => void;
@@ -106,6 +104,8 @@ export interface PendingOptions {
 export class Pending {
   /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
+  /** Whether commands wait for the window. The queue in which they wait sets it. */
+  isLimiting = (): boolean => false;
   readonly window: WriteWindow;
   readonly timing: Pick<PendingOptions, "tickMs" | "waitTicksMax">;
   readonly #builder = new BatchBuilder();
@@ -420,7 +420,7 @@ export class Pending {
     this.window.cost -= cost;
     if (isApplied) {
       const memberCount = this.#options.memberCount?.() ?? 1;
-      const isLimiting = this.#options.isLimiting?.() === true;
+      const isLimiting = this.isLimiting();
       this.window.adapt({ mark, cost, startMs, endMs, memberCount, isLimiting });
     }
     this.commands -= batch.completions.length;

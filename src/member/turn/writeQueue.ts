@@ -35,6 +35,9 @@ export interface WriteQueueParts {
   readonly space: Pick<BacklogSpace, "admitsAny" | "smallBytesMax">;
   /** The length of a key's present value. */
   readonly valueBytes: (key: Uint8Array) => number;
+}
+
+interface WriteChecks {
   /** While it returns true for the bytes in batches, the window counts as full. */
   readonly mustWait: (bytes: number) => boolean;
   /** Checks a command again when it leaves the queue. Returns true if it has rejected it. */
@@ -42,6 +45,8 @@ export interface WriteQueueParts {
 }
 
 export class WriteQueue {
+  /** Set by the owner once the components that they consult exist. */
+  checks: WriteChecks = { mustWait: () => false, rejects: () => false };
   readonly #parts: WriteQueueParts;
   readonly #pending: Pending;
   readonly #queue: FairQueue<QueuedCommand>;
@@ -62,15 +67,12 @@ export class WriteQueue {
         this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
       reject: ({ completion }) => completion.onRejected(errTooManyRequests),
     });
+    pending.isLimiting = () => this.#queue.length > 0;
   }
 
   /** Commands in batches and in the queue. */
   get count(): number {
     return this.#pending.commands + this.#queue.length;
-  }
-
-  get isEmpty(): boolean {
-    return this.#queue.length === 0;
   }
 
   /** Of the commands in the queue. */
@@ -120,7 +122,7 @@ export class WriteQueue {
       completion.onRejected(errTooManyRequests);
     this.admit();
     // A slow store can keep the queue waiting for seconds, which must not affect light clients.
-    if (pending.window.isOpen && !this.#parts.mustWait(pending.bodyBytes))
+    if (pending.window.isOpen && !this.checks.mustWait(pending.bodyBytes))
       for (const command of this.#queue.removeWhile((each) =>
         this.#takeBypass(each, bypassCostMax),
       ))
@@ -137,8 +139,8 @@ export class WriteQueue {
 
   get #isOpen(): boolean {
     const { window, bodyBytes } = this.#pending;
-    const { space, mustWait } = this.#parts;
-    return window.isOpen && space.admitsAny(bodyBytes) && !mustWait(bodyBytes);
+    const { space } = this.#parts;
+    return window.isOpen && space.admitsAny(bodyBytes) && !this.checks.mustWait(bodyBytes);
   }
 
   /** Limits the commands that need no window. */
@@ -199,7 +201,7 @@ export class WriteQueue {
     else if (this.#isTooLate(command)) completion.onRejected(errTooManyRequests);
     else {
       completion.call?.onAdmitted?.();
-      return !this.#parts.rejects(command, arrivalTick < this.#pending.tickCount);
+      return !this.checks.rejects(command, arrivalTick < this.#pending.tickCount);
     }
     return false;
   }
