@@ -11,7 +11,6 @@ import { toLatin1 } from "../../base/bytes.ts";
 import { type EtcdError, errTooManyWatchers, errWatchInterrupted } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
 import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
-import type { Random } from "../../base/ports.ts";
 import { type Interval, RangeTree } from "../../base/rangeTree.ts";
 import { defaultRequestLimits, messageBytesMax } from "../../base/requestLimits.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
@@ -26,6 +25,7 @@ import { bytesAtOnceMax } from "./historyChunk.ts";
 import { LongDeliveries } from "./longDeliveries.ts";
 import type { LongMessage } from "./longMessage.ts";
 import { Backlog, type EventMessage } from "./message.ts";
+import { ProgressNotifier, type ProgressOptions } from "./progressNotifier.ts";
 import {
   type CreateResult,
   Pace,
@@ -44,14 +44,9 @@ const keptBytesMax = 256 << 20;
 /** So many bytes in one delivery can fill the stream of a client that keeps up. */
 const burstBytesMin = 64 << 10;
 
-export interface WatchHubOptions {
+export interface WatchHubOptions extends ProgressOptions {
   readonly store: Store;
   readonly encode: EncodeEvent;
-  readonly random: Random;
-  /** Requests a call of `turn()` soon, and of `tick()` in the next tick. */
-  readonly wake: () => void;
-  /** Interval of progress messages to an idle watcher; each stream adds up to a tenth. */
-  readonly progressTicks: number;
   readonly limits?: Partial<WatchLimits>;
   /** The events of long revisions that exceed `bufferedResponseBytes` are read again for each watcher. */
   readonly memoryLimits?: Pick<MemoryLimits, "watcherBytes" | "bufferedResponseBytes">;
@@ -78,8 +73,7 @@ export class WatchHub implements WatchStreamHost {
   readonly #capacity: WatchCapacity;
   readonly #tree = new RangeTree<WatchedRange>();
   readonly #streams = new Set<WatchStream>();
-  /** Streams with watchers that want progress messages. */
-  readonly #progressStreams = new Set<WatchStream>();
+  readonly #progress: ProgressNotifier;
   readonly #watcherCounts = new Map<ClientKey, number>();
   readonly #catchUp: CatchUp;
   readonly #deferrals: Deferrals;
@@ -99,8 +93,6 @@ export class WatchHub implements WatchStreamHost {
   readonly #mayReadPrevKv = ({ key, revision }: KeyEvent): boolean =>
     this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax) &&
     !this.#store.read.mayWaitAt(key, revision - 1);
-  #ticks = 0;
-  #nextProgressTick = Number.POSITIVE_INFINITY;
 
   constructor({ store, ...options }: WatchHubOptions) {
     const { stalledTicksMax = stalledTicksDefault, memoryLimits = fullMemoryLimits } = options;
@@ -111,6 +103,7 @@ export class WatchHub implements WatchStreamHost {
       (watcher) => this.#cancel(watcher, errTooManyWatchers),
     );
     this.#store = store;
+    this.#progress = new ProgressNotifier(options);
     this.#deferrals = new Deferrals(stalledTicksMax);
     this.#deliveries = new LongDeliveries({
       stepRowsMax: Math.min(options.roundRowsMax ?? stepRowsMax, stepRowsMax),
@@ -207,24 +200,12 @@ export class WatchHub implements WatchStreamHost {
    * @returns whether a progress message or the timeout of a stream is pending.
    */
   tick(): boolean {
-    this.#ticks++;
     this.#capacity.reclaimExcess();
     this.deliver();
     const hasDeferrals = this.#deferrals.tick(this.#store);
     const holdsHistory = this.#deliveries.tick(this.#store);
-    if (this.#ticks >= this.#nextProgressTick) this.#sendDueProgress();
-    return hasDeferrals || holdsHistory || this.#progressStreams.size > 0;
-  }
-
-  #sendDueProgress(): void {
-    this.#nextProgressTick = Number.POSITIVE_INFINITY;
-    for (const stream of this.#progressStreams) {
-      if (stream.nextProgressTick <= this.#ticks) {
-        stream.nextProgressTick += this.#options.progressTicks;
-        this.#notifyProgress(stream);
-      }
-      this.#nextProgressTick = Math.min(this.#nextProgressTick, stream.nextProgressTick);
-    }
+    const hasProgress = this.#progress.tick(this.#store.revision);
+    return hasDeferrals || holdsHistory || hasProgress;
   }
 
   /** The state was replaced by a newer one: all live watchers catch up from their positions. */
@@ -255,9 +236,7 @@ export class WatchHub implements WatchStreamHost {
     for (const stream of [...this.#streams]) {
       for (const watcher of [...stream.watchers.values()]) {
         const error = stream.guard(watcher.span.interval);
-        if (error === undefined) continue;
-        this.remove(watcher);
-        stream.sink.onDenied(watcher.id, error);
+        if (error !== undefined) this.#cancel(watcher, error);
       }
     }
   }
@@ -291,7 +270,7 @@ export class WatchHub implements WatchStreamHost {
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
     this.#capacity.add(watcher, watcher.span.isEmpty);
     this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount + 1);
-    if ((wants & Want.progress) !== 0) this.#notify(watcher);
+    if ((wants & Want.progress) !== 0) this.#progress.add(watcher);
     if (next > revision) watcher.span.add(watcher);
     else this.#addBehind(watcher);
     this.#listenIfNeeded();
@@ -302,8 +281,7 @@ export class WatchHub implements WatchStreamHost {
   remove(watcher: Watcher): void {
     const { stream, span } = watcher;
     stream.watchers.delete(watcher.id);
-    if (stream.progressWatchers.delete(watcher) && stream.progressWatchers.size === 0)
-      this.#progressStreams.delete(stream);
+    this.#progress.delete(watcher);
     span.remove(watcher);
     if (watcher.pace !== Pace.live) {
       this.#deferrals.delete(watcher);
@@ -558,29 +536,6 @@ export class WatchHub implements WatchStreamHost {
     stream.compacted.add(id);
     if (!stream.sink.onCompacted(id, floor)) stream.stalled = true;
     return true;
-  }
-
-  #notify(watcher: Watcher): void {
-    const { stream } = watcher;
-    const { random, progressTicks } = this.#options;
-    stream.progressWatchers.add(watcher);
-    if (this.#progressStreams.has(stream)) return;
-    if (this.#progressStreams.size === 0) this.#options.wake();
-    this.#progressStreams.add(stream);
-    const jitter = random.integer(Math.floor(progressTicks / 10) + 1);
-    stream.nextProgressTick = this.#ticks + progressTicks + jitter;
-    this.#nextProgressTick = Math.min(this.#nextProgressTick, stream.nextProgressTick);
-  }
-
-  #notifyProgress(stream: WatchStream): void {
-    const { revision } = this.#store;
-    for (const watcher of stream.progressWatchers) {
-      if (stream.stalled) return;
-      const idle = !watcher.hasSentEvent;
-      watcher.hasSentEvent = false;
-      if (!idle || watcher.pace !== Pace.live || watcher.next > revision + 1) continue;
-      if (!stream.sink.onProgress(watcher.id, revision)) stream.stalled = true;
-    }
   }
 
   get #oldestRevision(): number {
