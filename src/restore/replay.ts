@@ -94,14 +94,14 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
   }
   do {
-    applier.sweep(stepRowsMax);
+    applier.store.sweep(stepRowsMax);
     await flush(applier, engine);
-  } while (!applier.compactionSettled);
+  } while (!applier.store.compactionSettled);
   return deniedCount;
 }
 
 async function flush(applier: Applier, engine: Engine): Promise<void> {
-  while (applier.settle()) await nextTurn();
+  while (applier.store.settle()) await nextTurn();
   for (let batch = applier.takeBatch(); batch !== undefined; batch = applier.takeBatch()) {
     await writeBatch(engine, batch);
     applier.batchWritten();

@@ -159,7 +159,7 @@ test("an unfinished compaction resumes after a restore", async () => {
   const { dataDir } = await restore({ file: etcdFileOf({ ...state, meta }) });
   await opened(dataDir, (applier) => {
     assert.equal(applier.store.compactedRevision, 5);
-    assert.equal(applier.compactionSettled, false);
+    assert.equal(applier.store.compactionSettled, false);
     assert.throws(() => keysAt(applier, 4), /compacted/);
     assert.deepEqual(keysAt(applier, 5), ["b@3", "c@4"]);
   });

@@ -47,7 +47,6 @@ import { decodeAuthChange } from "../auth/changes.ts";
 import { ClusterConfig } from "../config/clusterConfig.ts";
 import { plainPutRejection, quotaRejection } from "../config/quotaChecks.ts";
 import { Lessor } from "../lease/lessor.ts";
-import type { HashKind, HashRun } from "../mvcc/hash.ts";
 import type { RangeQuery } from "../mvcc/rangeQuery.ts";
 import { ReadBudget } from "../mvcc/readBudget.ts";
 import type { RangesToRead } from "../mvcc/readView.ts";
@@ -349,35 +348,6 @@ export class Applier {
   /** The last batch taken was written to the engine. */
   batchWritten(): void {
     this.store.flushed();
-  }
-
-  /**
-   * Starts to hash history up to `revision` (0: the current one).
-   * @throws {EtcdError} for a compacted or future revision.
-   */
-  hash(revision: number, kind?: HashKind): HashRun {
-    return this.store.hash(revision, kind);
-  }
-
-  /**
-   * One bounded step of the work that long deletions have deferred.
-   * @returns whether there is more to do now.
-   */
-  settle(): boolean {
-    return this.store.settle();
-  }
-
-  /**
-   * One bounded step of deleting compacted rows.
-   * @returns true if there is more to do now.
-   */
-  sweep(unitsMax: number): boolean {
-    return this.store.sweep(unitsMax);
-  }
-
-  /** Whether the rows of the last compaction were deleted from the engine. */
-  get compactionSettled(): boolean {
-    return this.store.compactionSettled;
   }
 
   #advance(entry: Entry): boolean {

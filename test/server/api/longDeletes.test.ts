@@ -56,7 +56,7 @@ test("a large deletion returns the deleted keys in several parts", () => {
     assert.equal(call.responses.length, 0, "nothing before all is read");
     // Other requests continue meanwhile.
     long.apply(command.put(`k${steps}`, "later"));
-    long.applier.settle();
+    long.applier.store.settle();
     read.onReady();
     steps++;
   } while (read.hasMore === true);
@@ -87,9 +87,9 @@ test("a large txn responds in parts, and its ranges see only the changes that pr
   const { member, call, read } = served(long.do(txn));
   long.apply(command.put("k7", "later"));
   long.apply(command.compact(long.applier.revision));
-  while (long.applier.settle());
+  while (long.applier.store.settle());
   while (long.applier.unflushedRows > 0) long.flush();
-  while (long.applier.sweep(1_000));
+  while (long.applier.store.sweep(1_000));
   do read.onReady();
   while (read.hasMore === true);
   const want = short.do(txn);
@@ -113,10 +113,10 @@ test("a cancelled or oversized response stops reading and releases the history",
     while (read.hasMore === true);
     const [response] = call.responses;
     assert.ok(response instanceof EtcdError && response.code === code);
-    while (machine.applier.settle());
+    while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
     machine.apply(command.compact(machine.applier.revision));
-    assert.equal(machine.applier.sweep(1), true);
+    assert.equal(machine.applier.store.sweep(1), true);
   }
 });
 
@@ -145,9 +145,9 @@ test("a write with large values or many operations reads a bounded amount in eac
     const { member, call, read } = served(outcome);
     machine.do(command.delete("k", "l"));
     machine.do(command.compact(machine.applier.revision));
-    while (machine.applier.settle());
+    while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
-    while (machine.applier.sweep(1_000));
+    while (machine.applier.store.sweep(1_000));
     machine.flush();
     do read.onReady();
     while (read.hasMore === true);
@@ -183,7 +183,7 @@ test("many small deletions in one txn are treated as one large deletion", () => 
       digits.map((i) => op.delete(`k${i}`, `k${i}a`)),
     ),
   );
-  assert.ok(machine.applier.settle(), "tombstones are left for later turns");
+  assert.ok(machine.applier.store.settle(), "tombstones are left for later turns");
 });
 
 test("values omitted from a response still count towards the step budget", () => {

@@ -72,9 +72,9 @@ function perform(machine: Machine, what: Command | "compact" | "flush" | "restar
   else if (what !== "compact") machine.do(what);
   else {
     machine.do(command.compact(machine.applier.revision));
-    while (machine.applier.settle());
+    while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
-    while (machine.applier.sweep(100));
+    while (machine.applier.store.sweep(100));
     machine.flush();
   }
 }

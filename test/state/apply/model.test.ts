@@ -210,10 +210,10 @@ function step(model: Model, machine: Machine, one: Act, where: string): void {
       machine.restart();
       break;
     case "sweep":
-      machine.applier.sweep(5);
+      machine.applier.store.sweep(5);
       break;
     case "settle":
-      machine.applier.settle();
+      machine.applier.store.settle();
   }
 }
 
