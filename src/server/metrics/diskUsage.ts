@@ -1,7 +1,7 @@
 // Metrics for the space on the file systems of a member's log and store.
 import { statfs } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText, Series } from "./text.ts";
 
 /** A disk that hangs must not prevent the scrape, which then reports the previous values. */
 const measureMsMax = 250;
@@ -52,12 +52,11 @@ export function writeDiskUsage(
 ): void {
   const help = "1 while the member rejects writes because its disk is full.";
   text.gauge("quorlet_disk_full", help, Number(isFull));
-  if (usages.length === 0) return;
   for (const [name, field, what] of [
     ["quorlet_disk_size_bytes", "sizeBytes", "Size of"],
     ["quorlet_disk_available_bytes", "availableBytes", "Free space on"],
   ] as const) {
-    text.family(name, "gauge", `${what} the file system of the log or the store.`);
-    for (const usage of usages) text.sample(name, [["directory", usage.directory]], usage[field]);
+    const series = usages.map((one): Series => [{ directory: one.directory }, one[field]]);
+    text.gauges(name, `${what} the file system of the log or the store.`, series);
   }
 }

@@ -1,11 +1,10 @@
 // Metrics for `quorlet doctor`: the settings, instances and long operations of a member.
 import { remainingMsOf } from "../../base/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
-import type { Operation } from "../../member/store/operations.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import { ownInstance, type PeerInstance } from "../transport/instances.ts";
-import type { MetricsText } from "./text.ts";
+import { byMember, type MetricsText, type Series } from "./text.ts";
 
 /**
  * The settings that make a cluster's behavior depend on which member is the leader or receives a
@@ -42,72 +41,59 @@ export function writeSettings(
   // Where the member has no flag, the setting of the cluster is in force.
   const quota = { ...own.quota, bytes: numbers.quota.bytes };
   const settings = { ...own, quota, autoCompaction: numbers.autoCompaction };
-  const name = "quorlet_setting_info";
-  text.family(name, "gauge", "Settings that should be the same on all members.");
-  for (const [flag, value] of Object.entries(sharedSettings(settings)))
-    text.sample(name, Object.entries({ flag, value: `${value}` }), 1);
+  const values = Object.entries(sharedSettings(settings));
+  const series = values.map(([flag, value]): Series => [{ flag, value: `${value}` }, 1]);
+  text.gauges("quorlet_setting_info", "Settings that should be the same on all members.", series);
 }
 
 export function writeAcceptingPeers(text: MetricsText, { acceptingPeers }: MemberNumbers): void {
-  if (acceptingPeers.size === 0) return;
-  const name = "quorlet_peer_accepts_entries";
-  const help =
-    "On the leader: 0 if a peer has a full or stalled disk, or has not responded or acknowledged missing entries for two election timeouts.";
-  text.family(name, "gauge", help);
-  for (const [id, accepts] of acceptingPeers)
-    text.sample(name, [["peer", id.toString(16)]], Number(accepts));
+  text.gauges(
+    "quorlet_peer_accepts_entries",
+    "On the leader: 0 if a peer has a full or stalled disk, or has not responded or acknowledged missing entries for two election timeouts.",
+    byMember("peer", acceptingPeers).map(([labels, accepts]) => [labels, Number(accepts)]),
+  );
 }
 
 export function writeRecovery(text: MetricsText, { recoveryMethod }: MemberNumbers): void {
   if (recoveryMethod === undefined) return;
-  const name = "quorlet_recovery_info";
-  text.family(name, "gauge", "Present if the history began with a restore or --force-new-cluster.");
-  text.sample(name, [["method", recoveryMethod]], 1);
+  const help = "Present if the history began with a restore or --force-new-cluster.";
+  text.gauge("quorlet_recovery_info", help, 1, { method: recoveryMethod });
 }
 
 export function writeExpiringClients(text: MetricsText, clients: readonly ExpiringClient[]): void {
-  if (clients.length === 0) return;
-  const name = "quorlet_client_certificate_expiry_seconds";
-  text.family(
-    name,
-    "gauge",
+  text.gauges(
+    "quorlet_client_certificate_expiry_seconds",
     "Unix time at which a user's certificate expires or its CA is retired, if that is soon.",
+    clients.map(({ name, expiresMs }) => [{ user: name }, expiresMs / 1_000]),
   );
-  for (const client of clients)
-    text.sample(name, [["user", client.name]], client.expiresMs / 1_000);
 }
 
 /** Prometheus reserves the label `instance`. */
 export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]): void {
   const ageSec = (atMs: number): number => (performance.now() - atMs) / 1_000;
-  const own = "quorlet_instance_age_seconds";
-  text.family(own, "gauge", "Time since this member started. Each start has a random ID.");
-  text.sample(own, [["id", ownInstance.id]], ageSec(ownInstance.startMs));
-  if (peers.length === 0) return;
-  const name = "quorlet_peer_handshake_age_seconds";
-  text.family(name, "gauge", "Time since an instance of a peer dialled this member, if recently.");
-  for (const { peer, instance: id, atMs } of peers)
-    text.sample(name, Object.entries({ peer, id }), ageSec(atMs));
+  const help = "Time since this member started. Each start has a random ID.";
+  const { id, startMs } = ownInstance;
+  text.gauge("quorlet_instance_age_seconds", help, ageSec(startMs), { id });
+  text.gauges(
+    "quorlet_peer_handshake_age_seconds",
+    "Time since an instance of a peer dialled this member, if recently.",
+    peers.map(({ peer, instance, atMs }) => [{ peer, id: instance }, ageSec(atMs)]),
+  );
 }
 
 export function writeOperations(text: MetricsText, { operations, nowMs }: MemberNumbers): void {
-  const write = (name: string, help: string, of: (one: Operation) => number | undefined): void => {
-    const known = operations.filter((one) => one.total > 0 && of(one) !== undefined);
-    if (known.length > 0) text.family(name, "gauge", help);
-    for (const one of known) {
-      const labels = { operation: one.kind, peer: one.peer?.toString(16) ?? "" };
-      text.sample(name, Object.entries(labels), of(one) ?? 0);
-    }
-  };
-  write("quorlet_operation_progress_ratio", "Completed share of a long operation.", (one) =>
-    Math.min(1, one.done / one.total),
-  );
-  write(
+  const shares: Series[] = [];
+  const remaining: Series[] = [];
+  for (const one of operations.filter(({ total }) => total > 0)) {
+    const labels = { operation: one.kind, peer: one.peer?.toString(16) ?? "" };
+    const remainingMs = remainingMsOf(one, nowMs - one.startMs);
+    shares.push([labels, Math.min(1, one.done / one.total)]);
+    if (remainingMs !== undefined) remaining.push([labels, remainingMs / 1_000]);
+  }
+  text.gauges("quorlet_operation_progress_ratio", "Completed share of a long operation.", shares);
+  text.gauges(
     "quorlet_operation_remaining_seconds",
     "Estimated time left of a long operation.",
-    (one) => {
-      const ms = remainingMsOf(one, nowMs - one.startMs);
-      return ms && ms / 1_000;
-    },
+    remaining,
   );
 }

@@ -21,13 +21,9 @@ export function writeFeatures(text: MetricsText, checks: GatedChecks | undefined
     ["StopGRPCServiceOnDefrag", "ALPHA", false],
     ["TxnModeWriteWithSharedBuffer", "BETA", true],
   ] as const;
-  const family = "etcd_server_feature_enabled";
-  text.family(
-    family,
-    "gauge",
+  text.gauges(
+    "etcd_server_feature_enabled",
     "1 if the member behaves as etcd does with this feature gate. Only InitialCorruptCheck and CompactHashCheck can be switched.",
+    gates.map(([name, stage, isOn]) => [{ name, stage }, Number(isOn)]),
   );
-  for (const [name, stage, isOn] of gates) {
-    text.sample(family, Object.entries({ name, stage }), isOn ? 1 : 0);
-  }
 }

@@ -1,36 +1,35 @@
 // Calls by method and outcome, with the names of Prometheus' gRPC middleware.
 import { StatusCode, statusNames } from "../../base/errors.ts";
 import type { GrpcStats, MethodStats } from "../grpc/stats.ts";
-import type { Labels, MetricsText } from "./text.ts";
+import type { Labels, MetricsText, Series } from "./text.ts";
 
 export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
-  const methods = [...stats.methods.values()].map((method) => ({
-    method,
-    labels: labelsOf(method),
-  }));
-  const started = "grpc_server_started_total";
-  text.family(started, "counter", "RPCs started on the server.");
-  for (const { method, labels } of methods) text.sample(started, labels, method.started);
-  const handled = "grpc_server_handled_total";
-  text.family(handled, "counter", "RPCs completed on the server, by status code.");
-  for (const { method, labels } of methods) {
-    for (const [code, name] of statusNames.entries()) {
-      text.sample(handled, [["grpc_code", name], ...labels], method.handled[code] ?? 0);
-    }
-  }
-  const received = "grpc_server_msg_received_total";
-  text.family(received, "counter", "Messages received from clients.");
-  for (const { method, labels } of methods) text.sample(received, labels, method.received);
-  const sent = "grpc_server_msg_sent_total";
-  text.family(sent, "counter", "Messages sent to clients.");
-  for (const { method, labels } of methods) text.sample(sent, labels, method.sent);
+  const methods = [...stats.methods.values()];
+  const count = (name: string, help: string, field: "started" | "received" | "sent"): void =>
+    text.family(
+      name,
+      "counter",
+      help,
+      methods.map((one) => [labelsOf(one), one[field]]),
+    );
+  count("grpc_server_started_total", "RPCs started on the server.", "started");
+  const handled = methods.flatMap((one) =>
+    statusNames.map(
+      (name, code): Series => [{ grpc_code: name, ...labelsOf(one) }, one.handled[code] ?? 0],
+    ),
+  );
+  const help = "RPCs completed on the server, by status code.";
+  text.family("grpc_server_handled_total", "counter", help, handled);
+  count("grpc_server_msg_received_total", "Messages received from clients.", "received");
+  count("grpc_server_msg_sent_total", "Messages sent to clients.", "sent");
   writeStreamFailures(text, stats);
   if (!stats.isTimed) return;
-  const handling = "grpc_server_handling_seconds";
-  text.family(handling, "histogram", "Latency of unary RPCs in seconds.");
-  for (const { method, labels } of methods) {
-    if (method.type === "unary") text.buckets(handling, labels, method.handling);
-  }
+  text.family(
+    "grpc_server_handling_seconds",
+    "histogram",
+    "Latency of unary RPCs in seconds.",
+    methods.filter(({ type }) => type === "unary").map((one) => [labelsOf(one), one.handling]),
+  );
 }
 
 export function writeClients(text: MetricsText, stats: GrpcStats): void {
@@ -41,44 +40,23 @@ export function writeClients(text: MetricsText, stats: GrpcStats): void {
     stats.receivedBytes,
   );
   text.counter(`${bytes}_sent_bytes_total`, "Bytes sent to clients.", stats.sentBytes);
-  if (stats.clients.size === 0) return;
-  const requests = "etcd_server_client_requests_total";
-  text.family(requests, "counter", "Requests by client API version.");
-  for (const { kind, version, calls } of stats.clients.values()) {
-    text.sample(
-      requests,
-      [
-        ["client_api_version", version],
-        ["type", kind],
-      ],
-      calls,
-    );
-  }
+  const requests = [...stats.clients.values()].map(
+    ({ kind, version, calls }): Series => [{ client_api_version: version, type: kind }, calls],
+  );
+  text.counters("etcd_server_client_requests_total", "Requests by client API version.", requests);
 }
 
 /** Streams that ended because a message could not be read or a response was too large. */
 function writeStreamFailures(text: MetricsText, { methods }: GrpcStats): void {
-  const rows = streamApis.flatMap(([path, api]) =>
-    streamFaults.map(([type, code]) => ({
-      type,
-      api,
-      count: methods.get(path)?.handled[code] ?? 0,
-    })),
-  );
-  const failed = rows.filter(({ count }) => count > 0);
-  if (failed.length === 0) return;
-  const name = "etcd_network_server_stream_failures_total";
-  text.family(name, "counter", "Streams that ended with an error.");
-  for (const { type, api, count } of failed) {
-    text.sample(
-      name,
-      [
-        ["API", api],
-        ["Type", type],
-      ],
-      count,
-    );
+  const failures: Series[] = [];
+  for (const [path, api] of streamApis) {
+    for (const [type, code] of streamFaults) {
+      const count = methods.get(path)?.handled[code] ?? 0;
+      if (count > 0) failures.push([{ API: api, Type: type }, count]);
+    }
   }
+  const name = "etcd_network_server_stream_failures_total";
+  text.counters(name, "Streams that ended with an error.", failures);
 }
 
 const streamApis = [
@@ -91,9 +69,5 @@ const streamFaults = [
 ] as const;
 
 function labelsOf({ method, service, type }: MethodStats): Labels {
-  return [
-    ["grpc_method", method],
-    ["grpc_service", service],
-    ["grpc_type", type],
-  ];
+  return { grpc_method: method, grpc_service: service, grpc_type: type };
 }

@@ -10,8 +10,7 @@ export const ownRelease = attempt(
 );
 
 export function writeHost(text: MetricsText, peerCertFile: string | undefined): void {
-  text.family("quorlet_build_info", "gauge", "Release of Quorlet.");
-  text.sample("quorlet_build_info", [["version", ownRelease ?? "unknown"]], 1);
+  text.gauge("quorlet_build_info", "Release of Quorlet.", 1, { version: ownRelease ?? "unknown" });
   text.gauge("quorlet_time_seconds", "The member's clock, in Unix time.", Date.now() / 1_000);
   const expiry =
     peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);

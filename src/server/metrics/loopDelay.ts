@@ -22,11 +22,11 @@ export class LoopDelay {
   write(text: MetricsText): void {
     const name = "quorlet_event_loop_delay_seconds";
     this.#sampler ??= this.#newSampler();
-    text.family(name, "summary", "Event loop delay in seconds since the last scrape.");
+    text.family(name, "summary", "Event loop delay in seconds since the last scrape.", []);
     for (const quantile of [0.5, 0.99, 1]) {
       // Each sample includes the timer's own interval.
       const lateNs = this.#sampler.percentile(quantile * 100) - resolutionMs * 1e6;
-      text.sample(name, [["quantile", `${quantile}`]], Math.max(0, lateNs) / 1e9);
+      text.sample(name, { quantile: `${quantile}` }, Math.max(0, lateNs) / 1e9);
     }
     this.#sampler.reset();
     this.#sampler.enable();

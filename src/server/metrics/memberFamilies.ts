@@ -1,7 +1,6 @@
 // Families about leases, snapshots and the leader's work.
-import type { MemberId } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
-import type { MetricsText } from "./text.ts";
+import { byMember, type MetricsText, type Series } from "./text.ts";
 
 export function writeLeases(text: MetricsText, { counters, renewedLeases }: MemberNumbers): void {
   const { apply } = counters;
@@ -18,69 +17,40 @@ export function writeLeases(text: MetricsText, { counters, renewedLeases }: Memb
   text.counter(expired, "Leases that expired.", apply.leasesExpired);
 }
 
+const snapshotCounts = [
+  ["send_success", "To", "Snapshots that another member has installed.", "sent"],
+  ["send_failures", "To", "Snapshots that another member did not install.", "sendFailures"],
+  ["receive_success", "From", "Snapshots installed from another member.", "received"],
+  ["receive_failures", "From", "Snapshots from another member that failed.", "receiveFailures"],
+] as const;
+
 /** Snapshots between members. */
 export function writeSnapshots(text: MetricsText, { counters, ...numbers }: MemberNumbers): void {
   const { snapshots } = counters;
-  const isReceiving = numbers.receivingFrom !== undefined;
-  const inProgress = "etcd_server_snapshot_apply_in_progress_total";
+  const { sendingTo, receivingFrom } = numbers;
+  const receiving = receivingFrom === undefined ? [] : [receivingFrom];
   text.gauge(
-    inProgress,
+    "etcd_server_snapshot_apply_in_progress_total",
     "1 while a snapshot from another member is being installed.",
-    isReceiving ? 1 : 0,
+    receiving.length,
   );
-  const families = [
-    ["send_success", "To", "Snapshots that another member has installed.", snapshots.sent],
-    [
-      "send_failures",
-      "To",
-      "Snapshots that another member did not install.",
-      snapshots.sendFailures,
-    ],
-    ["receive_success", "From", "Snapshots installed from another member.", snapshots.received],
-    [
-      "receive_failures",
-      "From",
-      "Snapshots from another member that failed.",
-      snapshots.receiveFailures,
-    ],
+  const network = "etcd_network_snapshot";
+  for (const [name, label, help, field] of snapshotCounts)
+    text.counters(`${network}_${name}`, help, byMember(label, snapshots[field]));
+  const directions = [
+    ["send", "To", "sent", sendingTo, snapshots.sendSec],
+    ["receive", "From", "received", receiving, snapshots.receiveSec],
   ] as const;
-  for (const [what, label, help, counts] of families) {
-    writeByPeer(text, {
-      name: `etcd_network_snapshot_${what}`,
-      type: "counter",
-      label,
-      help,
-      counts,
-    });
-  }
-  const inflights = [
-    ["send", "To", "Snapshots that are being sent.", numbers.sendingTo],
-    [
-      "receive",
-      "From",
-      "Snapshots that are being received.",
-      isReceiving ? [numbers.receivingFrom] : [],
-    ],
-  ] as const;
-  for (const [what, label, help, peers] of inflights) {
-    const name = `etcd_network_snapshot_${what}_inflights_total`;
+  for (const [verb, label, participle, peers, known] of directions) {
     // Keep reporting 0 for every peer that was ever involved.
-    const known = what === "send" ? snapshots.sendSec : snapshots.receiveSec;
     const counts = new Map([...known.keys()].map((peer) => [peer, 0]));
-    for (const peer of peers) if (peer !== undefined) counts.set(peer, 1);
-    writeByPeer(text, { name, type: "gauge", label, help, counts });
+    for (const peer of peers) counts.set(peer, 1);
+    const help = `Snapshots that are being ${participle}.`;
+    text.gauges(`${network}_${verb}_inflights_total`, help, byMember(label, counts));
   }
-  const times = [
-    ["send", "To", "Seconds to send a snapshot.", snapshots.sendSec],
-    ["receive", "From", "Seconds to receive a snapshot.", snapshots.receiveSec],
-  ] as const;
-  for (const [what, label, help, histograms] of times) {
-    if (histograms.size === 0) continue;
-    const name = `etcd_network_snapshot_${what}_total_duration_seconds`;
-    text.family(name, "histogram", help);
-    for (const [peer, histogram] of histograms) {
-      text.buckets(name, [[label, peer.toString(16)]], histogram);
-    }
+  for (const [verb, label, , , durations] of directions) {
+    const name = `${network}_${verb}_total_duration_seconds`;
+    text.histograms(name, `Seconds to ${verb} a snapshot.`, byMember(label, durations));
   }
   const backend = "etcd_disk_backend_snapshot_duration_seconds";
   text.histogram(
@@ -98,7 +68,7 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
   text.gauge(
     "etcd_mvcc_db_open_read_transactions",
     "Open read transactions.",
-    numbers.sendingTo.length + numbers.openDownloads,
+    sendingTo.length + numbers.openDownloads,
   );
 }
 
@@ -117,32 +87,10 @@ export function writeDefrag(text: MetricsText, { counters, isDefragmenting }: Me
 export function writeLeader(text: MetricsText, { counters }: MemberNumbers): void {
   const promote = "etcd_server_learner_promote";
   text.counter(`${promote}_successes`, "Learners that this leader promoted.", counters.promotions);
-  if (counters.promoteFailures.size > 0) {
-    text.family(
-      `${promote}_failures`,
-      "counter",
-      "Learners that could not be promoted, by reason.",
-    );
-    for (const [reason, count] of counters.promoteFailures) {
-      text.sample(`${promote}_failures`, [["Reason", reason]], count);
-    }
-  }
+  const failures = [...counters.promoteFailures].map(
+    ([Reason, count]): Series => [{ Reason }, count],
+  );
+  text.counters(`${promote}_failures`, "Learners that could not be promoted, by reason.", failures);
   const late = "etcd_server_heartbeat_send_failures_total";
   text.counter(late, "Heartbeats that the leader sent too late.", counters.lateHeartbeats);
-}
-
-export function writeByPeer(
-  text: MetricsText,
-  family: {
-    readonly name: string;
-    readonly type: "counter" | "gauge";
-    readonly label: string;
-    readonly help: string;
-    readonly counts: ReadonlyMap<MemberId, number>;
-  },
-): void {
-  const { name, type, label, help, counts } = family;
-  if (counts.size === 0) return;
-  text.family(name, type, help);
-  for (const [peer, count] of counts) text.sample(name, [[label, peer.toString(16)]], count);
 }

@@ -9,7 +9,7 @@ import type { GrpcStats } from "../grpc/stats.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
-import type { CountedLink } from "./countedLink.ts";
+import type { CountedLink, PeerCounters } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
 import { type DirectoryUsage, writeDiskUsage } from "./diskUsage.ts";
 import {
@@ -24,20 +24,14 @@ import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import { writeHost } from "./hostFamilies.ts";
 import { LoopDelay } from "./loopDelay.ts";
-import {
-  writeByPeer,
-  writeDefrag,
-  writeLeader,
-  writeLeases,
-  writeSnapshots,
-} from "./memberFamilies.ts";
+import { writeDefrag, writeLeader, writeLeases, writeSnapshots } from "./memberFamilies.ts";
 import { writeMemory } from "./memoryFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
 import { writeQuotas } from "./quotaFamilies.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
-import { type Labels, MetricsText } from "./text.ts";
+import { byMember, MetricsText, type Series } from "./text.ts";
 
 export interface HealthNumbers {
   readonly successes: number;
@@ -120,14 +114,11 @@ export class MetricsPage {
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAcceptingPeers(text, numbers);
     writeAlarms(text, this.#sources.alarms());
-    const receiveFailures = numbers.counters.badFrames;
-    writeByPeer(text, {
-      name: "etcd_network_peer_received_failures_total",
-      type: "counter",
-      label: "From",
-      help: "Frames from peers that could not be decoded.",
-      counts: receiveFailures,
-    });
+    text.counters(
+      "etcd_network_peer_received_failures_total",
+      "Frames from peers that could not be decoded.",
+      byMember("From", numbers.counters.badFrames),
+    );
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
     writeQuorletFamilies(text, numbers);
@@ -137,12 +128,9 @@ export class MetricsPage {
     this.#runtime.write(text);
     this.#scrapes++;
     // `doctor` recognizes a complete page by this metric, so it stays at the end.
-    text.family(
-      "promhttp_metric_handler_requests_total",
-      "counter",
-      "Scrapes of these metrics, by HTTP status.",
-    );
-    text.sample("promhttp_metric_handler_requests_total", [["code", "200"]], this.#scrapes);
+    const scrapes: Series[] = [[{ code: "200" }, this.#scrapes]];
+    const total = "promhttp_metric_handler_requests_total";
+    text.counters(total, "Scrapes of these metrics, by HTTP status.", scrapes);
     const inFlight = "promhttp_metric_handler_requests_in_flight";
     text.gauge(inFlight, "Scrapes in progress, including this one.", 1);
     return text.take();
@@ -152,18 +140,17 @@ export class MetricsPage {
 function writeServer(text: MetricsText, numbers: MemberNumbers, sources: MetricsSources): void {
   const { status, counters } = numbers;
   const server = "etcd_server";
-  const flag = (value: boolean): number => (value ? 1 : 0);
   text.gauge(
     `${server}_has_leader`,
     "1 if the member knows a leader.",
-    flag(status.leader !== noMember),
+    Number(status.leader !== noMember),
   );
   text.gauge(
     `${server}_is_leader`,
     "1 if the member is the leader.",
-    flag(status.role === "leader"),
+    Number(status.role === "leader"),
   );
-  text.gauge(`${server}_is_learner`, "1 if the member is a learner.", flag(status.isLearner));
+  text.gauge(`${server}_is_learner`, "1 if the member is a learner.", Number(status.isLearner));
   text.counter(
     `${server}_leader_changes_seen_total`,
     "Changes of leader that the member has seen.",
@@ -211,34 +198,24 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
   text.counter(`${server}_health_failures`, "Failed /health checks.", sources.health.failures);
   writeChecks(text, sources.health);
   const { etcdVersion, id } = sources;
-  labelled(text, `${server}_version`, "Version that the server reports.", [
-    ["server_version", etcdVersion],
-  ]);
-  labelled(text, `${server}_id`, "ID of the member.", [["server_id", id.toString(16)]]);
-  labelled(text, "etcd_cluster_version", "Version of the cluster.", [
-    ["cluster_version", etcdVersion.replace(/\.\d+$/, "")],
-  ]);
+  const version = { server_version: etcdVersion };
+  text.gauge(`${server}_version`, "Version that the server reports.", 1, version);
+  text.gauge(`${server}_id`, "ID of the member.", 1, { server_id: id.toString(16) });
+  const clusterVersion = { cluster_version: etcdVersion.replace(/\.\d+$/, "") };
+  text.gauge("etcd_cluster_version", "Version of the cluster.", 1, clusterVersion);
 }
 
 function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
-  if (checks.size === 0) return;
-  const rows = [...checks].map(([key, check]) => {
+  const results: Series[] = [];
+  const runs: Series[] = [];
+  for (const [key, { last, successes, errors }] of checks) {
     const [type = "", name = ""] = key.split(" ");
-    const labels: Labels = [
-      ["name", name],
-      ["type", type],
-    ];
-    return { labels, check };
-  });
-  const last = "etcd_server_healthcheck";
-  text.family(last, "gauge", "Result of the last run of each health check.");
-  for (const { labels, check } of rows) text.sample(last, labels, check.last ? 1 : 0);
-  const runs = "etcd_server_healthchecks_total";
-  text.family(runs, "counter", "Runs of each health check, by result.");
-  for (const { labels, check } of rows) {
-    text.sample(runs, [...labels, ["status", "success"]], check.successes);
-    text.sample(runs, [...labels, ["status", "error"]], check.errors);
+    results.push([{ name, type }, Number(last)]);
+    runs.push([{ name, type, status: "success" }, successes]);
+    runs.push([{ name, type, status: "error" }, errors]);
   }
+  text.gauges("etcd_server_healthcheck", "Result of the last run of each health check.", results);
+  text.counters("etcd_server_healthchecks_total", "Runs of each health check, by result.", runs);
 }
 
 function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCounters): void {
@@ -250,15 +227,12 @@ function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCou
     disk.writeSec,
   );
   text.gauge(`${name}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
-  const commit = `${name}_backend_commit_duration_seconds`;
-  text.histogram(commit, "Seconds to write a batch to the store.", counters.storeFlushSec);
-  const write = "etcd_debugging_disk_backend_commit_write_duration_seconds";
-  text.histogram(write, "Seconds to write a batch to the store.", counters.storeFlushSec);
-  text.histogram(
+  for (const commit of [
+    `${name}_backend_commit_duration_seconds`,
+    "etcd_debugging_disk_backend_commit_write_duration_seconds",
     "quorlet_store_flush_seconds",
-    "Seconds to write a batch to the store.",
-    counters.storeFlushSec,
-  );
+  ])
+    text.histogram(commit, "Seconds to write a batch to the store.", counters.storeFlushSec);
 }
 
 function writeStore(text: MetricsText, numbers: MemberNumbers): void {
@@ -320,60 +294,48 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
 
 /** As etcd 3.6: alarms that are off are not there. */
 function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarms"]>): void {
-  if (alarms.length === 0) return;
-  const name = "etcd_debugging_server_alarms";
-  text.family(name, "gauge", "1 for each active alarm.");
-  for (const { memberId, kind } of alarms) {
-    const type = alarmTypes[kind] ?? String(kind);
-    text.sample(
-      name,
-      [
-        ["server_id", memberId.toString(16)],
-        ["alarm_type", type],
-      ],
+  const series = alarms.map(
+    ({ memberId, kind }): Series => [
+      { server_id: memberId.toString(16), alarm_type: alarmTypes[kind] ?? String(kind) },
       1,
-    );
-  }
+    ],
+  );
+  text.gauges("etcd_debugging_server_alarms", "1 for each active alarm.", series);
 }
 
 const alarmTypes: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
 function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
-  const peers = [...link.peers].map(([peer, counters]) => ({
-    peer,
-    counters,
-    hex: peer.toString(16),
-  }));
-  if (peers.length === 0) return;
-  const local = ["Local", id.toString(16)] as const;
+  const links = (of: (counters: PeerCounters, peer: MemberId) => number): Series[] =>
+    Array.from(link.peers, ([peer, counters]) => [
+      { Local: id.toString(16), Remote: peer.toString(16) },
+      of(counters, peer),
+    ]);
   const network = "etcd_network";
-  const active = `${network}_active_peers`;
-  text.family(active, "gauge", "1 for each peer that is connected.");
-  for (const { peer, hex } of peers) {
-    text.sample(active, [local, ["Remote", hex]], link.connected(peer) ? 1 : 0);
-  }
-  const known = `${network}_known_peers`;
-  text.family(known, "gauge", "1 for each peer of the cluster.");
-  for (const { hex } of peers) text.sample(known, [local, ["Remote", hex]], 1);
-  const lost = `${network}_disconnected_peers_total`;
-  text.family(lost, "counter", "Connections to peers that were lost.");
-  for (const { counters, hex } of peers) {
-    text.sample(lost, [local, ["Remote", hex]], counters.disconnects);
-  }
+  const active = links((_, peer) => Number(link.connected(peer)));
+  text.gauges(`${network}_active_peers`, "1 for each peer that is connected.", active);
+  const known = links(() => 1);
+  text.gauges(`${network}_known_peers`, "1 for each peer of the cluster.", known);
+  const lost = links(({ disconnects }) => disconnects);
+  text.counters(
+    `${network}_disconnected_peers_total`,
+    "Connections to peers that were lost.",
+    lost,
+  );
   const rows = [
     ["peer_sent_bytes_total", "To", "Bytes sent to peers.", "sentBytes"],
     ["peer_received_bytes_total", "From", "Bytes received from peers.", "receivedBytes"],
     ["peer_sent_failures_total", "To", "Frames that could not be sent to a peer.", "sendFailures"],
   ] as const;
   for (const [name, label, help, field] of rows) {
-    text.family(`${network}_${name}`, "counter", help);
-    for (const { counters, hex } of peers) {
-      text.sample(`${network}_${name}`, [[label, hex]], counters[field]);
-    }
+    const series = byMember(label, link.peers).map(([labels, one]): Series => [labels, one[field]]);
+    text.counters(`${network}_${name}`, help, series);
   }
-  const trip = `${network}_peer_round_trip_time_seconds`;
-  text.family(trip, "histogram", "Round-trip time from the leader to each peer in seconds.");
-  for (const { counters, hex } of peers) text.buckets(trip, [["To", hex]], counters.roundTripSec);
+  text.histograms(
+    `${network}_peer_round_trip_time_seconds`,
+    "Round-trip time from the leader to each peer in seconds.",
+    byMember("To", link.peers).map(([labels, one]) => [labels, one.roundTripSec]),
+  );
 }
 
 function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
@@ -390,11 +352,11 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Proposals that took at least --warning-unary-request-duration.",
     counters.slowCommands,
   );
-  const slowed = "quorlet_slowed_client";
-  if (numbers.slowedClients.length > 0)
-    text.family(slowed, "gauge", "Clients that were delayed or rejected in the last 30 seconds.");
-  for (const { reason, client } of numbers.slowedClients)
-    text.sample(slowed, Object.entries({ reason, client }), 1);
+  text.gauges(
+    "quorlet_slowed_client",
+    "Clients that were delayed or rejected in the last 30 seconds.",
+    numbers.slowedClients.map(({ reason, client }) => [{ reason, client }, 1]),
+  );
   text.gauge("quorlet_pending_reads", "Pending linearizable reads.", numbers.pendingReads);
   text.gauge(
     "quorlet_unflushed_bytes",
@@ -437,8 +399,4 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Watchers that have not caught up with the current revision.",
     watch.behind,
   );
-}
-
-function labelled(text: MetricsText, name: string, help: string, labels: Labels): void {
-  text.family(name, "gauge", help).sample(name, labels, 1);
 }

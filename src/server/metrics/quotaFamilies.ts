@@ -2,7 +2,7 @@
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { keyText } from "../api/accessFields.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText, Series } from "./text.ts";
 
 const families = [
   [
@@ -28,20 +28,15 @@ export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
   );
   const flood = numbers.leaseFlood();
   if (flood !== undefined) {
-    const name = "quorlet_client_leases";
-    text.family(
-      name,
-      "gauge",
-      "Leases of the client that has most, while space for leases is short.",
-    );
-    text.sample(name, [["client", flood.client]], flood.count);
+    const help = "Leases of the client that has most, while space for leases is short.";
+    text.gauge("quorlet_client_leases", help, flood.count, { client: flood.client });
   }
   const quotas = numbers.prefixQuotas();
   for (const [field, suffix, help] of families) {
-    const name = `quorlet_prefix_quota_${suffix}`;
     const known = quotas.filter((quota) => quota[field] > 0 || suffix.startsWith("used"));
-    if (known.length > 0) text.family(name, "gauge", help);
-    for (const quota of known)
-      text.sample(name, [["prefix", keyText(fromLatin1(quota.prefix))]], quota[field]);
+    const series = known.map(
+      (quota): Series => [{ prefix: keyText(fromLatin1(quota.prefix)) }, quota[field]],
+    );
+    text.gauges(`quorlet_prefix_quota_${suffix}`, help, series);
   }
 }

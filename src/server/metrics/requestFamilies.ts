@@ -3,7 +3,8 @@
 import type { Histogram } from "../../base/histogram.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import type { Labels, MetricsText } from "./text.ts";
+import type { Durations } from "../../state/apply/requestCounters.ts";
+import type { Labels, MetricsText, Series } from "./text.ts";
 
 /** etcd's names of requests, and similar ones for commands that etcd does not have. */
 const commandNames: Readonly<Record<number, string>> = {
@@ -32,33 +33,28 @@ const commandNames: Readonly<Record<number, string>> = {
 const nameOf = (kind: number): string => commandNames[kind] ?? `Command${kind}`;
 
 export function writeApply(text: MetricsText, { counters }: MemberNumbers): void {
-  if (counters.applySec.size === 0) return;
   const name = "etcd_server_apply_duration_seconds";
   const help = "Seconds to apply a command; commands applied together share their time.";
-  text.family(name, "histogram", help);
-  for (const [kind, durations] of counters.applySec) {
-    const op = ["op", nameOf(kind)] as const;
-    writeBySuccess(text, name, [["version", "v3"], op], durations);
-  }
+  const series = [...counters.applySec].flatMap(([kind, durations]) =>
+    bySuccess({ version: "v3", op: nameOf(kind) }, durations),
+  );
+  text.histograms(name, help, series);
 }
 
 export function writeRequests(text: MetricsText, { counters: { requests } }: MemberNumbers): void {
-  const range = "etcd_server_range_duration_seconds";
-  text.family(
-    range,
-    "histogram",
+  text.histograms(
+    "etcd_server_range_duration_seconds",
     "Seconds to read a range outside a transaction, or a part of a stream.",
+    bySuccess({}, requests.rangeReads),
   );
-  writeBySuccess(text, range, [], requests.rangeReads);
   const request = "etcd_server_request_duration_seconds";
   const help =
     "Request latency in seconds; all writes of a batch are timed from the first. Changes to users and roles have the type Auth.";
-  text.family(request, "histogram", help);
-  writeBySuccess(text, request, [["type", "Range"]], requests.ranges);
-  writeBySuccess(text, request, [["type", "ReadonlyTxn"]], requests.readOnlyTxns);
-  for (const [kind, durations] of requests.commands) {
-    writeBySuccess(text, request, [["type", nameOf(kind)]], durations);
-  }
+  text.histograms(request, help, [
+    ...bySuccess({ type: "Range" }, requests.ranges),
+    ...bySuccess({ type: "ReadonlyTxn" }, requests.readOnlyTxns),
+    ...[...requests.commands].flatMap(([kind, one]) => bySuccess({ type: nameOf(kind) }, one)),
+  ]);
   const { turn, event, control, progress } = requests.watchSec;
   const sends = [
     ["watch_stream_duration", "the events of a turn to all watchers", turn],
@@ -72,12 +68,10 @@ export function writeRequests(text: MetricsText, { counters: { requests } }: Mem
   }
 }
 
-function writeBySuccess(
-  text: MetricsText,
-  name: string,
+const bySuccess = (
   labels: Labels,
-  { done, rejected }: { readonly done: Histogram; readonly rejected: Histogram },
-): void {
-  text.buckets(name, [...labels, ["success", "true"]], done);
-  text.buckets(name, [...labels, ["success", "false"]], rejected);
-}
+  { done, rejected }: Pick<Durations, "done" | "rejected">,
+): Series<Histogram>[] => [
+  [{ ...labels, success: "true" }, done],
+  [{ ...labels, success: "false" }, rejected],
+];

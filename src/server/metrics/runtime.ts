@@ -27,15 +27,11 @@ export class Runtime {
 
   write(text: MetricsText): void {
     const heap = getHeapStatistics();
-    text.family("go_info", "gauge", "The runtime: Node, not Go.");
-    text.sample("go_info", [["version", `node${process.version}`]], 1);
-    text.family("etcd_server_go_version", "gauge", "The runtime: Node, not Go.");
-    text.sample("etcd_server_go_version", [["server_go_version", `node${process.version}`]], 1);
-    text.gauge(
-      "go_goroutines",
-      "Handles and requests that keep the event loop alive.",
-      activeCount(),
-    );
+    const [version, help] = [`node${process.version}`, "The runtime: Node, not Go."];
+    text.gauge("go_info", help, 1, { version });
+    text.gauge("etcd_server_go_version", help, 1, { server_go_version: version });
+    const active = process.getActiveResourcesInfo().length;
+    text.gauge("go_goroutines", "Handles and requests that keep the event loop alive.", active);
     text.gauge("go_threads", "Threads of the process.", threadCount());
     const memory: readonly (readonly [name: string, bytes: number])[] = [
       ["alloc", heap.used_heap_size + heap.external_memory],
@@ -60,13 +56,14 @@ export class Runtime {
   #writePauses(text: MetricsText): void {
     const name = "go_gc_duration_seconds";
     const sorted = this.#pausesSec.toSorted((a, b) => a - b);
-    text.family(name, "summary", "Duration of the last 512 garbage collection pauses in seconds.");
+    const help = "Duration of the last 512 garbage collection pauses in seconds.";
+    text.family(name, "summary", help, []);
     for (const quantile of quantiles) {
       const pauseSec = sorted[Math.floor(quantile * (sorted.length - 1))] ?? 0;
-      text.sample(name, [["quantile", `${quantile}`]], pauseSec);
+      text.sample(name, { quantile: `${quantile}` }, pauseSec);
     }
-    text.sample(`${name}_sum`, [], this.#pauseSumSec);
-    text.sample(`${name}_count`, [], this.#pauseCount);
+    text.sample(`${name}_sum`, {}, this.#pauseSumSec);
+    text.sample(`${name}_count`, {}, this.#pauseCount);
   }
 
   #onEntries(entries: readonly PerformanceEntry[]): void {
@@ -78,10 +75,6 @@ export class Runtime {
     }
     this.#lastPauseAtSec = Date.now() / 1000;
   }
-}
-
-function activeCount(): number {
-  return process.getActiveResourcesInfo().length;
 }
 
 function threadCount(): number {

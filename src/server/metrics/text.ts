@@ -3,42 +3,65 @@ import type { Histogram } from "../../base/histogram.ts";
 
 export const metricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 
-export type Labels = readonly (readonly [name: string, value: string])[];
+export type Labels = Readonly<Record<string, string>>;
+export type Series<Value = number> = readonly [labels: Labels, value: Value];
+type FamilyType = "counter" | "gauge" | "histogram" | "summary";
 
 export class MetricsText {
   #text = "";
 
   counter(name: string, help: string, value: number): void {
-    this.family(name, "counter", help).sample(name, [], value);
+    this.family(name, "counter", help, [[{}, value]]);
   }
 
-  gauge(name: string, help: string, value: number): void {
-    this.family(name, "gauge", help).sample(name, [], value);
+  gauge(name: string, help: string, value: number, labels: Labels = {}): void {
+    this.family(name, "gauge", help, [[labels, value]]);
   }
 
-  histogram(name: string, help: string, histogram: Histogram, labels: Labels = []): void {
-    this.family(name, "histogram", help).buckets(name, labels, histogram);
+  histogram(name: string, help: string, histogram: Histogram): void {
+    this.family(name, "histogram", help, [[{}, histogram]]);
   }
 
-  /** Starts a family; its samples must follow. */
-  family(name: string, type: "counter" | "gauge" | "histogram" | "summary", help: string): this {
+  /** This method and the next two omit a family without series. */
+  counters(name: string, help: string, series: readonly Series[]): void {
+    if (series.length > 0) this.family(name, "counter", help, series);
+  }
+
+  gauges(name: string, help: string, series: readonly Series[]): void {
+    if (series.length > 0) this.family(name, "gauge", help, series);
+  }
+
+  histograms(name: string, help: string, series: readonly Series<Histogram>[]): void {
+    if (series.length > 0) this.family(name, "histogram", help, series);
+  }
+
+  family(
+    name: string,
+    type: FamilyType,
+    help: string,
+    series: readonly Series<number | Histogram>[],
+  ): void {
     this.#text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
-    return this;
+    for (const [labels, value] of series) {
+      if (typeof value === "number") this.sample(name, labels, value);
+      else this.#buckets(name, labels, value);
+    }
   }
 
-  sample(name: string, labels: Labels, value: number): this {
+  /** Adds a sample to the last family. */
+  sample(name: string, labels: Labels, value: number): void {
     this.#text += `${name}${labelText(labels)} ${numberText(value)}\n`;
-    return this;
   }
 
-  buckets(name: string, labels: Labels, { bounds, counts, sum }: Histogram): this {
+  #buckets(name: string, labels: Labels, { bounds, counts, sum }: Histogram): void {
     let total = 0;
     for (let i = 0; i < counts.length; i++) {
       total += counts[i] ?? 0;
-      const bound = i < bounds.length ? numberText(bounds[i] ?? 0) : "+Inf";
-      this.sample(`${name}_bucket`, [...labels, ["le", bound]], total);
+      const le = i < bounds.length ? numberText(bounds[i] ?? 0) : "+Inf";
+      this.sample(`${name}_bucket`, { ...labels, le }, total);
     }
-    return this.sample(`${name}_sum`, labels, sum).sample(`${name}_count`, labels, total);
+    this.sample(`${name}_sum`, labels, sum);
+    this.sample(`${name}_count`, labels, total);
   }
 
   /** Returns everything written since the last call. */
@@ -49,10 +72,17 @@ export class MetricsText {
   }
 }
 
+/** One series for each member, with its ID as the label. */
+export function byMember<Value>(
+  label: string,
+  values: ReadonlyMap<bigint, Value>,
+): Series<Value>[] {
+  return Array.from(values, ([id, value]) => [{ [label]: id.toString(16) }, value]);
+}
+
 function labelText(labels: Labels): string {
-  if (labels.length === 0) return "";
-  const parts = labels.map(([name, value]) => `${name}="${escaped(value)}"`);
-  return `{${parts.join(",")}}`;
+  const parts = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
+  return parts.length === 0 ? "" : `{${parts.join(",")}}`;
 }
 
 function escaped(value: string): string {
