@@ -1,7 +1,5 @@
 // Coverage marks: rare states, and pairs of activities that were in progress on one member at once.
-//
-// A run of at least 200 seeds fails if a common mark is never reached. From 1,500 seeds, the rare
-// marks and every fault and crash point in sites.ts must also occur.
+// test/simulator/requiredMarks.ts lists those that a run must reach.
 
 import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
 import type { Applier } from "../state/apply/applier.ts";
@@ -10,7 +8,7 @@ import { backlogShare } from "./features.ts";
 import type { World } from "./world.ts";
 
 /** In the order of their bits. */
-const activities = [
+export const activities = [
   "download",
   "defragment",
   "read",
@@ -22,78 +20,8 @@ const activities = [
 ];
 const snapshotBit = 1 << activities.indexOf("snapshot");
 
-const pairsOf = (names: readonly string[]): readonly string[] =>
+export const pairsOf = (names: readonly string[]): readonly string[] =>
   names.flatMap((first, i) => names.slice(i + 1).map((second) => `${first}+${second}`));
-
-/** Marks that a standard run must reach. */
-export const coverageMarks: readonly string[] = [
-  ...pairsOf(activities.slice(0, -2)),
-  ...["download", "defragment", "compaction"].map((name) => `${name}+noSpace`),
-  "arbiter.handedOver",
-  "download.verified",
-  "download.stalled",
-  "defragment.done",
-  "compaction.physical",
-  "compaction.automatic",
-  "compaction.early",
-  "config.changed",
-  "corruptionCheck.hashed",
-  "fairness.verified",
-  "faultPair",
-  "index.split",
-  "loneClient.distant",
-  "loneClient.slowDisk",
-  "memory.alarm",
-  "memory.backlogFull",
-  "memory.applyPaused",
-  "permission.granted",
-  "permission.denied",
-  "permission.watchCancelled",
-  "prefixQuota.rejected",
-  "prefixQuota.verified",
-  "quota.recovered",
-  "read.fetched",
-  "read.fetchedCompares",
-  "read.fetchedRun",
-  "read.twice",
-  "read.waited",
-  "read.txn",
-  "read.stream",
-  "read.prevKv",
-  "read.compares",
-  "replication.deferred",
-  "replication.steady",
-  "restore.raised",
-  "rollback.detected",
-  "service.largeDeletion",
-  "service.largeExpiry",
-  "service.pausedReader",
-  "service.verified",
-  "time.conflict",
-  "time.raised",
-  "time.recovered",
-  "timer.fired",
-  "usage.verified",
-  "watch.deferredProgress",
-  "watch.evicted",
-  "watch.fragment",
-  "watch.part",
-  "watch.postponed",
-  "watch.turnAwaited",
-  "write.ignoreValue",
-  "write.responseLost",
-  "write.deferredCopy",
-];
-
-/** Marks that only a long run must reach. */
-export const rareMarks: readonly string[] = [
-  ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
-  ...["download", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
-  "compaction.forPrefix",
-  "defragment.automatic",
-  "lease.tooMany",
-  "usage.overtakenByCompaction",
-];
 
 /** Observes one incarnation of a member. */
 export class Coverage {

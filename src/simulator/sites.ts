@@ -1,7 +1,6 @@
 // Named and counted fault injection points. A member can be set to crash the nth time it passes
 // one.
 import type { MemberId } from "../base/brand.ts";
-import { faultKinds, scenarioNames } from "./seedConfig.ts";
 
 /** Steps of a member between which it may die. */
 export const crashSites = [
@@ -26,65 +25,6 @@ export const snapshotSites: readonly CrashSite[] = crashSites.filter((site) =>
   site.startsWith("snapshot."),
 );
 export type CrashSite = (typeof crashSites)[number];
-
-/** What happens beside crashes and the kinds of seedConfig.ts; each is counted under its name. */
-const otherSites = [
-  "network.partitioned",
-  "network.duplicate",
-  "network.loss",
-  "network.reorder",
-  "network.tooLarge",
-  "disk.stall",
-  "disk.fail",
-  "disk.flip",
-  "disk.lost",
-  "disk.misdirected",
-  "disk.store lost",
-  "preVote.on",
-  "partitionAtElection",
-  "disk.logRepair",
-  "disk.rollback",
-  "log.restart",
-  "store.fail",
-  "store.crash within a long deletion",
-  "snapshot.taken",
-  "ticks.checked",
-  "transfer.done",
-  "watch.connect",
-  "watch.past",
-  "watch.future",
-  "watch.stall",
-  "watch.progress",
-  "watch.compacted",
-  "watch.cancel",
-  "watch.leave",
-  "member.addVoter",
-  "member.addLearner",
-  "member.promote",
-  "member.remove",
-  "member.removed",
-  "lock.atOnce",
-  "lock.waited",
-  "lock.expired",
-  "lock.rejected",
-  "lock.pipelined",
-  "lock.repeated",
-  "lock.written",
-  "lock.stopped",
-  "lease.grant",
-  "lease.attach",
-  "lease.renew",
-  "lease.revoke",
-  "lease.abandon",
-];
-
-/** Everything that must have happened in a run of many seeds. */
-export const allSites: readonly string[] = [
-  ...crashSites.map((site) => `crash at ${site}`),
-  ...faultKinds,
-  ...scenarioNames.map((name) => `scenario.${name}`),
-  ...otherSites,
-];
 
 /** Unwinds a member that dies at a site. Members do not catch what they do not know. */
 export class CrashSignal extends Error {

@@ -1,8 +1,7 @@
 // Sums over many seeds, for the closing lines.
 
-import { coverageMarks, rareMarks } from "../../src/simulator/coverage.ts";
 import type { SeedResult } from "../../src/simulator/runSeed.ts";
-import { allSites } from "../../src/simulator/sites.ts";
+import { allSites, coverageMarks, rareMarks } from "./requiredMarks.ts";
 
 /** Seeds of JIT warm-up, which the speed of a long run excludes. */
 const coldSeeds = 1_000;
