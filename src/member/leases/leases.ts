@@ -14,6 +14,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { SortSteps } from "../../base/sortSteps.ts";
+import type { Lessor } from "../../state/lease/lessor.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
@@ -38,7 +39,6 @@ import {
   type TimeToLiveCompletion,
 } from "./leaseRequests.ts";
 import { LeaseTerm } from "./leaseTerm.ts";
-import { LeaseView } from "./leaseView.ts";
 
 /** Time before a silent leader is asked again, as for linearizable reads. */
 const retryMs = 500;
@@ -48,7 +48,6 @@ export class Leases implements LeaseRequests {
   readonly ttlSecMin: number;
   readonly #context: MemberContext;
   readonly #admission: Admission;
-  readonly #view: LeaseView;
   readonly #forwards: LeaseForwards;
   readonly #graceMs: number;
   readonly #waitTicksMax: number;
@@ -73,7 +72,6 @@ export class Leases implements LeaseRequests {
     } = context;
     this.#context = context;
     this.#admission = admission;
-    this.#view = new LeaseView(context);
     const send = (to: MemberId, frame: Uint8Array): boolean => ports.link.send(to, frame);
     this.#forwards = new LeaseForwards({ incarnation, send });
     this.ttlSecMin = leaseTtlSecMinOf(timing);
@@ -96,8 +94,12 @@ export class Leases implements LeaseRequests {
     return this.#renewedCount;
   }
 
+  get #lessor(): Lessor {
+    return this.#context.state.current.lessor;
+  }
+
   renew(id: LeaseId, sink: RenewSink): void {
-    const { revision } = this.#view;
+    const { revision } = this.#context.state.current;
     const ttlSec = this.#renewImmediately(id);
     if (ttlSec !== undefined) sink.onRenewed(id, { ttlSec, revision });
     else
@@ -124,25 +126,25 @@ export class Leases implements LeaseRequests {
   }
 
   exists(id: LeaseId): boolean {
-    return this.#view.lessor.exists(id);
+    return this.#lessor.exists(id);
   }
 
   hasManyKeys(id: LeaseId): boolean {
-    return this.#view.lessor.keyCountOf(id) > listedPerStepMax;
+    return this.#lessor.keyCountOf(id) > listedPerStepMax;
   }
 
   list(): readonly LeaseId[] {
-    const ids = Array.from(this.#view.lessor.all(), ({ id }) => id);
+    const ids = Array.from(this.#lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
     return counted === undefined ? ids : ids.sort((a, b) => counted.endMs(a) - counted.endMs(b));
   }
 
   longList(): (() => SortSteps<LeaseEnd>) | undefined {
-    return this.#view.lessor.count > listedPerStepMax ? () => this.#sortedByEnd() : undefined;
+    return this.#lessor.count > listedPerStepMax ? () => this.#sortedByEnd() : undefined;
   }
 
   #sortedByEnd(): SortSteps<LeaseEnd> {
-    const ids = Array.from(this.#view.lessor.all(), ({ id }) => id);
+    const ids = Array.from(this.#lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
     const at = (i: number): LeaseEnd => {
       const id = ids[i] ?? unreachable("a lease that was counted");
@@ -153,11 +155,10 @@ export class Leases implements LeaseRequests {
 
   pickId(): LeaseId {
     const { random } = this.#context.ports;
-    const view = this.#view;
     for (;;) {
       const high = BigInt(random.integer(2 ** 31));
       const id = LeaseId((high << 32n) | BigInt(random.integer(2 ** 32)));
-      if (id !== noLease && !view.lessor.exists(id)) return id;
+      if (id !== noLease && !this.exists(id)) return id;
     }
   }
 
@@ -240,21 +241,23 @@ export class Leases implements LeaseRequests {
    * role has changed.
    */
   #leadership(): LeaseTerm | undefined {
-    const view = this.#view;
-    const term = view.ledTerm;
+    const { raft, state } = this.#context;
+    // Once an entry of its term is applied, a leader knows all decisions of earlier leaders.
+    const isInformed = raft.role === "leader" && state.current.appliedTerm === raft.term;
+    const term = isInformed ? raft.term : undefined;
     const counted = this.#leaderTermState;
-    if (counted?.term === term && (counted === undefined || counted.lessor === view.lessor)) {
+    if (counted?.term === term && (counted === undefined || counted.lessor === this.#lessor)) {
       return counted;
     }
     this.#endTerm();
     if (term === undefined || this.#isStopped) return undefined;
     this.#leaderTermState = new LeaseTerm({
       term,
-      lessor: view.lessor,
+      lessor: this.#lessor,
       clock: this.#context.ports.clock,
       timing: this.#context.settings.timing,
       checkpointPeriodSec: this.#context.settings.leaseCheckpointSec,
-      applied: () => view.applied,
+      applied: () => state.current.applied,
       propose: this.#admission.propose,
       onSettled: () => this.#unpark(),
       onExpired: this.#context.ports.onLeaseExpired,
@@ -291,7 +294,7 @@ export class Leases implements LeaseRequests {
     const { waitingRequests } = this.#context.limits;
     const countMax = query.kind === "renew" ? waitingRequests : waitingRequests / 2;
     if (this.#isStopped) rejectLocal(query, errStopped);
-    else if (this.#view.isRepairing) rejectLocal(query, errNoLeader);
+    else if (this.#context.raft.isRepairing) rejectLocal(query, errNoLeader);
     else if (this.#count >= countMax) rejectLocal(query, errTooManyRequests);
     else {
       this.#count++;
@@ -308,7 +311,7 @@ export class Leases implements LeaseRequests {
         if (respond.ttlSec < 0) return completion.onResponse(respond);
         // Read the keys from the local state once it is as new as the leader's response.
         const onReady = (): void => {
-          const { lessor } = this.#view;
+          const lessor = this.#lessor;
           if (this.hasManyKeys(id)) {
             completion.onResponse({ ...respond, manyKeys: () => this.#manyKeysOf(id) });
           } else completion.onResponse({ ...respond, keys: lessor.keysOf(id).map(fromLatin1) });
@@ -376,9 +379,7 @@ export class Leases implements LeaseRequests {
   }
 
   #unpark(): void {
-    const parked = this.#waitingRenewals;
-    this.#waitingRenewals = [];
-    for (const query of parked) this.#collectAgain(query);
+    for (const query of this.#waitingRenewals.splice(0)) this.#collectAgain(query);
   }
 
   #forward(): void {
@@ -429,7 +430,7 @@ export class Leases implements LeaseRequests {
   }
 
   #checkLeaderChange(): void {
-    const { leader, term } = this.#view;
+    const { leader, term } = this.#context.raft;
     if (leader === this.#leader && term === this.#leaderTerm) return;
     this.#leader = leader;
     this.#leaderTerm = term;
@@ -444,10 +445,10 @@ export class Leases implements LeaseRequests {
   }
 
   #manyKeysOf(id: LeaseId): SortSteps<string> {
-    const view = this.#view;
-    const release = view.hold();
+    const { store } = this.#context.state.current;
+    const release = store.hold(store.revision);
     const order = (a: string, b: string): number => (a < b ? -1 : 1);
-    return new SortSteps({ ...view.lessor.listOf(id), order, release });
+    return new SortSteps({ ...this.#lessor.listOf(id), order, release });
   }
 
   #dropTimedOut(queries: readonly LeaseQuery[]): LeaseQuery[] {

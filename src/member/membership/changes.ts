@@ -11,7 +11,6 @@ import {
   errTooManyRequests,
   errUnhealthy,
 } from "../../base/errors.ts";
-import type { MembershipChange } from "../../raft/membership.ts";
 import type { BatchOrigin } from "../../state/apply/command.ts";
 import { encodeContext } from "../../state/apply/memberRecord.ts";
 import type { MemberContext } from "../context.ts";
@@ -158,10 +157,8 @@ export class Changes {
   }
 
   rejectAll(error: EtcdError): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
     this.#isRequested = false;
-    for (const { completion } of waiting) completion.onRejected(error);
+    for (const { completion } of this.#waiting.splice(0)) completion.onRejected(error);
   }
 
   get #tick(): number {
@@ -201,7 +198,10 @@ export class Changes {
     const origin = { member: from, ...number };
     const result =
       rejection === undefined
-        ? raft.proposeMembership(changeOf(request), contextOf({ request, origin }))
+        ? raft.proposeMembership(
+            { kind: request.kind, id: request.id },
+            contextOf({ request, origin }),
+          )
         : "rejected";
     if (result === "accepted") {
       this.#inbox.delete(from);
@@ -299,10 +299,6 @@ export class Changes {
   #timeoutError({ createdTick }: Waiting): EtcdError {
     return createdTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
   }
-}
-
-function changeOf(request: ChangeRequest): MembershipChange {
-  return { kind: request.kind, id: request.id };
 }
 
 /** Without a request, the change is the leader's own. */

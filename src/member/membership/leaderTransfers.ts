@@ -84,9 +84,7 @@ export class Transfers {
   }
 
   rejectAll(error: EtcdError): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const { completion } of waiting) completion.onRejected(error);
+    for (const { completion } of this.#waiting.splice(0)) completion.onRejected(error);
   }
 
   #notifyNewLeader(): void {

@@ -125,15 +125,13 @@ export class SnapshotReceiver {
     this.#end = frame;
   }
 
-  /** @returns whether there is more to do now. */
-  turn(): boolean {
+  turn(): void {
     if (this.#step === "building") {
       if (this.state.sortIfDue()) this.#ports.wake();
       else if (this.#rowsToIndex.length > 0) this.#index();
       else if (!this.#isAdding) this.#build();
     }
     if (this.#isAckDue) this.#ack();
-    return false;
   }
 
   tick(): void {

@@ -223,9 +223,8 @@ export class SnapshotTransfers {
   }
 
   #abort(sender: SnapshotSender): void {
-    const { peer, transfer } = sender;
     this.#close(sender);
-    this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
+    this.#send(sender.peer, { kind: "abort", transfer: sender.transfer });
   }
 
   /** @returns the seconds since the start of the transfer. */
@@ -263,7 +262,7 @@ export class SnapshotTransfers {
         why: end.reason,
       },
     );
-    this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
+    this.#send(peer, { kind: "abort", transfer });
     return true;
   }
 
@@ -279,9 +278,10 @@ export class SnapshotTransfers {
     const { raft } = this.#context;
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
     else if (raft.status().commit >= offer.meta.index) this.#acknowledgeDone(from, transfer);
-    else if (!this.#mayLead(from, offer)) this.#reject(from, { transfer, reason: Rejection.stale });
+    else if (!this.#mayLead(from, offer))
+      this.#send(from, { kind: "refuse", transfer, reason: Rejection.stale });
     else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
-      this.#reject(from, { transfer, reason: Rejection.busy });
+      this.#send(from, { kind: "refuse", transfer, reason: Rejection.busy });
     } else this.#begin(from, offer);
   }
 
@@ -299,7 +299,7 @@ export class SnapshotTransfers {
     if (isError(incoming)) {
       const message = "cannot build a store from a snapshot";
       this.#context.rateLimitedLog.warn(message, message, { why: incoming.message });
-      this.#reject(from, { transfer: offer.transfer, reason: Rejection.failed });
+      this.#send(from, { kind: "refuse", transfer: offer.transfer, reason: Rejection.failed });
       return;
     }
     const send = (frame: Uint8Array): boolean => link.send(from, frame);
@@ -325,7 +325,7 @@ export class SnapshotTransfers {
       this.#lastCompletedTransfer.transfer === transfer
     ) {
       this.#acknowledgeDone(from, transfer);
-    } else this.#reject(from, { transfer, reason: Rejection.unknown });
+    } else this.#send(from, { kind: "refuse", transfer, reason: Rejection.unknown });
   }
 
   #isReceiving(from: MemberId, transfer: number): boolean {
@@ -380,11 +380,10 @@ export class SnapshotTransfers {
   }
 
   #acknowledgeDone(from: MemberId, transfer: number): void {
-    const ack = { kind: "ack", transfer, next: 0, nextExpected: 0, done: true } as const;
-    this.#context.ports.link.send(from, encodeSnapshotFrame(ack));
+    this.#send(from, { kind: "ack", transfer, next: 0, nextExpected: 0, done: true });
   }
 
-  #reject(from: MemberId, { transfer, reason }: { transfer: number; reason: Rejection }): void {
-    this.#context.ports.link.send(from, encodeSnapshotFrame({ kind: "refuse", transfer, reason }));
+  #send(to: MemberId, frame: Exclude<SnapshotFrame, { kind: "chunk" }>): void {
+    this.#context.ports.link.send(to, encodeSnapshotFrame(frame));
   }
 }

@@ -1,5 +1,7 @@
 // Tracks whether the disk is full. A member keeps running on a full disk, because reads need no space and
 // the rest of the log's last segment is enough for votes. It rejects writes until there is space again.
+
+import { totalBytes } from "../../base/bytes.ts";
 import type { Log } from "../../base/ports.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 
@@ -24,8 +26,7 @@ export class DiskSpace {
   /** Whether there is still space for these entries from another member. */
   accepts(datas: readonly Uint8Array[]): boolean {
     if (!this.isFull || datas.length === 0) return true;
-    const bytes = datas.reduce((sum, { length }) => sum + length, 0);
-    return this.#parts.raftLog.hasSpace(bytes);
+    return this.#parts.raftLog.hasSpace(totalBytes(datas));
   }
 
   /** @returns the new condition of the disk, if it has changed. */

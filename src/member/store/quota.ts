@@ -69,7 +69,7 @@ export class Quota {
   /** Whether the alarm is from an earlier quota, while there is none now. */
   #isAlarmOutdated: boolean;
   /** Rejections that wait until the alarm is active, so that the rejected clients can see it. */
-  #rejected: (() => void)[] = [];
+  readonly #rejected: (() => void)[] = [];
 
   constructor(settings: QuotaSettings, parts: QuotaParts) {
     this.#settings = settings;
@@ -136,9 +136,7 @@ export class Quota {
 
   /** Called when the member stops. */
   rejectAll(): void {
-    const rejected = this.#rejected;
-    this.#rejected = [];
-    for (const reject of rejected) reject();
+    for (const reject of this.#rejected.splice(0)) reject();
   }
 
   get #hasQuota(): boolean {
