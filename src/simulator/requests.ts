@@ -18,6 +18,7 @@ import {
 } from "../protocol/proto/kv.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { CommandKind } from "../state/apply/command.ts";
+import { requestFor } from "../state/apply/range.ts";
 import { type Action, type Guard, isOldList, keysFrom, keysTo, markerKey } from "./operation.ts";
 
 export interface WriteRequest {
@@ -93,19 +94,8 @@ function rangeRequest(key: string, revision = 0): RangeRequest {
 
 /** Spelled out, here and below: an object with a spread in it has a shape of its own, which is slow. */
 export const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): RangeRequest => ({
-  key,
-  rangeEnd,
-  limit: 0,
+  ...requestFor({ key, rangeEnd }),
   revision,
-  sortOrder: 0,
-  sortTarget: 0,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
 });
 
 /** All keys of the load, ascending. */

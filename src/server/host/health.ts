@@ -4,8 +4,9 @@
 import { noMember } from "../../base/brand.ts";
 import { EtcdError, errTimeout } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
-import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
+import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
+import { requestFor } from "../../state/apply/range.ts";
 import { internalCaller } from "../../state/auth/access.ts";
 import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
 import type { Page } from "../gateway/server.ts";
@@ -43,19 +44,10 @@ type Check = (source: HealthSource, done: CheckDone) => void;
 const textFields: Fields = [["Content-Type", "text/plain; charset=utf-8"]];
 /** The cheapest range: one key without its value. */
 const anyKey: RangeRequest = {
-  key: new Uint8Array(1),
-  rangeEnd: new Uint8Array(1),
+  ...requestFor({ key: new Uint8Array(1), rangeEnd: new Uint8Array(1) }),
   limit: 1,
-  revision: 0,
-  sortOrder: SortOrder.none,
-  sortTarget: SortTarget.key,
   serializable: true,
   keysOnly: true,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
 };
 
 const serializableRead: Check = ({ member }, done) => {

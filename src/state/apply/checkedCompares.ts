@@ -9,12 +9,13 @@
 // - Otherwise, or if the results exceeded 256 KiB, the whole compare is evaluated at once.
 
 import { fromLatin1 } from "../../base/bytes.ts";
+import { contains } from "../../base/intervals.ts";
 import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, TxnRequest } from "../../protocol/proto/kv.ts";
 import { intervalOf } from "../auth/keySet.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
-import { comparesOf, holds, holdsFor, holdsForNone, isWithin } from "./compare.ts";
+import { comparesOf, holds, holdsFor, holdsForNone } from "./compare.ts";
 
 /** After more changes than this, the index is searched for changed keys instead of the history. */
 export const changedRowsMax = 16_384;
@@ -49,7 +50,7 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
 function holdsForKeys(store: Store, guard: Compare, keys: Iterable<string>): boolean {
   const interval = intervalOf(guard);
   for (const key of keys) {
-    const version = isWithin(key, interval) ? store.read.version(fromLatin1(key)) : undefined;
+    const version = contains(interval, key) ? store.read.version(fromLatin1(key)) : undefined;
     if (version !== undefined && !holdsFor(store, guard, version)) return false;
   }
   return true;

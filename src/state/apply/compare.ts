@@ -2,7 +2,6 @@
 
 import { noLease } from "../../base/brand.ts";
 import { compareBytes, emptyBytes } from "../../base/bytes.ts";
-import type { Interval } from "../../base/rangeTree.ts";
 import type { Task } from "../../base/task.ts";
 import {
   type Compare,
@@ -16,6 +15,7 @@ import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
+import { requestFor } from "./range.ts";
 
 /** Whether all compares hold in the present state; true without any. */
 export function allHold(store: Store, guards: readonly Compare[]): boolean {
@@ -128,27 +128,7 @@ export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonl
 
 /** The keys whose rows the compares of a txn read, for `StateReader.wantRows`. */
 export const comparedRanges = (request: TxnRequest): readonly RangeRequest[] =>
-  comparesOf(request).filter(readsRows).map(rangeOf);
-
-/** The present state of the keys that a compare covers. */
-const rangeOf = ({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): RangeRequest => ({
-  key,
-  rangeEnd,
-  limit: 0,
-  revision: 0,
-  sortOrder: 0,
-  sortTarget: 0,
-  serializable: false,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-});
-
-export const isWithin = (key: string, { from, to }: Interval): boolean =>
-  key >= from && (to === undefined || key < to);
+  comparesOf(request).filter(readsRows).map(requestFor);
 
 /** The operand; 0 if it does not fit the target. */
 function numberOperand({ target, operand }: Compare): number {

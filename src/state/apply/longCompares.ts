@@ -2,6 +2,7 @@
 // present state and first checks the keys that were put since the last one, so it holds no revision.
 
 import { fromLatin1 } from "../../base/bytes.ts";
+import { contains } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { CompareResult, CompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
@@ -10,7 +11,7 @@ import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { ListRow, RowCursor, StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
-import { comparesOf, holdsFor, holdsForRow, isWithin, readsRows } from "./compare.ts";
+import { comparesOf, holdsFor, holdsForRow, readsRows } from "./compare.ts";
 import type { ReadBounds } from "./readBounds.ts";
 
 /** This many rows are compared at once, whatever their size. */
@@ -176,7 +177,7 @@ class Scan {
   }
 
   onPut(key: string): void {
-    if (!isWithin(key, this.#interval)) return;
+    if (!contains(this.#interval, key)) return;
     const version = this.#store.read.version(fromLatin1(key));
     if (version === undefined || holdsFor(this.#store, this.#guard, version))
       this.#failedKeys.delete(key);

@@ -58,17 +58,13 @@ export function encodeContext({ origin, members }: ChangeContext): Uint8Array {
 
 /** @returns undefined for invalid bytes. */
 export function decodeContext(bytes: Uint8Array): ChangeContext | undefined {
-  const reader = new RecordReader(bytes);
-  try {
+  return readWhole(bytes, (reader) => {
     if (reader.uint(1) !== version) return undefined;
     const member = reader.id();
     const origin = { member, incarnation: reader.uint(6), sequence: reader.uint(6) };
     const members = Array.from({ length: reader.uint(1) }, () => reader.attributes());
-    return reader.atEnd ? { origin: member === noMember ? undefined : origin, members } : undefined;
-  } catch (error) {
-    if (isRangeError(error)) return undefined;
-    throw error;
-  }
+    return { origin: member === noMember ? undefined : origin, members };
+  });
 }
 
 export function encodeAttributes(member: MemberAttributes): Uint8Array {
@@ -81,10 +77,15 @@ export function encodeAttributes(member: MemberAttributes): Uint8Array {
 
 /** @returns undefined for invalid bytes. */
 export function decodeAttributes(bytes: Uint8Array): MemberAttributes | undefined {
+  return readWhole(bytes, (reader) => reader.attributes());
+}
+
+/** @returns undefined if the record is truncated or has bytes after its end. */
+function readWhole<T>(bytes: Uint8Array, read: (reader: RecordReader) => T): T | undefined {
   const reader = new RecordReader(bytes);
   try {
-    const member = reader.attributes();
-    return reader.atEnd ? member : undefined;
+    const record = read(reader);
+    return reader.atEnd ? record : undefined;
   } catch (error) {
     if (isRangeError(error)) return undefined;
     throw error;

@@ -78,11 +78,6 @@ export interface TxnOutcome {
 
 export type OpOutcome = RangeOutcome | PutOutcome | DeleteRangeOutcome | TxnOutcome;
 
-export interface CompactResult {
-  readonly kind: "compact";
-  readonly revision: Revision;
-}
-
 export interface LeaseGrantResult {
   readonly kind: "leaseGrant";
   readonly revision: Revision;
@@ -103,23 +98,11 @@ export interface LeaseCommandResult {
   readonly inTerm: boolean;
 }
 
-/** The member's name and client URLs were stored. */
-export interface MemberPublishedResult {
-  readonly kind: "memberPublished";
-  readonly revision: Revision;
-}
-
 export interface AlarmResult {
   readonly kind: "alarm";
   readonly revision: Revision;
   /** The alarms that were raised, removed or requested. */
   readonly alarms: readonly AlarmRecord[];
-}
-
-/** The downgrade was started or cancelled, or would be possible. */
-export interface DowngradeResult {
-  readonly kind: "downgrade";
-  readonly revision: Revision;
 }
 
 /** Users, roles or tokens were changed. */
@@ -132,7 +115,7 @@ export interface AuthResult {
 
 /** A command without a result of its own was applied. */
 export interface DoneResult {
-  readonly kind: "done";
+  readonly kind: "done" | "compact" | "memberPublished" | "downgrade";
   readonly revision: Revision;
 }
 
@@ -146,14 +129,11 @@ export type Outcome =
   | PutOutcome
   | DeleteRangeOutcome
   | TxnOutcome
-  | CompactResult
   | LeaseGrantResult
   | LeaseRevokeResult
   | LeaseCommandResult
-  | MemberPublishedResult
   | AlarmResult
   | AuthResult
-  | DowngradeResult
   | DoneResult
   | RejectedResult;
 

@@ -18,3 +18,23 @@ export function range(
   const { rows, more, count } = store.read.range(request, responseBytes);
   return { kind: "range", revision: store.revision, rows, more, count };
 }
+
+/** A request for the keys of the range, without any option. */
+export const requestFor = ({
+  key,
+  rangeEnd,
+}: Pick<RangeRequest, "key" | "rangeEnd">): RangeRequest => ({
+  key,
+  rangeEnd,
+  limit: 0,
+  revision: 0,
+  sortOrder: 0,
+  sortTarget: 0,
+  serializable: false,
+  keysOnly: false,
+  countOnly: false,
+  minModRevision: 0,
+  maxModRevision: 0,
+  minCreateRevision: 0,
+  maxCreateRevision: 0,
+});
