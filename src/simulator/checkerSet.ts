@@ -9,7 +9,7 @@ import type { LogWrite, RaftLog } from "../storage/wal/log.ts";
 import { changesAt } from "./changes.ts";
 import { Committed, type MembershipParts } from "./checkers/committed.ts";
 import { checkCopies } from "./checkers/copies.ts";
-import { DurabilityChecker } from "./checkers/durability.ts";
+import { checkSent } from "./checkers/durability.ts";
 import { EqualState } from "./checkers/equalState.ts";
 import { History } from "./checkers/history.ts";
 import { HistoryIdChecker } from "./checkers/historyId.ts";
@@ -51,7 +51,6 @@ export class CheckerSet {
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
   readonly #committed: Committed;
-  readonly #durability: DurabilityChecker;
   readonly #quotaLimits = new QuotaLimits();
   readonly #equalState = new EqualState();
   readonly #historyId = new HistoryIdChecker();
@@ -80,7 +79,6 @@ export class CheckerSet {
     this.watches = new WatchChecker(this.history);
     this.#disks = disks;
     this.#committed = new Committed(disks, membership);
-    this.#durability = new DurabilityChecker(disks);
   }
 
   /** Every member has applied all that is committed. */
@@ -145,7 +143,7 @@ export class CheckerSet {
   }
 
   onSend(from: MemberId, to: MemberId, bytes: Uint8Array): void {
-    this.#durability.onSend(from, to, bytes);
+    checkSent(from, to, bytes, this.#disks.get(from));
   }
 
   onRollback(id: MemberId): void {

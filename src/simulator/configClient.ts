@@ -8,7 +8,7 @@ import type { History } from "./checkers/history.ts";
 import { checkQuotaUse } from "./checkers/quotas.ts";
 import { keysFrom } from "./operation.ts";
 import type { SimMember } from "./simMember.ts";
-import type { World } from "./world.ts";
+import { anyOf, type World } from "./world.ts";
 
 /** Only the workload expects rejections. The other prefixes are those of leases, locks and users. */
 const tightPrefixes = [keysFrom, `${keysFrom}0`, `${keysFrom}1`];
@@ -39,8 +39,8 @@ export class ConfigClient {
     const { queue, random, config } = this.#world;
     if (config.features.configUs === 0) return;
     queue.after(this.#isRunning ? 1 + random.integer(2 * config.features.configUs) : liftUs, () => {
-      const member = this.#pick(this.#members);
-      member?.later(0, () => member.withService((service) => this.#act(member, service)));
+      const member = anyOf(this.#world, this.#members);
+      member.request((service) => this.#act(member, service));
       this.begin();
     });
   }
@@ -71,15 +71,15 @@ export class ConfigClient {
       // The other clients expect NOSPACE only with this feature.
       "storage-quota": quotaBytes > 0 ? ["", `${quotaBytes}B`, `${2 * quotaBytes}B`] : [""],
     };
-    const [name = "", texts = []] = this.#pick(Object.entries(choices)) ?? [];
-    const body = settingRequest.encode(new Writer(), { name, text: this.#pick(texts) ?? "" });
+    const [name, texts] = anyOf(this.#world, Object.entries(choices));
+    const body = settingRequest.encode(new Writer(), { name, text: anyOf(this.#world, texts) });
     this.#propose(service, CommandKind.setting, body);
   }
 
   #changeQuota(service: MemberService): void {
     const { random } = this.#world;
     const isTight = !random.oneIn(3);
-    const prefix = this.#pick(isTight ? tightPrefixes : loosePrefixes) ?? "";
+    const prefix = anyOf(this.#world, isTight ? tightPrefixes : loosePrefixes);
     if (random.oneIn(5)) this.#setQuota(service, prefix, 0, 0);
     else if (!isTight) this.#setQuota(service, prefix, looseBytes, QuotaLimit.none);
     else this.#setQuota(service, prefix, 1_000 << random.integer(8), 1 + random.integer(8));
@@ -99,9 +99,5 @@ export class ConfigClient {
       onResult: () => service.as(internalCaller).propose(kind, body, completion),
       onRejected: completion.onRejected,
     });
-  }
-
-  #pick<T>(values: readonly T[]): T | undefined {
-    return values[this.#world.random.integer(values.length)];
   }
 }

@@ -5,7 +5,7 @@ import type { LogIndex, MemberId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Entry, InitialState, Membership, RepairFloor, SnapshotMeta } from "../raft/types.ts";
-import { type Engine, type EngineRow, Table } from "../storage/engine.ts";
+import { type Engine, Table, type TableRow } from "../storage/engine.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { MemoryBackend } from "../storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../storage/memory/memoryEngine.ts";
@@ -50,15 +50,13 @@ const stallFactor = 100;
 const delayUsMax = 15_000_000;
 const storePollUs = 100_000;
 
-type TableRows = readonly (EngineRow & { readonly table: Table })[];
-
 export class SimDisk {
   readonly #parts: DiskParts;
   readonly #store: LogStore;
   #config: DiskConfig;
   #backend: MemoryBackend;
   #isStoreLost = false;
-  #preloaded: TableRows = [];
+  #preloaded: readonly TableRow[] = [];
   /** When the last save so far will be durable. */
   #lastSyncEndsAtUs = 0;
   /** When the store will have done the slowest of what it was given. */
@@ -85,7 +83,7 @@ export class SimDisk {
    * Puts rows into the store before the first start. They survive the loss of the store: the log of a
    * real restore starts after its rows, so a member gets them back from a leader before it votes.
    */
-  preload(puts: TableRows): void {
+  preload(puts: readonly TableRow[]): void {
     this.#preloaded = puts;
     this.#backend.engine.adopt(engineWith(puts));
   }
@@ -97,12 +95,7 @@ export class SimDisk {
 
   /** Rows of keys that the store holds. */
   get storedRows(): number {
-    let count = 0;
-    this.#backend.engine.scan({ table: Table.key, from: emptyBytes }, () => {
-      count++;
-      return true;
-    });
-    return count;
+    return this.#backend.engine.rowCount(Table.key);
   }
 
   /** Log and store as the next incarnation of the member finds them. */
@@ -325,13 +318,13 @@ export class SimDisk {
 }
 
 function copyOf(engine: Engine): MemoryEngine {
-  const puts: (EngineRow & { readonly table: Table })[] = [];
+  const puts: TableRow[] = [];
   for (const table of Object.values(Table))
     engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);
   return engineWith(puts);
 }
 
-function engineWith(puts: readonly (EngineRow & { readonly table: Table })[]): MemoryEngine {
+function engineWith(puts: readonly TableRow[]): MemoryEngine {
   const engine = new MemoryEngine({ defer: (run) => run() });
   engine.submit({ puts, deletes: [] }, () => {});
   return engine;

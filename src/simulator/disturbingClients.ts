@@ -132,10 +132,8 @@ export class DisturbingClients {
   }
 
   #withKv(member: SimMember, act: (service: MemberService, kv: KvService) => void): void {
-    member.later(0, () =>
-      member.withService((service) =>
-        act(service, new KvService(service, new Headers(service), new Writer())),
-      ),
+    member.request((service) =>
+      act(service, new KvService(service, new Headers(service), new Writer())),
     );
   }
 }

@@ -5,7 +5,7 @@ import { PartialFaults } from "./partialFaults.ts";
 import { type FaultKind, faultKinds } from "./seedConfig.ts";
 import type { SimMember } from "./simMember.ts";
 import { crashSites, snapshotSites } from "./sites.ts";
-import type { World } from "./world.ts";
+import { anyOf, type World } from "./world.ts";
 
 /** A member that is armed to crash at a site does so within this many hits. */
 const hitsMax = 30;
@@ -146,16 +146,10 @@ export class Faults {
 
   #inject(kind: FaultKind): void {
     const { trace, sites } = this.#world;
-    const member = this.#anyMember();
+    const member = anyOf(this.#world, this.#members);
     if (trace.on) trace.line(`fault ${kind} (m${member.id})`);
     sites.count(kind);
     this.#injectors[kind](member);
-  }
-
-  #anyMember(): SimMember {
-    const member = this.#members[this.#world.random.integer(this.#members.length)];
-    if (member === undefined) throw new RangeError("a cluster has members");
-    return member;
   }
 
   #leader(): SimMember | undefined {
@@ -252,13 +246,7 @@ export class Faults {
 
   /** Partitions a member in one direction, from all peers or from one. */
   #cutOneWay(member: SimMember): void {
-    const { random } = this.#world;
-    const [outwards, one] = [random.oneIn(2), random.oneIn(2) ? this.#anyMember() : undefined];
-    for (const other of this.#members) {
-      if (other === member || (one !== undefined && other !== one)) continue;
-      if (outwards) this.#network.partition(member.id, other.id);
-      else this.#network.partition(other.id, member.id);
-    }
+    for (const [from, to] of this.#drawLinks(member, 2)) this.#network.partition(from, to);
     this.#healLater();
   }
 
@@ -284,15 +272,20 @@ export class Faults {
 
   /** Delays a member's inbound or outbound messages by seconds, for all peers or for one. */
   #slowLink(member: SimMember): void {
-    const { random } = this.#world;
-    const [outwards, one] = [random.oneIn(3), random.oneIn(2) ? this.#anyMember() : undefined];
+    const links = this.#drawLinks(member, 3);
     const us = this.#upTo(slowLinkUsMax);
-    for (const other of this.#members) {
-      if (other === member || (one !== undefined && other !== one)) continue;
-      if (outwards) this.#network.slow(member.id, other.id, us);
-      else this.#network.slow(other.id, member.id, us);
-    }
+    for (const [from, to] of links) this.#network.slow(from, to, us);
     this.#healLater();
+  }
+
+  /** One direction of the member's links, to one peer or to all. */
+  #drawLinks({ id }: SimMember, outwardsOneIn: number): (readonly [MemberId, MemberId])[] {
+    const { random } = this.#world;
+    const isOutwards = random.oneIn(outwardsOneIn);
+    const peers = random.oneIn(2) ? [anyOf(this.#world, this.#members)] : this.#members;
+    return peers
+      .filter((peer) => peer.id !== id)
+      .map((peer) => (isOutwards ? [id, peer.id] : [peer.id, id]));
   }
 
   #healLater(): void {

@@ -137,9 +137,7 @@ export class FaultyDisk implements LogDisk {
   }
 
   open(name: string): SegmentFile {
-    const file = this.files.get(name);
-    if (!file) throw systemError("ENOENT");
-    return new FaultyFile(this, name, file);
+    return new FaultyFile(this, name, this.#file(name));
   }
 
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
@@ -157,9 +155,7 @@ export class FaultyDisk implements LogDisk {
 
   rename(from: string, to: string): void {
     this.step();
-    const file = this.files.get(from);
-    if (!file) throw systemError("ENOENT");
-    this.files.set(to, file);
+    this.files.set(to, this.#file(from));
     this.files.delete(from);
   }
 
@@ -215,20 +211,19 @@ export class FaultyDisk implements LogDisk {
 
   /** Overwrites what is on the disk, as if it had always been so. */
   patch(name: string, offset: number, bytes: Uint8Array): void {
-    const file = this.files.get(name);
-    if (!file) throw systemError("ENOENT");
-    file.patch(offset, bytes);
+    this.#file(name).patch(offset, bytes);
   }
 
   flip(name: string, offset: number, bit: number): void {
+    const byte = Uint8Array.of(0);
+    this.#file(name).read(byte, offset);
+    this.patch(name, offset, Uint8Array.of((byte[0] ?? 0) ^ (1 << bit)));
+  }
+
+  #file(name: string): FileState {
     const file = this.files.get(name);
     if (!file) throw systemError("ENOENT");
-    const byte = new Uint8Array(1);
-    file.read(byte, offset);
-    file.patch(
-      offset,
-      byte.map((before) => before ^ (1 << bit)),
-    );
+    return file;
   }
 }
 

@@ -4,7 +4,7 @@ import type { MemberService } from "../member/service.ts";
 import { encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { SimMember } from "./simMember.ts";
-import type { World } from "./world.ts";
+import { anyOf, type World } from "./world.ts";
 
 /** Size of each client's range of lease IDs. */
 const idsPerClient = 1_000_000n;
@@ -63,14 +63,10 @@ export class Leaseholder {
   }
 
   anyMember(): SimMember {
-    const { members } = this.#parts;
-    const member = members[this.#world.random.integer(members.length)];
-    if (member === undefined) throw new RangeError("a cluster has members");
-    return member;
+    return anyOf(this.#world, this.#parts.members);
   }
 
   withAnyService(act: (service: MemberService) => void): void {
-    const member = this.anyMember();
-    member.later(0, () => member.withService(act));
+    this.anyMember().request(act);
   }
 }

@@ -189,18 +189,16 @@ export class LockClient {
     let cancel = (): void => {};
     let used: LockConnection | undefined;
     if (!member.isUp) return cancel;
-    member.later(0, () =>
-      member.withService((service) => {
-        const { id, checker, latest } = this.#parts;
-        used = this.#connections.get(member.id);
-        if (used === undefined) {
-          const address = `lock client ${id}.${++this.#connectionCount}`;
-          used = new LockConnection(this.#world, { address, member, service, checker, latest });
-          this.#connections.set(member.id, used);
-        }
-        cancel = request(used);
-      }),
-    );
+    member.request((service) => {
+      const { id, checker, latest } = this.#parts;
+      used = this.#connections.get(member.id);
+      if (used === undefined) {
+        const address = `lock client ${id}.${++this.#connectionCount}`;
+        used = new LockConnection(this.#world, { address, member, service, checker, latest });
+        this.#connections.set(member.id, used);
+      }
+      cancel = request(used);
+    });
     return () =>
       member.later(0, () => {
         if (used === this.#connections.get(member.id)) cancel();

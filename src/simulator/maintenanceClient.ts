@@ -80,7 +80,7 @@ export class MaintenanceClient {
     queue.after(1 + random.integer(2 * meanUs), () => {
       if (!this.#isRunning) return;
       const member = this.#members[random.integer(this.#members.length)];
-      member?.later(0, () => member.withService((service) => request(member, service)));
+      member?.request((service) => request(member, service));
       this.#repeat(meanUs, request);
     });
   }

@@ -1,5 +1,6 @@
 // Frames between members: delayed, lost, duplicated, reordered or partitioned.
 
+import { unreachable } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import { copyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
@@ -38,6 +39,14 @@ interface Link {
   lastArrivalUs: number;
 }
 
+const newLink = (): Link => ({
+  isPartitioned: false,
+  extraDelayUs: 0,
+  frameBytesMax: Infinity,
+  inFlight: 0,
+  lastArrivalUs: 0,
+});
+
 /** After healing: fast and reliable. */
 const healed: NetworkConfig = {
   delayUsMin: 50,
@@ -57,22 +66,7 @@ export class Network {
   constructor(parts: NetworkParts, ids: readonly MemberId[]) {
     this.#parts = parts;
     this.#config = parts.config;
-    for (const from of ids) {
-      const links = ids.map(
-        (to) =>
-          [
-            to,
-            {
-              isPartitioned: false,
-              extraDelayUs: 0,
-              frameBytesMax: Infinity,
-              inFlight: 0,
-              lastArrivalUs: 0,
-            },
-          ] as const,
-      );
-      this.#links.set(from, new Map(links));
-    }
+    for (const from of ids) this.#links.set(from, new Map(ids.map((to) => [to, newLink()])));
   }
 
   /** The link of one incarnation of a member. */
@@ -98,30 +92,26 @@ export class Network {
 
   /** Frames from `from` to `to` are lost from now on, also those in flight. */
   partition(from: MemberId, to: MemberId): void {
-    const link = this.#links.get(from)?.get(to);
-    if (link !== undefined) link.isPartitioned = true;
+    this.#link(from, to).isPartitioned = true;
   }
 
   /** Frames from `from` to `to` stay in flight for `us` more, as on a connection that stalls. */
   slow(from: MemberId, to: MemberId, us: number): void {
-    const link = this.#links.get(from)?.get(to);
-    if (link !== undefined) link.extraDelayUs = us;
+    this.#link(from, to).extraDelayUs = us;
   }
 
   /** Frames sent during the next `us` arrive after that time. */
   stall(from: MemberId, to: MemberId, us: number): void {
-    const link = this.#links.get(from)?.get(to);
-    if (link === undefined) return;
+    const link = this.#link(from, to);
     link.lastArrivalUs = Math.max(link.lastArrivalUs, this.#parts.queue.nowUs + us);
   }
 
   limitFrames(from: MemberId, to: MemberId, bytesMax: number): void {
-    const link = this.#links.get(from)?.get(to);
-    if (link !== undefined) link.frameBytesMax = bytesMax;
+    this.#link(from, to).frameBytesMax = bytesMax;
   }
 
   isPartitioned(from: MemberId, to: MemberId): boolean {
-    return this.#links.get(from)?.get(to)?.isPartitioned === true;
+    return this.#link(from, to).isPartitioned;
   }
 
   healLinks(): void {
@@ -138,6 +128,10 @@ export class Network {
   heal(): void {
     this.healLinks();
     this.#config = healed;
+  }
+
+  #link(from: MemberId, to: MemberId): Link {
+    return this.#links.get(from)?.get(to) ?? unreachable(`no link from m${from} to m${to}`);
   }
 
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {

@@ -82,7 +82,7 @@ export class Operator {
         if (trace.on) trace.line(`operator receives an error for ${kind} m${id}: ${error.message}`);
       },
     };
-    at.later(0, () => at.withService((service) => service.changeMembership(request, completion)));
+    at.request((service) => service.changeMembership(request, completion));
   }
 
   #chooseTarget(): SimMember | undefined {

@@ -99,35 +99,41 @@ export interface FaultConfig {
   readonly weights: Readonly<Record<FaultKind, number>>;
 }
 
-export const faultKinds = [
-  "crash",
-  "crashLeader",
-  "crashAll",
-  "crashLoop",
-  "crashAtSite",
-  "stop",
-  "campaign",
-  "transfer",
-  "pause",
-  "split",
-  "isolate",
-  "isolateLeader",
-  "delayThenIsolate",
-  "cutOneWay",
-  "slowLink",
-  "heal",
-  "slowDisk",
-  "fullDisk",
-  "clock",
-  "falseExit",
-  "flapLeader",
-  "dropLargeFrames",
-  "partitionFromLeader",
-  "slowLeaderDisk",
-  "hangDisk",
-  "rollBack",
-] as const;
-export type FaultKind = (typeof faultKinds)[number];
+const sometimes = (random: Prng): number => (random.oneIn(2) ? random.integer(4) : 0);
+const always = (random: Prng): number => 1 + sometimes(random);
+const zeroOrOne = (random: Prng): number => random.integer(2);
+
+/** The kinds of faults, and how a seed draws the weight of each. */
+const weightDraws = {
+  crash: sometimes,
+  crashLeader: sometimes,
+  crashAll: (random: Prng): number => (random.oneIn(4) ? 1 : 0),
+  crashLoop: sometimes,
+  crashAtSite: always,
+  stop: sometimes,
+  campaign: sometimes,
+  transfer: sometimes,
+  pause: sometimes,
+  split: sometimes,
+  isolate: sometimes,
+  isolateLeader: sometimes,
+  delayThenIsolate: sometimes,
+  cutOneWay: sometimes,
+  slowLink: sometimes,
+  heal: always,
+  slowDisk: sometimes,
+  fullDisk: zeroOrOne,
+  clock: zeroOrOne,
+  falseExit: zeroOrOne,
+  flapLeader: zeroOrOne,
+  dropLargeFrames: zeroOrOne,
+  partitionFromLeader: zeroOrOne,
+  slowLeaderDisk: zeroOrOne,
+  hangDisk: zeroOrOne,
+  rollBack: sometimes,
+};
+export type FaultKind = keyof typeof weightDraws;
+export const faultKinds = Object.keys(weightDraws) as readonly FaultKind[];
 
 /** See scenarios.ts. */
 export const scenarioNames = [
@@ -315,36 +321,9 @@ function drawLog(random: Prng): DiskConfig["log"] {
 }
 
 /** A seed with a few frequent fault kinds finds more than one with all kinds. */
-function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
-  const draw = (): number => (random.oneIn(2) ? random.integer(4) : 0);
-  return {
-    crash: draw(),
-    crashLeader: draw(),
-    crashAll: random.oneIn(4) ? 1 : 0,
-    crashLoop: draw(),
-    crashAtSite: 1 + draw(),
-    stop: draw(),
-    campaign: draw(),
-    transfer: draw(),
-    pause: draw(),
-    split: draw(),
-    isolate: draw(),
-    isolateLeader: draw(),
-    delayThenIsolate: draw(),
-    cutOneWay: draw(),
-    slowLink: draw(),
-    heal: 1 + draw(),
-    slowDisk: draw(),
-    fullDisk: random.integer(2),
-    clock: random.integer(2),
-    falseExit: random.integer(2),
-    flapLeader: random.integer(2),
-    dropLargeFrames: random.integer(2),
-    partitionFromLeader: random.integer(2),
-    slowLeaderDisk: random.integer(2),
-    hangDisk: random.integer(2),
-    rollBack: draw(),
-  };
+function drawWeights(random: Prng): FaultConfig["weights"] {
+  const weights = faultKinds.map((kind) => [kind, weightDraws[kind](random)]);
+  return Object.fromEntries(weights);
 }
 
 /** One line per group, for a failing seed. */

@@ -363,6 +363,11 @@ export class SimMember implements EventOwner {
     this.run((_, service) => act(service));
   }
 
+  /** The same in an event of its own, like a request that arrives from a client. */
+  request(act: (service: MemberService) => void): void {
+    this.later(0, () => this.withService(act));
+  }
+
   /** Runs after a delay and any pause, unless the member crashes first. */
   later(delayUs: number, run: () => void): void {
     this.#world.queue.afterFor(this, this.#epoch, { delayUs, run });

@@ -2,7 +2,6 @@
 
 import { emptyBytes } from "../base/bytes.ts";
 import type { MemberService } from "../member/service.ts";
-import type { WatchCalls } from "../member/watches.ts";
 import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -17,7 +16,7 @@ import {
 } from "./checkers/permissions.ts";
 import { putRequest, rangeRequestOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
-import type { World } from "./world.ts";
+import { anyOf, type World } from "./world.ts";
 
 const users = ["ann", "bob"] as const;
 const roles = ["r1", "r2"] as const;
@@ -82,7 +81,7 @@ export class UserClient {
     const { queue, random } = this.#world;
     queue.after(1 + random.integer(pauseUsMax), () => {
       if (!this.#isRunning) return;
-      const [user, key] = [this.#pick(users), this.#pick(keys)];
+      const [user, key] = [anyOf(this.#world, users), anyOf(this.#world, keys)];
       const roll = random.integer(20);
       if (roll < 8) this.#put(user, key);
       else if (roll < 13) this.#read(user, key);
@@ -148,20 +147,16 @@ export class UserClient {
         progress: false,
       };
       stream.create({ ...span, start: 0, wants, id: 0 });
-      this.#leaveLater(stream);
+      const { queue, random } = this.#world;
+      queue.after(1 + random.integer(watchUsMax), () => stream.close());
     });
-  }
-
-  #leaveLater(stream: WatchCalls): void {
-    const { queue, random } = this.#world;
-    queue.after(1 + random.integer(watchUsMax), () => stream.close());
   }
 
   #changePermissions(user: string, key: string): void {
     const { random } = this.#world;
-    const role = this.#pick(roles);
+    const role = anyOf(this.#world, roles);
     const kind = random.integer(3);
-    const change = this.#pick([
+    const change = anyOf(this.#world, [
       () => this.#change(AuthAction.userGrant, user, role),
       () => this.#change(AuthAction.userGrant, user, role),
       () => this.#change(AuthAction.userRevoke, user, role),
@@ -194,13 +189,6 @@ export class UserClient {
   }
 
   #withService(act: (service: MemberService) => void): void {
-    const member = this.#pick(this.#parts.members);
-    member.later(0, () => member.withService(act));
-  }
-
-  #pick<T>(from: readonly T[]): T {
-    const one = from[this.#world.random.integer(from.length)];
-    if (one === undefined) throw new RangeError("there is none");
-    return one;
+    anyOf(this.#world, this.#parts.members).request(act);
   }
 }

@@ -309,7 +309,7 @@ export class WatchClient {
     if (action === 0) {
       sites.count("watch.leave");
       const { member, stream } = connection;
-      member.later(0, () => member.withService(() => stream.close()));
+      member.request(() => stream.close());
       this.#disconnect();
     } else if (action === 1) this.#replaceOne(connection);
     else this.#requestProgress(connection);

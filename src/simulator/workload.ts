@@ -158,7 +158,7 @@ export class Workload {
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
     const call = new Call(op, member, this.#callParts);
     this.#open.set(call, (state, error) => onEnd(state, op, error));
-    member.later(0, () => member.withService((service) => call.begin(service)));
+    member.request((service) => call.begin(service));
     if (client > prober && random.oneIn(config.load.giveUp)) {
       queue.after(random.integer(1_000_000), () => this.#settle(call, "unknown"));
     }

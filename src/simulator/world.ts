@@ -1,4 +1,6 @@
 // What all members and clients of a run share.
+
+import { unreachable } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventQueue } from "./eventQueue.ts";
@@ -14,3 +16,7 @@ export interface World {
   readonly config: SeedConfig;
   readonly doubles: Doubles;
 }
+
+/** @throws {AssertionFailure} if there are no values. */
+export const anyOf = <T>({ random }: World, values: readonly T[]): T =>
+  values[random.integer(values.length)] ?? unreachable("there is nothing to choose from");

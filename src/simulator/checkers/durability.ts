@@ -8,34 +8,30 @@ import { check, Violation } from "../violation.ts";
 
 const name = "durability";
 
-export class DurabilityChecker {
-  readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
+export function checkSent(
+  from: MemberId,
+  to: MemberId,
+  bytes: Uint8Array,
+  disk: DurableRecord | undefined,
+): void {
+  if (frameKind(bytes) !== FrameKind.raft) return;
+  const frame = decodeFrame({ from, to, bytes });
+  check(frame.kind === "messages" && disk !== undefined, name, () => `m${from} sends no frame`);
+  for (const message of frame.messages) checkMessage(message, disk);
+}
 
-  constructor(disks: ReadonlyMap<MemberId, DurableRecord>) {
-    this.#disks = disks;
-  }
-
-  onSend(from: MemberId, to: MemberId, bytes: Uint8Array): void {
-    if (frameKind(bytes) !== FrameKind.raft) return;
-    const disk = this.#disks.get(from);
-    const frame = decodeFrame({ from, to, bytes });
-    check(frame.kind === "messages" && disk !== undefined, name, () => `m${from} sends no frame`);
-    for (const message of frame.messages) this.#checkMessage(message, disk);
-  }
-
-  // A message of an earlier term was durable then, but may have been overwritten since.
-  #checkMessage(message: Message, disk: DurableRecord): void {
-    const { from, to, term } = message;
-    const { hardState, lastIndex } = disk;
-    if (hardState.term > term) return;
-    if (message.kind === "voteReply" && message.granted && !message.pre) {
-      const isKept = hardState.term === term && hardState.vote === to;
-      if (isKept) return;
-      throw new Violation(name, `m${from} votes for m${to} in term ${term} before it is durable`);
-    } else if (message.kind === "appendReply" && !message.rejected) {
-      const { index } = message;
-      if (lastIndex >= index) return;
-      throw new Violation(name, `m${from} accepts ${index}, its disk ends at ${lastIndex}`);
-    }
+// A message of an earlier term was durable then, but may have been overwritten since.
+function checkMessage(message: Message, disk: DurableRecord): void {
+  const { from, to, term } = message;
+  const { hardState, lastIndex } = disk;
+  if (hardState.term > term) return;
+  if (message.kind === "voteReply" && message.granted && !message.pre) {
+    const isKept = hardState.term === term && hardState.vote === to;
+    if (isKept) return;
+    throw new Violation(name, `m${from} votes for m${to} in term ${term} before it is durable`);
+  } else if (message.kind === "appendReply" && !message.rejected) {
+    const { index } = message;
+    if (lastIndex >= index) return;
+    throw new Violation(name, `m${from} accepts ${index}, its disk ends at ${lastIndex}`);
   }
 }

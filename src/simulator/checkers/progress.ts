@@ -28,53 +28,41 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(
     cluster,
     requestsEndUs,
-    () => workload.openCount === 0,
     () => `${workload.openCount} requests do not finish`,
+    () => workload.openCount === 0,
   );
   waitFor(
     cluster,
     requestsEndUs,
-    () => cluster.operator.openCount === 0,
     () => `${cluster.operator.openCount} membership changes do not finish`,
+    () => cluster.operator.openCount === 0,
   );
   // Proposals of a crashed member may still be in transit.
   cluster.run(lateUs);
-  waitFor(
-    cluster,
-    serveUs,
-    () => members.every(({ member }) => member?.service.status().isRepairing === false),
-    () => "log repair does not finish",
+  waitFor(cluster, serveUs, "log repair does not finish", () =>
+    members.every(({ member }) => member?.service.status().isRepairing === false),
   );
   // A membership change that is still in a log could remove a member during the checks below.
-  waitFor(
-    cluster,
-    serveUs,
-    () => hasLeaderCommittedAll(members),
-    () => "no leader commits its whole log",
+  waitFor(cluster, serveUs, "no leader commits its whole log", () =>
+    hasLeaderCommittedAll(members),
   );
   // Lost messages must be sent again even without new requests.
-  waitFor(
-    cluster,
-    serveUs,
-    () => haveEqualAppliedIndex(members),
-    () => "an idle member does not catch up",
+  waitFor(cluster, serveUs, "an idle member does not catch up", () =>
+    haveEqualAppliedIndex(members),
   );
   checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
   if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
-  waitFor(
-    cluster,
-    serveUs,
-    () => haveEqualAppliedIndex(members),
-    () => "applied indexes do not converge",
+  waitFor(cluster, serveUs, "applied indexes do not converge", () =>
+    haveEqualAppliedIndex(members),
   );
   checkHashes(cluster);
   for (const client of watchClients) {
     waitFor(
       cluster,
       serveUs,
-      () => client.isComplete,
       () => client.describe(),
+      () => client.isComplete,
     );
   }
 }
@@ -85,8 +73,8 @@ export function checkConverges(cluster: SimCluster): void {
   waitFor(
     cluster,
     requestsEndUs,
+    "the members do not converge",
     () => workload.openCount === 0 && haveEqualAppliedIndex(members),
-    () => "the members do not converge",
   );
 }
 
@@ -94,20 +82,17 @@ function checkMaintenanceEnds(cluster: SimCluster): void {
   const { maintenance, members } = cluster;
   const describe = (): string => `requests do not finish: ${maintenance.open.join(", ")}`;
   // Compactions must finish even while downloads are stalled.
-  waitFor(cluster, requestsEndUs, () => !maintenance.open.includes("compaction"), describe);
+  waitFor(cluster, requestsEndUs, describe, () => !maintenance.open.includes("compaction"));
   maintenance.resumeDownloads();
-  waitFor(cluster, requestsEndUs, () => maintenance.open.length === 0, describe);
-  waitFor(
-    cluster,
-    serveUs,
-    () => members.every(({ member }) => member?.service.alarms().length === 0),
-    () => "an alarm remains active",
+  waitFor(cluster, requestsEndUs, describe, () => maintenance.open.length === 0);
+  waitFor(cluster, serveUs, "an alarm remains active", () =>
+    members.every(({ member }) => member?.service.alarms().length === 0),
   );
   waitFor(
     cluster,
     requestsEndUs,
+    "a quota is not counted, or cannot be raised",
     () => cluster.configClient.isSettled,
-    () => "a quota is not counted, or cannot be raised",
   );
 }
 
@@ -120,24 +105,22 @@ function checkLeasesEnd(cluster: SimCluster): void {
   waitFor(
     cluster,
     leasesEndUs,
-    () => liveKeys().length === 0,
     () => `${liveKeys().join()} remain after their leases expired`,
+    () => liveKeys().length === 0,
   );
-  waitFor(
-    cluster,
-    leasesEndUs,
-    () => members.every(({ member }) => member?.service.leases.list().length === 0),
-    () => "abandoned leases do not expire",
+  waitFor(cluster, leasesEndUs, "abandoned leases do not expire", () =>
+    members.every(({ member }) => member?.service.leases.list().length === 0),
   );
 }
 
 function waitFor(
   cluster: SimCluster,
   us: number,
+  failure: string | (() => string),
   isDone: () => boolean,
-  message: () => string,
 ): void {
   const endUs = cluster.queue.nowUs + us;
+  const message = typeof failure === "string" ? (): string => failure : failure;
   while (!isDone()) {
     check(cluster.queue.nowUs < endUs, name, () => `after the faults ended, ${message()}`);
     cluster.run(stepUs);
@@ -146,22 +129,12 @@ function waitFor(
 
 function checkServes(cluster: SimCluster, member: SimMember): void {
   // An earlier fault may still crash the member.
-  waitFor(
-    cluster,
-    serveUs,
-    () => member.isUp,
-    () => `m${member.id} is down`,
-  );
+  waitFor(cluster, serveUs, `m${member.id} is down`, () => member.isUp);
   let state = "open";
   cluster.workload.probe(member, (end) => {
     state = end;
   });
-  waitFor(
-    cluster,
-    serveUs,
-    () => state !== "open",
-    () => `m${member.id} does not respond`,
-  );
+  waitFor(cluster, serveUs, `m${member.id} does not respond`, () => state !== "open");
   check(state === "done", name, () => `after the faults ended, m${member.id} rejects a put`);
 }
 
@@ -200,12 +173,7 @@ function collectHashes(cluster: SimCluster, attempt = 1): ReadonlyMap<bigint, st
       }),
     );
   }
-  waitFor(
-    cluster,
-    serveUs,
-    () => hashes.size === cluster.members.length,
-    () => "hashes are missing",
-  );
+  waitFor(cluster, serveUs, "hashes are missing", () => hashes.size === cluster.members.length);
   if (compactions.size <= 1 || attempt === hashAttemptsMax) return hashes;
   checkConverges(cluster);
   return collectHashes(cluster, attempt + 1);
@@ -226,8 +194,8 @@ function checkHashes(cluster: SimCluster): void {
     waitFor(
       cluster,
       serveUs,
-      () => disk.storedRows === rows(),
       () => `m${id} stores ${disk.storedRows} rows, compacted at ${floor()} it needs ${rows()}`,
+      () => disk.storedRows === rows(),
     );
   }
 }

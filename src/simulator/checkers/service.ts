@@ -19,6 +19,7 @@ import { slowStoreUs } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
 import { WatchClient } from "../watchClient.ts";
+import { anyOf } from "../world.ts";
 import { bulkKeysFrom, bulkKeysTo, copiedKey, copiedValue } from "./copies.ts";
 import { highestTerm } from "./progress.ts";
 
@@ -308,8 +309,6 @@ class ServiceCheck {
   }
 
   #anyMember(): SimMember {
-    const member = this.#serving[this.#cluster.world.random.integer(this.#serving.length)];
-    if (member === undefined) throw new RangeError("a healthy majority has members");
-    return member;
+    return anyOf(this.#cluster.world, this.#serving);
   }
 }
