@@ -1,6 +1,6 @@
 // Errors of binding a port, with one line for the user.
 
-import { isError } from "../../base/builtins.ts";
+import { errorCode, isError } from "../../base/builtins.ts";
 import { CertificateFileError } from "../tls/certificateFiles.ts";
 import { type Address, addressText } from "./address.ts";
 
@@ -30,7 +30,7 @@ function describe(text: string, error: unknown, { port, path }: Address): string
   if (error instanceof CertificateFileError) {
     return `the certificates of the client listener cannot be used: ${error.message}`;
   }
-  switch ("code" in error ? error.code : undefined) {
+  switch (errorCode(error)) {
     case "EADDRINUSE":
       return `${text} is in use by another process: stop that process or choose another port`;
     case "EACCES":

@@ -3,7 +3,7 @@
 
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
-import { isError } from "../../base/builtins.ts";
+import { errorCode } from "../../base/builtins.ts";
 import { prepareSocketPath } from "../transport/unixSocket.ts";
 import { type Address, addressText } from "./address.ts";
 import { BindError, binding } from "./bindError.ts";
@@ -85,9 +85,7 @@ const isAddressInUse = (error: unknown): boolean => codeOf(error) === "EADDRINUS
 
 /** EINVAL: a link-local address without its interface. */
 const isAddressUnavailable = (error: unknown): boolean =>
-  ["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"].includes(codeOf(error) ?? "");
+  ["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"].includes(String(codeOf(error)));
 
-function codeOf(error: unknown): string | undefined {
-  const cause = error instanceof BindError ? error.cause : undefined;
-  return isError(cause) && "code" in cause ? `${cause.code}` : undefined;
-}
+const codeOf = (error: unknown): unknown =>
+  error instanceof BindError ? errorCode(error.cause) : undefined;

@@ -1,14 +1,13 @@
 // The thread that checks a large store at a start. It sends the heads of the rows that passed to
 // the member's thread (storeSurvey.ts).
-import fs from "node:fs";
 import { equalBytes } from "../../base/bytes.ts";
 import { systemClock } from "../../base/system.ts";
 import { type RowHeads, RowHeadsWriter } from "../../state/mvcc/rowHeads.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { Table } from "../../storage/engine.ts";
 import { checkLmdbFile } from "../../storage/lmdb/lmdbCheck.ts";
-import { LmdbTrees } from "../../storage/lmdb/lmdbTree.ts";
-import { PageReader } from "../../storage/lmdb/pageReader.ts";
+import { withLmdbTrees } from "../../storage/lmdb/lmdbScan.ts";
+import type { LmdbTrees } from "../../storage/lmdb/lmdbTree.ts";
 import { useNativeCrc } from "../../storage/wal/nativeCrc.ts";
 import type { StartProgress } from "./startProgress.ts";
 import { StartReports } from "./startReports.ts";
@@ -32,7 +31,7 @@ export type CheckEvent =
 /** @param post copies the message. */
 export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEvent) => void): void {
   useNativeCrc();
-  post(planOf(file));
+  post(withLmdbTrees(file, planOf));
   const writer = new RowHeadsWriter(messageRows, (heads) => {
     while (Atomics.wait(unread, 0, unreadMessagesMax) !== "not-equal");
     Atomics.add(unread, 0, 1);
@@ -45,17 +44,11 @@ export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEven
 }
 
 /** Reads pages that are not checked yet, without LMDB. The check then confirms them. */
-function planOf(file: string): CheckEvent {
-  const fd = fs.openSync(file, "r");
-  try {
-    const trees = new LmdbTrees(new PageReader(fd));
-    let saved = freshState;
-    trees.rows(Table.meta).next((key, value) => {
-      if (equalBytes(key, savedStateKey)) saved = decodeSavedState(value);
-      return saved === freshState;
-    });
-    return { kind: "plan", revision: saved.revision, rows: trees.rows(Table.key).total };
-  } finally {
-    fs.closeSync(fd);
-  }
+function planOf(trees: LmdbTrees): CheckEvent {
+  let saved = freshState;
+  trees.rows(Table.meta).next((key, value) => {
+    if (equalBytes(key, savedStateKey)) saved = decodeSavedState(value);
+    return saved === freshState;
+  });
+  return { kind: "plan", revision: saved.revision, rows: trees.rows(Table.key).total };
 }

@@ -13,6 +13,7 @@ import {
 } from "../../base/errors.ts";
 import { FairQueue } from "../../base/fairQueue.ts";
 import { systemClock } from "../../base/system.ts";
+import { workerFile } from "../../base/workerFile.ts";
 import { clientOf } from "../../member/requester.ts";
 import type { PasswordCheck, Passwords, Requester } from "../api/passwords.ts";
 
@@ -163,7 +164,7 @@ interface Waiting {
 
 function newPool(maxThreads: number): Piscina {
   return new Piscina({
-    filename: poolFile(import.meta.url).href,
+    filename: workerFile("passwords").href,
     minThreads: 0,
     maxThreads,
     idleTimeout: idleMs,
@@ -172,10 +173,4 @@ function newPool(maxThreads: number): Piscina {
     // On systems with priorities for threads, serving calls has priority over logins.
     niceIncrement: 5,
   });
-}
-
-function poolFile(here: string): URL {
-  if (here.endsWith(".ts")) return new URL("../../../workers/passwordsSource.mjs", here);
-  const isModule = here.endsWith("/src/server/host/passwordPool.js");
-  return new URL(isModule ? "../../../workers/passwords.js" : "./passwords.js", here);
 }

@@ -5,6 +5,7 @@ import { Worker } from "node:worker_threads";
 import { AssertionFailure } from "../../base/assert.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
+import { workerFile } from "../../base/workerFile.ts";
 import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../../state/mvcc/keyHash.ts";
 import type { CheckEvent, CheckRequest } from "./checkThread.ts";
@@ -25,7 +26,7 @@ export async function surveyStore(
   const request: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
   try {
     const options = { name: "check", workerData: request, execArgv: [] };
-    return await follow(new Worker(checkFile(import.meta.url), options), request, onProgress);
+    return await follow(new Worker(workerFile("storeCheck"), options), request, onProgress);
   } catch (error) {
     if (error instanceof AssertionFailure) throw error;
     log.warn("could not check the store in another thread", { why: String(error) });
@@ -62,10 +63,4 @@ async function follow(
   } finally {
     void worker.terminate();
   }
-}
-
-function checkFile(here: string): URL {
-  if (here.endsWith(".ts")) return new URL("../../../workers/storeCheckSource.mjs", here);
-  const isModule = here.endsWith("/src/server/host/storeSurvey.js");
-  return new URL(isModule ? "../../../workers/storeCheck.js" : "./storeCheck.js", here);
 }

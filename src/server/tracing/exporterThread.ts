@@ -3,6 +3,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { Log } from "../../base/ports.ts";
+import { workerFile } from "../../base/workerFile.ts";
 import type { ExporterData, FromExporter, ToExporter, TraceRecord } from "./traceRecord.ts";
 
 /** Most records that the thread has not received yet. Above this, requests are not traced. */
@@ -20,7 +21,7 @@ export class ExporterThread {
   #isFailing = false;
   #onFlushed = (): void => {};
 
-  constructor(data: ExporterData, log: Log, file = exporterFile(import.meta.url)) {
+  constructor(data: ExporterData, log: Log, file = workerFile("traceExporter")) {
     this.#log = log;
     this.#url = data.url;
     try {
@@ -87,10 +88,4 @@ export class ExporterThread {
       error: String(error),
     });
   }
-}
-
-function exporterFile(here: string): URL {
-  if (here.endsWith(".ts")) return new URL("../../../workers/traceExporterSource.mjs", here);
-  const isModule = here.endsWith("/src/server/tracing/exporterThread.js");
-  return new URL(isModule ? "../../../workers/traceExporter.js" : "./traceExporter.js", here);
 }

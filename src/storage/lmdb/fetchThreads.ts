@@ -3,6 +3,7 @@
 // and end when idle. Piscina would double that time, and block the member's thread while it loads.
 import { Worker } from "node:worker_threads";
 import { systemClock } from "../../base/system.ts";
+import { workerFile } from "../../base/workerFile.ts";
 import { parallelFetchesMax } from "../engine.ts";
 import type { FetchResult, FetchTask } from "./fetchPages.ts";
 
@@ -28,7 +29,7 @@ export class FetchThreads {
   #hasFailed = false;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(storeFile: string, memoryBytes: number, script = threadFile(import.meta.url)) {
+  constructor(storeFile: string, memoryBytes: number, script = workerFile("fetchRows")) {
     this.#threadsMax = Math.min(parallelFetchesMax, Math.floor(memoryBytes / memoryBytesPerThread));
     this.#storeFile = storeFile;
     this.#script = script;
@@ -127,10 +128,4 @@ export class FetchThreads {
   #failWaiting(): void {
     for (const { done } of this.#waiting.splice(0)) setImmediate(done, undefined);
   }
-}
-
-function threadFile(here: string): URL {
-  if (here.endsWith(".ts")) return new URL("../../../workers/fetchRowsSource.mjs", here);
-  const isModule = here.endsWith("/src/storage/lmdb/fetchThreads.js");
-  return new URL(isModule ? "../../../workers/fetchRows.js" : "./fetchRows.js", here);
 }

@@ -4,7 +4,6 @@
 // It also checks the meta pages, the free list and the set of tables, since LMDB would silently
 // recreate a missing table.
 import fs from "node:fs";
-import { crc32c } from "../../base/crc.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
@@ -26,6 +25,7 @@ import {
   readNumber,
   tableNameOf,
 } from "./lmdbPages.ts";
+import { isIntactRow } from "./lmdbRows.ts";
 import { PageReader } from "./pageReader.ts";
 
 const metaPages = 2;
@@ -319,7 +319,7 @@ class Check {
 
   #checkedRow(node: Node, page: NodePage): Buffer {
     const data = this.#dataOf(node, page);
-    if (isIntactRow(node.key, data)) return data;
+    if (isIntactRow(data, node.key)) return data;
     const key = node.key.subarray(0, 32).toString("hex");
     this.#fail(page.number, `row ${key} fails its checksum`);
   }
@@ -405,14 +405,6 @@ class Check {
   #fail(page: number, reason: string): never {
     throw new Damage({ page, offset: page * this.#pageBytes, reason });
   }
-}
-
-/** Whether the bytes frame a row with this key and a correct checksum. */
-function isIntactRow(key: Buffer, bytes: Buffer): boolean {
-  if (bytes.length < rowHeadBytes + key.length || bytes.readUInt16LE(4) !== key.length)
-    return false;
-  for (let i = 0; i < key.length; i++) if (bytes[rowHeadBytes + i] !== key[i]) return false;
-  return bytes.readUInt32LE(0) === crc32c(bytes, 4);
 }
 
 function compareIndexes(a: NodeKey, b: NodeKey): number {

@@ -16,9 +16,9 @@ import { dataName, replaceStoreFile } from "./lmdbBoot.ts";
 import { faultOf, freeBytes } from "./lmdbFault.ts";
 import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
 import { RowFramer } from "./lmdbRows.ts";
+import { withLmdbTrees } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
-import { LmdbTrees } from "./lmdbTree.ts";
-import { PageReader } from "./pageReader.ts";
+import type { LmdbTrees } from "./lmdbTree.ts";
 
 /** Points at which tests kill the process, in this order. */
 export type ConvertStep = "copying" | "copied" | "synced" | "replaced" | "cleared";
@@ -46,13 +46,8 @@ export interface ConvertOptions {
 export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
   const { directory, onConvertStep } = options;
   try {
-    const fd = fs.openSync(path.join(directory, dataName), "r");
-    try {
-      writeConverted(new LmdbTrees(new PageReader(fd)), addon, options);
-    } finally {
-      // Windows cannot replace an open file.
-      fs.closeSync(fd);
-    }
+    withLmdbTrees(path.join(directory, dataName), (trees) => writeConverted(trees, addon, options));
+    // The file is closed by now, since Windows cannot replace an open file.
     replaceStoreFile(convertedPathOf(directory), directory);
     onConvertStep?.("replaced");
   } finally {

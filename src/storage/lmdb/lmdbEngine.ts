@@ -22,8 +22,15 @@ import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
-import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
+import {
+  closeQuietly,
+  type LmdbAddon,
+  type LmdbCursor,
+  type LmdbEnv,
+  type LmdbReader,
+} from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
+import { storeFileIn } from "./lmdbBoot.ts";
 import { faultOf, freeBytes, fullBelowBytes } from "./lmdbFault.ts";
 import { LmdbFile } from "./lmdbFile.ts";
 import { LmdbLookup } from "./lmdbLookup.ts";
@@ -85,7 +92,7 @@ export class LmdbEngine implements Engine {
   #closed = false;
   /** Since the last `trim`. */
   #deletedRows = 0;
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
   /** Opened by a large read, and closed after the next batch. */
   #lookup: LmdbLookup | undefined;
   readonly #pages: LmdbFile;
@@ -333,16 +340,11 @@ export class LmdbEngine implements Engine {
       this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
-      this.#notifyIdle();
+      for (const run of this.#waiting.splice(0)) this.whenIdle(run);
     }
   }
 
   // A callback may start another batch; the remaining ones then wait for that, too.
-  #notifyIdle(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const run of waiting) this.whenIdle(run);
-  }
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
@@ -420,7 +422,7 @@ interface OpenStore {
 
 /** @throws {EngineFault} */
 function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptions): OpenStore {
-  const used = fileBytes(path.join(directory, "data.mdb"));
+  const used = storeFileIn(directory).bytes;
   const mapBytes = Math.max(options.mapBytes, 2 ** Math.ceil(Math.log2(2 * used + 1)));
   let env: LmdbEnv | undefined;
   try {
@@ -443,14 +445,3 @@ function makeDirectory(directory: string): void {
 }
 
 // The first error is the one to report.
-function closeQuietly(env: LmdbEnv | undefined): void {
-  try {
-    env?.close();
-  } catch {
-    return;
-  }
-}
-
-function fileBytes(file: string): number {
-  return fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-}

@@ -4,10 +4,11 @@
 // A row is returned only if its key and checksum match. In every other case the caller asks LMDB.
 import fs from "node:fs";
 import { crc32c } from "../../base/crc.ts";
+import { uint32LeAt } from "../../base/integers.ts";
 import type { Table } from "../engine.ts";
 import { rowHeadBytes } from "../tables.ts";
 import { depthMax, NodeFlag, nodeHeadBytes, readNumber } from "./lmdbPages.ts";
-import { LmdbTrees, readU16, readU32, type TreeLayout } from "./lmdbTree.ts";
+import { LmdbTrees, readU16, type TreeLayout } from "./lmdbTree.ts";
 import { PageReader } from "./pageReader.ts";
 
 /** Cached pages on each level of the tree, in the slot that their number selects. */
@@ -91,7 +92,7 @@ export class LmdbLookup {
     if (readU16(bytes, at + 4) !== NodeFlag.big || compareKey(bytes, at, key) !== 0) return;
     const { pageBytes, fileBytes, layout } = this.#tree;
     const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
-    const to = Math.min(fileBytes, from + layout.headBytes + readU32(bytes, at));
+    const to = Math.min(fileBytes, from + layout.headBytes + uint32LeAt(bytes, at));
     for (let offset = from; offset < to; offset += buffer.length)
       fs.readSync(this.#fd, buffer, 0, Math.min(buffer.length, to - offset), offset);
   }
@@ -125,7 +126,7 @@ export class LmdbLookup {
         else high = middle;
       }
       const at = this.#nodeAt(bytes, low);
-      number = readU32(bytes, at) + readU16(bytes, at + 4) * 2 ** 32;
+      number = uint32LeAt(bytes, at) + readU16(bytes, at + 4) * 2 ** 32;
       this.#leaf = level === 1 ? page : undefined;
       this.#next = low;
     }
@@ -138,12 +139,12 @@ export class LmdbLookup {
     const { bytes, memory } = this.#leaf;
     const at = this.#nodeAt(bytes, this.#next);
     const from = at + nodeHeadBytes + key.length;
-    const to = from + readU32(bytes, at);
+    const to = from + uint32LeAt(bytes, at);
     const valueFrom = from + rowHeadBytes + key.length;
     if (readU16(bytes, at + 4) !== 0 || valueFrom > to || to > bytes.length) return undefined;
     // The frame repeats length and key under its checksum, two bytes earlier than a node has them.
     if (compareKey(bytes, from + rowHeadBytes - nodeHeadBytes, key) !== 0) return undefined;
-    if (readU32(bytes, from) !== crc32c(bytes, from + 4, to)) return undefined;
+    if (uint32LeAt(bytes, from) !== crc32c(bytes, from + 4, to)) return undefined;
     this.#next++;
     return new Uint8Array(memory, valueFrom, to - valueFrom);
   }

@@ -55,11 +55,8 @@ export class RowFramer {
  * @throws {EngineFault} damaged.
  */
 export function unframeValue(table: Table, key: Uint8Array, framed: Buffer): Uint8Array {
-  const keyTo = keyEnd(framed);
-  if (keyTo === undefined || !hasKey(framed, keyTo, key)) {
-    throw new EngineFault({ kind: "damaged", table, key });
-  }
-  return framed.subarray(keyTo);
+  if (!isIntactRow(framed, key)) throw new EngineFault({ kind: "damaged", table, key });
+  return framed.subarray(rowHeadBytes + key.length);
 }
 
 /**
@@ -85,7 +82,9 @@ function keyEnd(framed: Buffer): number | undefined {
 }
 
 // A loop over the 12 bytes of a revision costs less than a view and a call of the runtime.
-function hasKey(framed: Buffer, keyTo: number, key: Uint8Array): boolean {
+/** Whether the row passes its checksum and has this key. */
+export function isIntactRow(framed: Buffer, key: Uint8Array): boolean {
+  if (keyEnd(framed) !== rowHeadBytes + key.length) return false;
   for (let i = 0; i < key.length; i++) if (framed[rowHeadBytes + i] !== key[i]) return false;
-  return keyTo === rowHeadBytes + key.length;
+  return true;
 }

@@ -18,9 +18,14 @@ export function scanLmdbFile(
   from: { readonly table: Table; readonly isChecked: boolean },
   visit: VisitRow,
 ): void {
+  withLmdbTrees(file, (trees) => trees.rows(from.table, from).next(visit));
+}
+
+/** Opens the file for the duration of `read`. */
+export function withLmdbTrees<T>(file: string, read: (trees: LmdbTrees) => T): T {
   const fd = fs.openSync(file, "r");
   try {
-    new LmdbTrees(new PageReader(fd)).rows(from.table, from).next(visit);
+    return read(new LmdbTrees(new PageReader(fd)));
   } finally {
     fs.closeSync(fd);
   }

@@ -5,6 +5,7 @@
 import fs from "node:fs";
 import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { crc32cWithin } from "../../base/crc.ts";
+import { uint32LeAt } from "../../base/integers.ts";
 import { Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
@@ -332,7 +333,7 @@ export class TreeRows {
     const more = this.#nodes.next((page, at) => {
       this.#count++;
       const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
-      const length = readU32(page, at);
+      const length = uint32LeAt(page, at);
       const flags = readU16(page, at + 4);
       if (flags !== 0 && flags !== NodeFlag.big) this.#nodes.fail();
       return flags === 0
@@ -363,7 +364,7 @@ export class TreeRows {
     }
     const passes =
       this.#parts.isChecked ||
-      readU32(bytes, from) === crc32cWithin(bytes, this.#memory, from + 4, to);
+      uint32LeAt(bytes, from) === crc32cWithin(bytes, this.#memory, from + 4, to);
     if (keyTo > to || !passes) {
       this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
@@ -380,6 +381,3 @@ function fail(table: Table, key: Uint8Array = emptyBytes): never {
 // Costs a quarter of Buffer's own method, which checks its argument first.
 export const readU16 = (bytes: Buffer, at: number): number =>
   (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);
-
-export const readU32 = (bytes: Buffer, at: number): number =>
-  readU16(bytes, at) + readU16(bytes, at + 2) * 65_536;

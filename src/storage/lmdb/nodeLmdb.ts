@@ -4,14 +4,15 @@ import { randomBytes } from "node:crypto";
 import { unreachable } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { loadPackage } from "../../base/loadPackage.ts";
-import type {
-  EnvOptions,
-  LmdbAddon,
-  LmdbCursor,
-  LmdbEnv,
-  LmdbReader,
-  LmdbWriter,
-  TableStat,
+import {
+  closeQuietly,
+  type EnvOptions,
+  type LmdbAddon,
+  type LmdbCursor,
+  type LmdbEnv,
+  type LmdbReader,
+  type LmdbWriter,
+  type TableStat,
 } from "./lmdbAddon.ts";
 
 interface Dbi {
@@ -283,13 +284,6 @@ class NodeLmdbCursor implements LmdbCursor {
 }
 
 // The environment may not be open; the first error is the one to report.
-function closeQuietly(env: Env): void {
-  try {
-    env.close();
-  } catch {
-    return;
-  }
-}
 
 // The addon caches open environments by path for the whole process, and returns one even if its
 // thread has ended without closing it. A new spelling of the same path avoids the cache.

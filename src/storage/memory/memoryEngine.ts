@@ -28,7 +28,7 @@ export class MemoryEngine implements Engine {
   #busy = false;
   #hasCrashed = false;
   #closed = false;
-  #waiting: (() => void)[] = [];
+  readonly #waiting: (() => void)[] = [];
   readonly #pins = new Set<MemoryPin>();
   #inUseBytes = 0;
 
@@ -78,7 +78,7 @@ export class MemoryEngine implements Engine {
       this.#apply(batch);
       this.#busy = false;
       done(undefined);
-      this.#notifyIdle();
+      for (const run of this.#waiting.splice(0)) this.whenIdle(run);
     });
   }
 
@@ -128,11 +128,6 @@ export class MemoryEngine implements Engine {
   }
 
   // A callback may start another batch; the remaining ones then wait for that, too.
-  #notifyIdle(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const run of waiting) this.whenIdle(run);
-  }
 
   #rows(table: Table): SortedRows {
     assert(!this.#closed, "an open engine");
