@@ -5,13 +5,14 @@ import path from "node:path";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Revision } from "../../src/base/brand.ts";
 import { DownloadFile } from "../../src/member/snapshots/downloadFile.ts";
-import { revisionKey, revisionKeyBytes } from "../../src/state/mvcc/revision.ts";
+import { revisionKeyBytes } from "../../src/state/mvcc/revision.ts";
 import { RowFlag } from "../../src/state/mvcc/row.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { rowHeadBytes } from "../../src/storage/tables.ts";
 import { onEachEngine, submit } from "../storage/storeFixture.ts";
+import { revisionKey } from "../support/revisionKey.ts";
 
 function download(store: LmdbEngine): void {
   const rows = store.pin();

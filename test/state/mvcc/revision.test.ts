@@ -3,16 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Revision } from "../../../src/base/brand.ts";
 import { compareBytes } from "../../../src/base/bytes.ts";
-import {
-  compareRevisions,
-  mainOfKey,
-  type RevisionPair,
-  revisionKey,
-  revisionKeyBytes,
-  subOfKey,
-} from "../../../src/state/mvcc/revision.ts";
+import { mainOfKey, revisionKeyBytes, subOfKey } from "../../../src/state/mvcc/revision.ts";
+import { revisionKey } from "../../support/revisionKey.ts";
 
-const ascending: readonly RevisionPair[] = [
+const ascending = [
   { main: Revision(0), sub: 0 },
   { main: Revision(1), sub: 0 },
   { main: Revision(1), sub: 1 },
@@ -31,7 +25,6 @@ test("a revision round-trips through its key, and keys sort in revision order", 
     assert.deepEqual({ main: mainOfKey(key), sub: subOfKey(key) }, a);
     for (const [j, b] of ascending.entries()) {
       const want = Math.sign(i - j);
-      assert.equal(Math.sign(compareRevisions(a, b)), want, `revisions ${i} and ${j}`);
       assert.equal(Math.sign(compareBytes(key, revisionKey(b))), want, `keys ${i} and ${j}`);
     }
   }
