@@ -14,15 +14,8 @@ import {
 } from "../../state/apply/memberRecord.ts";
 import type { AppliedState } from "../appliedState.ts";
 import type { MemberContext } from "../context.ts";
+import type { PeerStatus } from "../peer/link.ts";
 import type { LinkInfo, MemberInfo, PeerLogIds } from "./memberInfo.ts";
-
-/** How to treat a member that connects. */
-export type PeerAdmission =
-  | "member"
-  | "removed"
-  /** A member whose log is not its first one: it has lost entries that it acknowledged. */
-  | "logReplaced"
-  | "unknown";
 
 const noContext: ChangeContext = { origin: undefined, members: [] };
 
@@ -95,7 +88,7 @@ export class MemberDirectory {
   }
 
   /** @param birth identity of the member's log; 0 if it did not report one. */
-  peerStatus(id: MemberId, logId: number): PeerAdmission {
+  peerStatus(id: MemberId, logId: number): PeerStatus {
     if (this.isRemoved(id)) return "removed";
     const known = this.links().find((member) => member.id === id);
     if (known === undefined) return "unknown";

@@ -67,3 +67,11 @@ export interface LinkCounters {
   /** Received data that was no frame, and connections that failed because of it. */
   readonly badFrames: number;
 }
+
+/** What this member knows about another one that connects. */
+export type PeerStatus =
+  | "member"
+  | "removed"
+  /** A member whose log is not its first one: it has lost entries that it acknowledged. */
+  | "logReplaced"
+  | "unknown";

@@ -113,9 +113,9 @@ export class EnrollmentService {
       if (isFirstFrame) this.#exchange.poll(from);
       isFirstFrame = false;
       if (!isTokenFrame(bytes)) return onFrame?.(from, bytes);
-      this.#exchange.onFrame(from, bytes).catch((error) => {
-        this.#warnings.warn("store", "failed to store join tokens", { error: reasonOf(error) });
-      });
+      this.#exchange
+        .onFrame(from, bytes)
+        .catch(this.#warning("store", "failed to store join tokens"));
     };
     this.#timer = setInterval(
       () => this.#maintain(),
@@ -132,21 +132,22 @@ export class EnrollmentService {
   #maintain(): void {
     for (const { id } of this.#member.service.members()) this.#exchange.poll(id);
     // Timers do not follow the wall clock across a suspend or a correction, so renewal polls it.
-    this.#trust.merge().catch((error) => {
-      this.#warnings.warn("renew", "failed to renew or store certificates, retrying", {
-        error: reasonOf(error),
-      });
-    });
+    this.#trust
+      .merge()
+      .catch(this.#warning("renew", "failed to renew or store certificates, retrying"));
     this.#trust.closeExpired();
     this.#advanceRotation();
   }
 
+  /** A handler for the failure of background work. */
+  #warning(kind: string, message: string): (error: unknown) => void {
+    return (error) => this.#warnings.warn(kind, message, { error: reasonOf(error) });
+  }
+
   #advanceRotation(): void {
-    this.#trustController.advance().catch((error) => {
-      this.#warnings.warn("rotate", "the CA rotation cannot continue yet", {
-        error: reasonOf(error),
-      });
-    });
+    this.#trustController
+      .advance()
+      .catch(this.#warning("rotate", "the CA rotation cannot continue yet"));
   }
 
   /** @param isPeer whether the caller has a verified peer certificate. */
@@ -357,9 +358,9 @@ export class EnrollmentService {
     for (;;) {
       await sleep(promotionRetryMs);
       if (this.#isClosed || this.#joinController.isVoter) return;
-      await this.#joinController.promote(electionMs).catch((error) => {
-        this.#warnings.warn("promote", "this member cannot vote yet", { error: reasonOf(error) });
-      });
+      await this.#joinController
+        .promote(electionMs)
+        .catch(this.#warning("promote", "this member cannot vote yet"));
     }
   }
 }

@@ -6,7 +6,7 @@ import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limit
 import { ipv6First } from "../../protocol/net/listen.ts";
 import type { AccessRules } from "../gateway/access.ts";
 import type { Listener, ListenerRules } from "../listener/listener.ts";
-import { makeCertificate } from "../tls/selfSigned.ts";
+import { withOwnCertificate } from "../tls/selfSigned.ts";
 import { type Address, addressText } from "./address.ts";
 import { type Bound, bindEvery } from "./bindEvery.ts";
 import type { ClientListeners, ListenerMode } from "./control.ts";
@@ -22,7 +22,7 @@ export async function bindClientListeners(
 ): Promise<number> {
   const { more = [] } = listeners;
   const addresses = more.map(({ at }) => at.host);
-  const tls = tlsOf([listen.host, ...addresses], listeners);
+  const tls = listeners.tls && withOwnCertificate(listeners.tls, [listen.host, ...addresses]);
   const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
     if (!secure) return { serves };
     if (tls === undefined) throw new RangeError("TLS without a certificate");
@@ -101,10 +101,4 @@ export function accessOf({
   hostWhitelist = ["*"],
 }: ClientListeners = {}): AccessRules {
   return { cors, hostWhitelist };
-}
-
-function tlsOf(hosts: readonly string[], { tls }: ClientListeners): ListenerRules["tls"] {
-  if (tls === undefined || !("auto" in tls) || tls.own !== undefined) return tls;
-  const names = new Set([...hosts, "localhost", "127.0.0.1", "::1"]);
-  return { ...tls, own: makeCertificate([...names], Date.now(), tls.validYears) };
 }

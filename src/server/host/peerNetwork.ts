@@ -15,20 +15,15 @@ import { systemClock, systemRandom } from "../../base/system.ts";
 import type { MemberEvent } from "../../member/events.ts";
 import { isTlsUrl } from "../../member/membership/changeRequest.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
-import type { PeerLink } from "../../member/peer/link.ts";
+import type { PeerLink, PeerStatus } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
 import { ipv6First } from "../../protocol/net/listen.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
-import { makeCertificate } from "../tls/selfSigned.ts";
+import { withOwnCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
-import {
-  type Exclusion,
-  type PeerIdentity,
-  type PeerStatus,
-  senderIn,
-} from "../transport/handshake.ts";
+import { type Exclusion, type PeerIdentity, senderIn } from "../transport/handshake.ts";
 import { PeerInstances } from "../transport/instances.ts";
 import {
   listenForPeers,
@@ -42,7 +37,7 @@ import type { LinkConditions } from "../transport/slowLink.ts";
 import { reject, SocketLink } from "../transport/socket.ts";
 import { linkUrl } from "./address.ts";
 import { bindEvery } from "./bindEvery.ts";
-import type { MeshAddress, MeshEndpoint } from "./control.ts";
+import type { MeshEndpoint } from "./control.ts";
 
 /**
  * Longest pause before a member that comes back is dialled; below the shortest election timeout.
@@ -135,7 +130,8 @@ export class PeerNetwork {
         },
       }),
     };
-    this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log, connections);
+    const hosts = listen.map(({ host }) => host);
+    this.#tls = tls && new PeerTls(withOwnCertificate(tls, hosts), this.#log, connections);
     const servesTls = listen.some(({ isTls }) => isTls);
     for (const url of this.#tls?.uncoveredUrls(servesTls ? urls : []) ?? []) {
       this.#log.warn("the peer certificate is not valid for an advertised URL", {
@@ -277,13 +273,4 @@ export class PeerNetwork {
     this.#dial(id, urls);
     return true;
   }
-}
-
-function withOwn(
-  tls: NonNullable<MeshEndpoint["tls"]>,
-  listen: readonly MeshAddress[],
-): NonNullable<MeshEndpoint["tls"]> {
-  if (!("auto" in tls) || tls.own !== undefined) return tls;
-  const hosts = new Set([...listen.map(({ host }) => host), "localhost", "127.0.0.1", "::1"]);
-  return { ...tls, own: makeCertificate([...hosts], Date.now(), tls.validYears) };
 }

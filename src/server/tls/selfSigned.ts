@@ -1,6 +1,7 @@
 // Creates a key and a self-signed certificate for --auto-tls.
 import type { CertificatePair } from "./certificateFiles.ts";
 import { issueCertificate, yearMs } from "./issue.ts";
+import type { AutoTls } from "./tlsAcceptor.ts";
 
 /** @param hosts names and addresses for which the certificate is valid. */
 export function makeCertificate(
@@ -11,4 +12,14 @@ export function makeCertificate(
   const purposes = ["serverAuth", "clientAuth"] as const;
   // Clients can also use the certificate as their trusted CA.
   return issueCertificate({ hosts, purposes, isCa: true, nowMs, validMs: validYears * yearMs });
+}
+
+/** Adds a certificate for the hosts and for loopback to automatic TLS that has none yet. */
+export function withOwnCertificate<Given extends object>(
+  tls: Given | AutoTls,
+  hosts: readonly string[],
+): Given | AutoTls {
+  if (!("auto" in tls) || tls.own !== undefined) return tls;
+  const names = new Set([...hosts, "localhost", "127.0.0.1", "::1"]);
+  return { ...tls, own: makeCertificate([...names], Date.now(), tls.validYears) };
 }

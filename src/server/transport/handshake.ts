@@ -26,6 +26,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import { levelRejection, supportedLevel } from "../../base/features.ts";
+import type { PeerStatus } from "../../member/peer/link.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
@@ -92,14 +93,6 @@ export interface PeerIdentity {
   /** The feature level that its cluster uses; missing: 0. */
   readonly requiredLevel?: () => number;
 }
-
-/** What this member knows about another one. */
-export type PeerStatus =
-  | "member"
-  | "removed"
-  /** A member whose log is not the one it began with: it lost what it acknowledged. */
-  | "logReplaced"
-  | "unknown";
 
 /** Why a member is permanently excluded from the cluster. */
 export type Exclusion = Extract<PeerStatus, "removed" | "logReplaced">;

@@ -1,6 +1,6 @@
 // Writes a log: one active segment, one write per batch, one sync for many batches.
 
-import { isError } from "../../base/builtins.ts";
+import { errorCode, errorMessage } from "../../base/builtins.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { LogFault } from "./log.ts";
@@ -369,9 +369,8 @@ export class LogFile {
 
 /** The code of a system error, or its message. */
 export function codeOf(error: unknown): string {
-  if (!isError(error)) return String(error);
-  const code = "code" in error ? error.code : undefined;
-  return typeof code === "string" ? code : error.message;
+  const code = errorCode(error);
+  return typeof code === "string" ? code : errorMessage(error);
 }
 
 function lastOf(segments: readonly OpenSegment[]): OpenSegment {

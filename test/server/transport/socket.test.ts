@@ -7,10 +7,10 @@ import { WebSocket, WebSocketServer } from "ws";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import type { PeerStatus } from "../../../src/member/peer/link.ts";
 import {
   handshakeHeaders,
   membersPath,
-  type PeerStatus,
   peerPath,
   peerUrlLengthMax,
 } from "../../../src/server/transport/handshake.ts";
