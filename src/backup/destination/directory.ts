@@ -84,7 +84,10 @@ export class DirectoryDestination implements Destination {
 
   async *read(name: string): AsyncGenerator<Uint8Array, void> {
     try {
-      yield* createReadStream(this.#pathOf(name), { highWaterMark: readChunkBytes });
+      const file = this.#pathOf(name);
+      // Every read allocates a whole chunk, and large buffers cause full garbage collections.
+      const highWaterMark = Math.min((await fs.stat(file)).size + 1, readChunkBytes);
+      yield* createReadStream(file, { highWaterMark });
     } catch (error) {
       if (codeOf(error) !== "ENOENT") throw this.#errorOf(`read ${name} from`, error);
       throw new DestinationError("missing", `${name} is missing from ${this.location}`);
