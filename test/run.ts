@@ -9,10 +9,11 @@ import { spec, type TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
 import { recordCoverage } from "./support/coverage.ts";
-import { costsVariable, type FileCost } from "./support/eachFile.ts";
 import { failureSummary } from "./support/failureSummary.ts";
+import { costsVariable, type FileCost } from "./support/fileCost.ts";
 import { projectRoot, runnable } from "./support/paths.ts";
 import { quickFiles, recordCosts } from "./support/recordedCosts.ts";
+import { sharingGroups, writeGroupProgram } from "./support/sharedProcess.ts";
 import { withSourcePositions } from "./support/sourcePositions.ts";
 import { repeatOnChange } from "./support/watchMode.ts";
 
@@ -24,16 +25,18 @@ files except *.slow.test.ts.
   --slow        run only *.slow.test.ts, the expensive tests
   --all         run *.slow.test.ts as well
   --also PART   run the slow files whose path contains PART as well; repeatable
+  --except PART omit the files whose path contains PART; repeatable
+  --isolate     run every file in its own process, also those of unit tests
   --quick       run only the files that were quick when they last passed
   --watch       run again whenever a file changes
   --coverage    write a coverage report to .build/coverage
   --seed N      repeat a randomized test
   --scale N     run N times as many seeds, rounds and random requests
-  --jobs N      number of files to run at a time (default: cores + 1, up to 8)
+  --jobs N      number of processes to run at a time (default: cores + 1, up to 8)
   --costs FILE  write the duration and CPU time of each file as JSON lines
   --rewrite     record the expected output of transcript tests again`;
 
-/** A file that runs longer is assumed to hang, and is killed. */
+/** A process that runs longer is assumed to hang, and is killed. */
 const fileTimeoutMs = 480_000;
 const slowestShown = 10;
 const failuresShown = 5;
@@ -47,6 +50,8 @@ type Options = ReturnType<typeof parseOptions>;
 interface Outcome {
   /** The title and error of each failed test. A subtest precedes its parent. */
   readonly failures: string[];
+  /** In a shared process, each file is a suite that is named after its path. */
+  readonly failedSuites: Set<string>;
   /** Test titles by the reason for skipping them. */
   readonly skipped: Map<string, string[]>;
   /** The totals that node:test reports: "tests 12", "pass 12" and so on. */
@@ -86,7 +91,10 @@ async function main(): Promise<number> {
   const reportCoverage = options.coverage ? recordCoverage() : undefined;
   const outcome = await runFiles(files, options);
   const lines = (await readFile(options.costs, "utf8")).split("\n").filter((line) => line !== "");
-  const costs = lines.map((line): FileCost => JSON.parse(line));
+  const costs = lines
+    .map((line): FileCost => JSON.parse(line))
+    .filter(({ path }) => files.includes(path))
+    .map((cost) => (outcome.failedSuites.has(cost.path) ? { ...cost, exitCode: 1 } : cost));
   // A file that was killed has written no line.
   const passed = new Set(costs.filter(({ exitCode }) => exitCode === 0).map(({ path }) => path));
   const failed = files.filter((path) => !passed.has(path));
@@ -104,6 +112,8 @@ function parseOptions() {
       slow: { type: "boolean" },
       all: { type: "boolean" },
       also: { type: "string", multiple: true, default: [] },
+      except: { type: "string", multiple: true, default: [] },
+      isolate: { type: "boolean" },
       quick: { type: "boolean" },
       watch: { type: "boolean" },
       coverage: { type: "boolean" },
@@ -140,6 +150,7 @@ async function selectFiles({
   slow,
   all,
   also,
+  except,
   quick,
 }: Options): Promise<readonly string[]> {
   const wantsSlow = (path: string): boolean =>
@@ -150,6 +161,7 @@ async function selectFiles({
     .map((path) => join("test", path))
     .filter((path) => (slowFile.test(path) ? wantsSlow(path) : !slow))
     .filter((path) => filters.length === 0 || filters.some((part) => matches(path, part)))
+    .filter((path) => !except.some((part) => matches(path, part)))
     .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
   return quick ? quickFiles(selected) : selected;
 }
@@ -168,17 +180,35 @@ function setEnvironment({ costs, coverage, scale, seed, rewrite }: Options): voi
   process.env.AWS_EC2_METADATA_DISABLED = "true";
 }
 
-async function runFiles(files: readonly string[], { jobs, scale }: Options): Promise<Outcome> {
+/** @returns the program of each process, in the order in which they start. */
+function programsOf(files: readonly string[], isolate = false): readonly string[] {
+  const groups = isolate ? [] : sharingGroups(files);
+  const grouped = new Set(groups.flat());
+  const single = files.filter((path) => !grouped.has(path));
+  const programOf = (path: string): string =>
+    resolve(isBuilt ? `.build/${path.replace(/ts$/, "js")}` : path);
+  return [...groups.map(writeGroupProgram), ...single.map(programOf)];
+}
+
+async function runFiles(
+  files: readonly string[],
+  { jobs, scale, isolate }: Options,
+): Promise<Outcome> {
   const execArgv = ["--import", runnable(new URL("support/eachFile.ts", import.meta.url)).href];
   // Node 20 has no execArgv option, and passes on the flags of this process.
   process.execArgv.push(...execArgv);
   const settings = {
-    files: files.map((path) => resolve(isBuilt ? `.build/${path.replace(/ts$/, "js")}` : path)),
+    files: programsOf(files, isolate),
     concurrency: jobs,
     timeout: fileTimeoutMs * scale,
     execArgv,
   };
-  const outcome: Outcome = { failures: [], skipped: new Map(), totals: [] };
+  const outcome: Outcome = {
+    failures: [],
+    failedSuites: new Set(),
+    skipped: new Map(),
+    totals: [],
+  };
   await pipeline(
     run(settings).map((event: TestEvent) => record(outcome, event)),
     new spec(),
@@ -192,6 +222,7 @@ async function runFiles(files: readonly string[], { jobs, scale }: Options): Pro
 function record(outcome: Outcome, event: TestEvent): TestEvent {
   const { type, data } = event;
   if (type === "test:fail") outcome.failures.push(failureSummary(data.name, data.details.error));
+  if (type === "test:fail" && data.nesting === 0) outcome.failedSuites.add(data.name);
   if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
   if (type === "test:pass" && data.skip) {
     const reason = data.skip === true ? "no reason given" : data.skip;

@@ -1,33 +1,20 @@
 // Loaded before each test file: records its cost, and fails it if it does not exit after its tests.
 
-import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { quorlet } from "../../bench/harness/programs.ts";
 import { disableFastApiCalls } from "../../src/base/fastApiCalls.ts";
+import { noteCost } from "./fileCost.ts";
 import { projectRoot, serverEntry } from "./paths.ts";
-
-export interface FileCost {
-  readonly path: string;
-  readonly exitCode: number;
-  readonly wallSec: number;
-  /** User and system time, including child processes that have exited. */
-  readonly cpuSec: number;
-}
-
-/** Names the file that gets a line of JSON for each test file, a `FileCost`. */
-export const costsVariable = "QUORLET_TEST_COSTS";
 
 /** How long the process may stay alive while no test runs. Longer than any setup between tests. */
 const idleMsMax = 120_000;
-/** Unit of the times in /proc/self/stat. */
-const clockTicksPerSec = 100;
 
 // Threads of the file load this as well.
 if (isMainThread && process.env.NODE_TEST_CONTEXT !== undefined) {
   // ProcessCluster starts this program. The paths differ while coverage is measured.
   Object.assign(quorlet, { path: serverEntry });
-  process.on("exit", noteCost);
+  process.on("exit", (exitCode) => noteCost({ path: fileName(), exitCode }));
   await endWhenIdle();
   // The flag invalidates the bytecode of Node's own modules, so the common ones are loaded before it.
   for (const name of ["assert/strict", "child_process", "crypto", "net", "worker_threads"])
@@ -57,29 +44,5 @@ function giveUp(): void {
   process.exit(1);
 }
 
-function noteCost(exitCode: number): void {
-  const costsFile = process.env[costsVariable];
-  if (costsFile === undefined) return;
-  const { user, system } = process.cpuUsage();
-  const cost: FileCost = {
-    path: fileName(),
-    exitCode,
-    wallSec: performance.now() / 1000,
-    cpuSec: (user + system) / 1e6 + childrenCpuSec(),
-  };
-  appendFileSync(costsFile, `${JSON.stringify(cost)}\n`);
-}
-
 const fileName = (): string =>
   relative(projectRoot, process.argv[1] ?? "").replace(/^\.build\/(.*)\.js$/, "$1.ts");
-
-/** 0 on systems without /proc. */
-function childrenCpuSec(): number {
-  try {
-    // After the name, which may contain spaces: state is the third, the children's times are 16th and 17th.
-    const fields = readFileSync("/proc/self/stat", "latin1").split(") ").at(-1)?.split(" ") ?? [];
-    return (Number(fields[13]) + Number(fields[14])) / clockTicksPerSec;
-  } catch {
-    return 0;
-  }
-}

@@ -1,6 +1,6 @@
 // Remembers what each test file cost when it last passed, and selects the files of `--quick` by it.
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import type { FileCost } from "./eachFile.ts";
+import type { FileCost } from "./fileCost.ts";
 
 const recordFile = ".build/test-costs.json";
 const quickCpuSecMax = 2;
