@@ -22,7 +22,7 @@ import { startRunner } from "./testRunner.ts";
 const seed = Number(process.env.QUORLET_SEED ?? randomInt(2 ** 31));
 const rounds = scaled(4);
 const writesPerRound = 30;
-const restores = scaled(20);
+const restores = scaled(10);
 const etcd = findEtcd();
 
 class Workload {

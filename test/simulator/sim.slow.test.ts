@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import type { Doubles } from "../../src/simulator/doubles.ts";
+import { type Focus, withFocus } from "../../src/simulator/focus.ts";
 import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
+import type { SeedConfig } from "../../src/simulator/seedConfig.ts";
 import { nodeArgs, projectRoot } from "../support/paths.ts";
 import { scaled } from "../support/scale.ts";
 import {
@@ -16,6 +18,7 @@ import {
   voteGrantingLink,
   voteLosingLog,
 } from "./defectiveParts.ts";
+import { quickRestarts } from "./mutants/focuses.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
@@ -88,6 +91,8 @@ const mutants: readonly {
   readonly make: () => Doubles;
   /** One of these must detect it in some seed. In other seeds, another checker may fail first. */
   readonly by: readonly string[];
+  /** For a defect that few ordinary seeds reveal. */
+  readonly focus?: Focus;
 }[] = [
   {
     name: "a log that acknowledges before it is durable",
@@ -110,6 +115,7 @@ const mutants: readonly {
     name: "a store that forgets which batches were applied",
     make: () => originLosingEngine,
     by: ["history", "equalState", "writes", "leases", "watches"],
+    focus: quickRestarts,
   },
   { name: "a member that proposes twice", make: duplicatingMember, by: ["writes", "leases"] },
   {
@@ -119,11 +125,13 @@ const mutants: readonly {
   },
 ];
 
-for (const { name, make, by } of mutants) {
+for (const { name, make, by, focus } of mutants) {
   test(`the checkers detect ${name}`, () => {
+    const config = (drawn: SeedConfig): SeedConfig => withFocus(drawn, focus);
     const seed = firstSeedWhere((each) =>
-      by.includes(runSeed(each, { doubles: make() }).violation?.checker ?? ""),
+      by.includes(runSeed(each, { doubles: make(), config }).violation?.checker ?? ""),
     );
-    assert.equal(resultOf(seed).violation, undefined, `seed ${seed} also fails without the defect`);
+    const { violation } = focus === undefined ? resultOf(seed) : runSeed(seed, { config });
+    assert.equal(violation, undefined, `seed ${seed} also fails without the defect`);
   });
 }

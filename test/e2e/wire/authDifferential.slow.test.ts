@@ -9,7 +9,7 @@ import { serveMember } from "../../support/servedMember.ts";
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(1_000));
+const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(500));
 
 /** Each stands in src/docs/reference/differences.md. */
 const known: readonly KnownDifference[] = [

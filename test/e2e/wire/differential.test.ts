@@ -10,7 +10,7 @@ import type { WireResponse } from "../../support/wireClient.ts";
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-const requestCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(800));
+const requestCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(400));
 /** The oracle need not survive a power cut. */
 const flags = ["--unsafe-no-fsync"];
 

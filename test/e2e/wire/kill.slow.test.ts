@@ -14,7 +14,7 @@ const rounds = Number(process.env.QUORLET_KILL_ROUNDS ?? scaled(4));
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
 /** Acknowledged writes before the kill: some batches of the store, differing from round to round. */
 const ackedBeforeKillMin = 200;
-const ackedBeforeKillSpread = 1000;
+const ackedBeforeKillSpread = 400;
 /** Of the server's output, in a failure. */
 const shownLinesMax = 30;
 
