@@ -26,7 +26,7 @@ import { startRunner, withoutHistoryId } from "./testRunner.ts";
 const toTime = (timeMs: number): string => `--to-time=${new Date(timeMs).toISOString()}`;
 
 async function startMember() {
-  const cluster = await Cluster.start({ members: 1 });
+  const cluster = await Cluster.start({ members: 1, auth: { bcryptCost: 4 } });
   const dispose = { [Symbol.asyncDispose]: () => cluster.close() };
   return { client: cluster.client(), endpoints: String(cluster.endpoints), ...dispose };
 }

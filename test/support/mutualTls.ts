@@ -29,7 +29,7 @@ export async function startMutualTls(options: ClusterOptions): Promise<MutualTls
     return { certFile: write(`${commonName}.crt`, cert), keyFile: write(`${commonName}.key`, key) };
   };
   const tls = { ...issue("server"), trustedCaFile, clientCertAuth: true };
-  const cluster = await Cluster.start({ ...options, tls });
+  const cluster = await Cluster.start({ auth: { bcryptCost: 4 }, ...options, tls });
   const variablesOf: MutualTlsCluster["variablesOf"] = (user) => {
     const { certFile, keyFile } = issue(user);
     return {
