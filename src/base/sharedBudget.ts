@@ -5,15 +5,13 @@ import type { ClientKey } from "./fairQueue.ts";
 export interface AccountOptions {
   /** A user, or a host where users are not known. */
   readonly group: ClientKey;
-  /** The limit of this account alone. */
-  readonly usedMax?: number;
   /** Must release at least `amount`, or else all that the account has. It may do so in a microtask. */
   reclaim(amount: number): void;
 }
 
 export interface Account {
   readonly used: number;
-  /** @returns false, without counting anything, if a limit is reached and nobody is heavier. */
+  /** @returns false, without counting anything, if the limit is reached and nobody is heavier. */
   take(amount: number): boolean;
   /**
    * For a resource whose limit its owner checks.
@@ -78,20 +76,17 @@ class OpenAccount implements Account {
   readonly #totals: Totals;
   readonly options: AccountOptions;
   readonly #group: Group;
-  readonly #usedMax: number;
   used = 0;
 
   constructor(totals: Totals, options: AccountOptions) {
     this.#totals = totals;
     this.options = options;
-    this.#usedMax = options.usedMax ?? Number.POSITIVE_INFINITY;
     this.#group = totals.groups.get(options.group) ?? { accounts: new Set(), used: 0 };
     this.#group.accounts.add(this);
     totals.groups.set(options.group, this.#group);
   }
 
   take(amount: number): boolean {
-    if (this.used + amount > this.#usedMax) return false;
     const totals = this.#totals;
     const usedMax = totals.usedMax();
     const lacking = totals.used + amount - usedMax;

@@ -9,13 +9,12 @@ function accountWith(budget: SharedBudget, group: string, used: number): Account
   return account;
 }
 
-test("an account that is alone may use the whole budget, up to its own limit", () => {
+test("an account that is alone may use the whole budget", () => {
   const budget = new SharedBudget(100);
   const alone = accountWith(budget, "a", 100);
   assert.equal(alone.take(1), false);
   alone.close();
-  const limited = budget.open({ group: "a", usedMax: 10, reclaim: () => assert.fail() });
-  assert.deepEqual([limited.take(11), limited.take(10)], [false, true]);
+  accountWith(budget, "a", 10);
   assert.deepEqual([budget.used, budget.activeCount], [10, 1]);
 });
 

@@ -13,9 +13,9 @@ export const bytesPerStreamCall = 2_048;
  * The credit for long requests may use this part of the memory for unfinished requests. So may the
  * windows of all connections, and their output.
  */
-export const flowControlShare = 1 / 4;
-/** The initial window of streams when there are too many connections for the usual one. */
-const crowdedWindowBytes = 8_192;
+const flowControlShare = 1 / 4;
+/** The least initial window of streams. It is enough for lease renewals, and most reads and watch requests. */
+export const reducedWindowBytes = 2_048;
 
 export interface ClientMemoryOptions {
   /** They may change at any time. */
@@ -57,22 +57,19 @@ export class ClientMemory {
 
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
-    const { unfinishedRequests, openCalls } = this;
-    return (
-      unfinishedRequests.used > flowControlShare * unfinishedRequests.usedMax ||
-      openCalls.used > flowControlShare * openCalls.usedMax
-    );
+    return exceedsShare(this.unfinishedRequests) || exceedsShare(this.openCalls);
   }
 
   /** Call it when the number of HTTP/2 connections changes, and about once per second. */
   divideAmong(connections: number): void {
     const { limits } = this;
-    const bytes = flowControlShare * this.unfinishedRequests.usedMax;
     // One connection alone must leave space for those that come later.
-    const share = Math.floor(bytes / Math.max(8, connections));
+    const share = Math.floor(this.credit.bytesMax() / Math.max(8, connections));
     this.connectionWindowBytes = Math.min(limits.connectionWindowBytes, share);
     this.outputBytesHigh = Math.min(limits.outputBytesHigh, Math.max(framePayloadBytesMax, share));
-    this.streamWindowBytes = share < initialWindowBytes ? crowdedWindowBytes : initialWindowBytes;
+    // Each change costs every connection a SETTINGS frame, so only powers of two are used.
+    const rounded = Math.max(reducedWindowBytes, 2 ** Math.floor(Math.log2(share)));
+    this.streamWindowBytes = Math.min(initialWindowBytes, rounded);
   }
 
   /** Call it about once per second. It also reclaims memory after a limit has fallen. */
@@ -83,3 +80,6 @@ export class ClientMemory {
     this.responses.sweep(nowMs);
   }
 }
+
+const exceedsShare = ({ used, usedMax }: SharedBudget): boolean =>
+  used > flowControlShare * usedMax;

@@ -23,8 +23,7 @@ import {
 import { HeldPing, type HeldPings } from "./heldPings.ts";
 import { type Http2Limits, immediateBytesMax, TokenBucket } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
-import { ReadShare } from "./readShare.ts";
-import { Requests } from "./requests.ts";
+import { protocolFault, Requests, sizeFault } from "./requests.ts";
 import { ResetLimit } from "./resetLimit.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
@@ -50,6 +49,11 @@ export interface ConnectionHost {
 
 type Phase = "preface" | "settings" | "open" | "ending" | "closed";
 
+/**
+ * The streams that a connection may open or reset in one turn. One event of a socket can deliver megabytes
+ * of small requests, and all other clients would wait for them.
+ */
+export const streamsPerTurnMax = 256;
 const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
@@ -70,10 +74,9 @@ export class Connection {
   readonly #sender: Sender;
   readonly #requests: Requests;
   readonly #streams = new StreamTable();
-  readonly #window: ConnectionWindow;
+  readonly #window = new ConnectionWindow();
   readonly #idleFrames: TokenBucket;
   readonly #resets: ResetLimit;
-  readonly #readShare: ReadShare;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
   readonly #socketCopiesWrites: boolean;
@@ -83,6 +86,9 @@ export class Connection {
   #dirty = false;
   #blocked = false;
   #isPaused = false;
+  /** What is left of `streamsPerTurnMax`, and the input that waits for the next turn. */
+  #streamsLeft = streamsPerTurnMax;
+  #deferred: Buffer | undefined = undefined;
   /** Chunks of the pool that a blocked socket still reads. */
   #unsent: Buffer[] = [];
   #sinceMs: number;
@@ -104,9 +110,7 @@ export class Connection {
     // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
     this.#sinceMs = this.#lastReceivedMs = host.timers.nowMs();
     this.#socketCopiesWrites = socket.constructor === Socket;
-    this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);
-    this.#window = new ConnectionWindow(host.memory.connectionWindowBytes);
     this.#idleFrames = new TokenBucket("too many frames without work", {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
@@ -125,7 +129,6 @@ export class Connection {
         onResponseSent: (stream) => this.#requests.onResponseSent(stream),
         onOutput: () => this.#markDirty(),
       },
-      limits,
       memory: host.memory,
       responses: this.#responses,
       idleFrames: this.#idleFrames,
@@ -177,15 +180,16 @@ export class Connection {
   flush(): void {
     this.#dirty = false;
     this.#flushOutput();
-    const deferred = this.#readShare.renew();
+    const deferred = this.#deferred;
+    this.#deferred = undefined;
+    this.#streamsLeft = streamsPerTurnMax;
     if (deferred !== undefined) this.#onChunk(deferred, deferred.length);
     this.#updateReading();
   }
 
   #flushOutput(): void {
     if (this.#phase === "closed" || this.#blocked) return;
-    if (this.#window.isLow)
-      this.#out.windowUpdate(0, this.#window.replenish(this.#host.memory.connectionWindowBytes));
+    if (this.#window.isLow) this.#replenishWindow();
     if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
     this.#resets.flushedId = this.#streams.lastId;
@@ -263,9 +267,12 @@ export class Connection {
       settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
     this.#out.settings(settings);
     this.#requests.start();
-    const { openingBytes } = this.#window;
-    if (openingBytes > 0) this.#out.windowUpdate(0, openingBytes);
+    this.#replenishWindow();
     this.#markDirty();
+  }
+
+  #replenishWindow(): void {
+    this.#out.windowUpdate(0, this.#window.replenish(this.#host.memory.connectionWindowBytes));
   }
 
   /** `chunk[0, length)` is valid only during the call. */
@@ -275,10 +282,10 @@ export class Connection {
     this.#host.memory.onTransfer?.();
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
-      const share = this.#readShare;
-      const end = share.isUsed ? from : this.#reader.push(chunk, from, this, length);
-      if (share.isUsed) {
-        share.defer(chunk.subarray(end, length));
+      const end = this.#streamsLeft === 0 ? from : this.#reader.push(chunk, from, this, length);
+      if (this.#streamsLeft === 0) {
+        const rest = chunk.subarray(end, length);
+        this.#deferred = Buffer.concat(this.#deferred ? [this.#deferred, rest] : [rest]);
         this.#markDirty();
       }
     } catch (fault) {
@@ -294,7 +301,7 @@ export class Connection {
   /** Does not read from a client that has used its share of the turn, or does not read its responses. */
   #updateReading(): void {
     const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
-    const mustPause = isBehind || this.#readShare.isUsed;
+    const mustPause = isBehind || this.#streamsLeft === 0;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#socket.pause();
@@ -305,7 +312,7 @@ export class Connection {
     let at = 0;
     while (at < length && this.#prefaceBytesMatched < connectionPreface.length) {
       if (chunk[at++] !== connectionPreface[this.#prefaceBytesMatched++]) {
-        throw new ConnectionFault(ErrorCode.protocolError, "bad connection preface");
+        throw protocolFault("bad connection preface");
       }
     }
     if (this.#prefaceBytesMatched === connectionPreface.length) this.#phase = "settings";
@@ -322,7 +329,7 @@ export class Connection {
         break;
       case FrameType.headers:
         this.#requests.onHeaders(frame);
-        this.#readShare.onStreamChange(this.streamCount);
+        this.#streamsLeft--;
         break;
       case FrameType.continuation:
         this.#requests.onContinuation(frame);
@@ -332,7 +339,7 @@ export class Connection {
         break;
       case FrameType.rstStream:
         this.#requests.onReset(frame);
-        this.#readShare.onStreamChange(this.streamCount);
+        this.#streamsLeft--;
         break;
       case FrameType.settings:
         this.#onSettings(frame);
@@ -347,16 +354,16 @@ export class Connection {
         this.#onGoaway(frame);
         break;
       case FrameType.pushPromise:
-        throw new ConnectionFault(ErrorCode.protocolError, "PUSH_PROMISE from a client");
+        throw protocolFault("PUSH_PROMISE from a client");
       default:
         this.#idleFrames.take(1);
     }
-    return this.#phase === "open" && !this.#readShare.isUsed;
+    return this.#phase === "open" && this.#streamsLeft > 0;
   }
 
   #expectSettings(frame: Frame): void {
     if (frame.type !== FrameType.settings || frame.flags & Flag.ack) {
-      throw new ConnectionFault(ErrorCode.protocolError, "the first frame is not SETTINGS");
+      throw protocolFault("the first frame is not SETTINGS");
     }
     this.#phase = "open";
   }
@@ -385,13 +392,13 @@ export class Connection {
       if (value > windowBytesMax) {
         throw new ConnectionFault(ErrorCode.flowControlError, "initial window beyond 2^31-1");
       }
-      this.#requests.onInitialWindow(value);
+      this.#sender.onInitialWindow(value, this.#streams.open.values());
     } else if (id === Setting.headerTableSize) {
       this.#sender.onTableSize(value);
     } else if (id === Setting.enablePush && value > 1) {
-      throw new ConnectionFault(ErrorCode.protocolError, "SETTINGS_ENABLE_PUSH is 0 or 1");
+      throw protocolFault("SETTINGS_ENABLE_PUSH is 0 or 1");
     } else if (id === Setting.maxFrameSize && (value < framePayloadBytesMax || value > 0xff_ffff)) {
-      throw new ConnectionFault(ErrorCode.protocolError, "SETTINGS_MAX_FRAME_SIZE out of range");
+      throw protocolFault("SETTINGS_MAX_FRAME_SIZE out of range");
     }
   }
 
@@ -506,9 +513,5 @@ export class Connection {
 }
 
 function requireConnection(frame: Frame): void {
-  if (frame.streamId === 0) return;
-  throw new ConnectionFault(ErrorCode.protocolError, "connection frame on a stream");
+  if (frame.streamId !== 0) throw protocolFault("connection frame on a stream");
 }
-
-const sizeFault = (reason: string): ConnectionFault =>
-  new ConnectionFault(ErrorCode.frameSizeError, reason);

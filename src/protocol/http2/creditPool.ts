@@ -10,7 +10,7 @@ export interface CreditWaiter {
 const progressMsMax = 900;
 
 export class CreditPool {
-  readonly #bytesMax: () => number;
+  readonly bytesMax: () => number;
   /** Longest-waiting first. */
   readonly #waiting = new Set<CreditWaiter>();
   #bytes = 0;
@@ -21,14 +21,14 @@ export class CreditPool {
   #isServing = false;
 
   constructor(bytesMax: () => number) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   /** @returns false if the waiter must wait for its turn. A single message may exceed the limit. */
   mayGrant(waiter: CreditWaiter, bytes: number): boolean {
     const [first = waiter] = this.#waiting;
     const counted = this.#bytes - this.#overdueBytes;
-    const mayGrant = first === waiter && (counted === 0 || counted + bytes <= this.#bytesMax());
+    const mayGrant = first === waiter && (counted === 0 || counted + bytes <= this.bytesMax());
     if (mayGrant) this.#waiting.delete(waiter);
     else this.#waiting.add(waiter);
     this.#hasProgressed ||= mayGrant;

@@ -3,20 +3,10 @@ import { initialWindowBytes } from "./frames.ts";
 
 /** Tracks how much the peer may still send on the connection. */
 export class ConnectionWindow {
-  #sizeBytes: number;
-  #leftBytes: number;
+  #sizeBytes = initialWindowBytes;
+  #leftBytes = initialWindowBytes;
   /** Whether half is used, so that the window should be replenished. */
   isLow = false;
-
-  constructor(sizeBytes: number) {
-    this.#sizeBytes = Math.max(sizeBytes, initialWindowBytes);
-    this.#leftBytes = this.#sizeBytes;
-  }
-
-  /** Increment of the first WINDOW_UPDATE, on top of the protocol's initial window. */
-  get openingBytes(): number {
-    return this.#sizeBytes - initialWindowBytes;
-  }
 
   /** @returns false if the peer exceeded the window. */
   take(bytes: number): boolean {
@@ -29,7 +19,7 @@ export class ConnectionWindow {
    * @param sizeBytes the size of the window from now on.
    * @returns the increment to announce.
    */
-  replenish(sizeBytes = this.#sizeBytes): number {
+  replenish(sizeBytes: number): number {
     this.isLow = false;
     // Window that was announced cannot be withdrawn, and an increment must not be 0.
     this.#sizeBytes = Math.max(sizeBytes, initialWindowBytes, this.#leftBytes + 1);

@@ -37,7 +37,7 @@ export interface Http2Limits {
   readonly outputBytesMax: number;
   /**
    * The longest response, and the unsent responses of a connection. Above this, no read is started; large ones
-   * already stop at a quarter. Responses to writes may use up to twice as much, and are rejected beyond.
+   * already stop at a quarter.
    */
   readonly queuedBytesPerConnectionMax: number;
   /**
@@ -56,14 +56,10 @@ export interface Http2Limits {
   readonly handshakeMsMax: number;
   /** Minimum delay of a response to PING while calls are open; the maximum is twice that. */
   readonly pingHoldMs: number;
-  /** Time without progress of a socket that has bytes to send. */
+  /** Time in which a socket accepts nothing, or a complete response gets no window, before it is closed. */
   readonly stallMsMax: number;
   /**
-   * Time without window for a complete response. Its client does not read it, so the stream is reset.
-   */
-  readonly responseStallMsMax: number;
-  /**
-   * Replaces the last two limits for clients with more than `smallResponseBytes` unread, while other
+   * Replaces that limit for clients with more than `smallResponseBytes` unread, while other
    * connections wait for capacity.
    */
   readonly contendedStallMsMax: number;
@@ -94,7 +90,6 @@ export const defaultHttp2Limits: Http2Limits = {
   handshakeMsMax: 10_000,
   pingHoldMs: 25,
   stallMsMax: 600_000,
-  responseStallMsMax: 600_000,
   contendedStallMsMax: 10_000,
   lingerMsMax: 1_000,
 };

@@ -4,12 +4,7 @@
 import { hostOfAddress } from "../../base/addressOf.ts";
 import { uint32BeAt } from "../../base/integers.ts";
 import type { Account } from "../../base/sharedBudget.ts";
-import {
-  bytesPerCall,
-  bytesPerStreamCall,
-  type ClientMemory,
-  flowControlShare,
-} from "./clientMemory.ts";
+import { bytesPerCall, bytesPerStreamCall, reducedWindowBytes } from "./clientMemory.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
@@ -17,13 +12,11 @@ import {
   Flag,
   type Frame,
   FrameType,
-  Setting,
   windowBytesMax,
 } from "./frames.ts";
 import { type Fragment, HeaderAssembly, stripPadding } from "./headerAssembly.ts";
 import { HpackDecoder } from "./hpack.ts";
 import type { Http2Limits, TokenBucket } from "./limits.ts";
-import type { Output } from "./output.ts";
 import { RequestHead, trailersFault } from "./requestHead.ts";
 import type { ResetLimit } from "./resetLimit.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
@@ -38,22 +31,18 @@ import {
   type StreamHost,
 } from "./stream.ts";
 import { ClosedBy, type StreamTable } from "./streamTable.ts";
-import { reducedWindowBytes, StreamWindows } from "./streamWindows.ts";
+import { StreamWindows, type StreamWindowsParts } from "./streamWindows.ts";
 
-export interface RequestsParts {
-  readonly out: Output;
+export interface RequestsParts extends StreamWindowsParts {
   readonly sender: Sender;
-  readonly streams: StreamTable;
   readonly window: ConnectionWindow;
   readonly handler: RequestHandler;
   readonly isSecure: boolean;
   readonly caller: ConnectionCaller;
   readonly limits: Http2Limits;
-  readonly memory: ClientMemory;
   readonly resets: ResetLimit;
   readonly responses: ResponseCapacity;
   readonly idleFrames: TokenBucket;
-  readonly onOutput: () => void;
 }
 
 /** Idle-frame tokens for each request, since working clients send pings and window updates. */
@@ -83,7 +72,6 @@ export class Requests implements StreamHost {
   readonly #calls: Account;
   readonly #fragment: Fragment = { from: 0, to: 0 };
   readonly #recentRoutes: RoutedRequest[] = [];
-  #nextRecentRouteIndex = 0;
   #request = noRequest;
   #rejectsNewStreams = false;
   /** The part of `#unfinished` for an incomplete header block. */
@@ -97,28 +85,14 @@ export class Requests implements StreamHost {
     this.#assembly = new HeaderAssembly(limits);
     this.#streams = parts.streams;
     this.#window = parts.window;
-    const { unfinishedRequests } = memory;
-    this.#unfinished = unfinishedRequests.open({ group, reclaim: (bytes) => this.#evict(bytes) });
-    this.#calls = memory.openCalls.open({ group, reclaim: (bytes) => this.#dropCalls(bytes) });
-    this.#windows = new StreamWindows({
-      credit: memory.credit,
-      usualBytes: () => memory.streamWindowBytes,
-      isMemoryShort: () => memory.isShort,
-      openStreams: parts.streams.open,
-      creditBytesMax: () =>
-        Math.min(
-          limits.creditBytesPerConnectionMax,
-          (flowControlShare * unfinishedRequests.usedMax) /
-            Math.max(1, unfinishedRequests.activeCount),
-        ),
-      announce: ({ id }, increment) => {
-        parts.out.windowUpdate(id, increment);
-        parts.onOutput();
-      },
-      announceInitial: (bytes) => {
-        parts.out.settings([[Setting.initialWindowSize, bytes]]);
-        parts.onOutput();
-      },
+    this.#windows = new StreamWindows(parts);
+    this.#unfinished = memory.unfinishedRequests.open({
+      group,
+      reclaim: (bytes) => this.#evict(bytes, (stream) => stream.headBytes + stream.unfinishedBytes),
+    });
+    this.#calls = memory.openCalls.open({
+      group,
+      reclaim: (bytes) => this.#evict(bytes, (stream) => stream.callBytes),
     });
   }
 
@@ -145,12 +119,13 @@ export class Requests implements StreamHost {
     const openId = this.#assembly.streamId;
     const continues = frame.type === FrameType.continuation;
     if (openId === 0 ? continues : !continues || frame.streamId !== openId) {
-      throw new ConnectionFault(ErrorCode.protocolError, "missing or unexpected CONTINUATION");
+      throw protocolFault("missing or unexpected CONTINUATION");
     }
   }
 
   onHeaders(frame: Frame): void {
-    if (frame.streamId % 2 === 0) throw idFault("HEADERS on a stream that is not the client's");
+    if (frame.streamId % 2 === 0)
+      throw protocolFault("HEADERS on a stream that is not the client's");
     stripPadding(frame, this.#fragment, true);
     const { from, to } = this.#fragment;
     if (!(frame.flags & Flag.endHeaders)) {
@@ -184,7 +159,7 @@ export class Requests implements StreamHost {
 
   onData(frame: Frame): void {
     const { streamId } = frame;
-    if (streamId === 0) throw idFault("DATA on the connection");
+    if (streamId === 0) throw protocolFault("DATA on the connection");
     const length = frame.to - frame.from;
     if (!this.#window.take(length)) {
       throw new ConnectionFault(ErrorCode.flowControlError, "DATA beyond the connection window");
@@ -204,7 +179,7 @@ export class Requests implements StreamHost {
     const increment = uint32BeAt(frame.bytes, frame.from) & windowBytesMax;
     const { streamId } = frame;
     if (streamId === 0) {
-      if (increment === 0) throw idFault("WINDOW_UPDATE of 0");
+      if (increment === 0) throw protocolFault("WINDOW_UPDATE of 0");
       this.#parts.sender.onConnectionWindow(increment);
       return;
     }
@@ -218,7 +193,7 @@ export class Requests implements StreamHost {
 
   onReset(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("RST_STREAM is not 4 bytes long");
-    if (frame.streamId === 0) throw idFault("RST_STREAM on the connection");
+    if (frame.streamId === 0) throw protocolFault("RST_STREAM on the connection");
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) {
       this.#requireUsed(frame.streamId, "RST_STREAM");
@@ -230,16 +205,12 @@ export class Requests implements StreamHost {
   }
 
   onPriority(frame: Frame): void {
-    if (frame.streamId === 0) throw idFault("PRIORITY on the connection");
+    if (frame.streamId === 0) throw protocolFault("PRIORITY on the connection");
     this.#parts.idleFrames.take(1);
     if (frame.to - frame.from === 5) return;
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) throw sizeFault("PRIORITY is not 5 bytes long");
     this.#violation(stream, ErrorCode.frameSizeError);
-  }
-
-  onInitialWindow(bytes: number): void {
-    this.#parts.sender.onInitialWindow(bytes, this.#streams.open.values());
   }
 
   /** The response is complete. If the request is still being sent, stop it with NO_ERROR. */
@@ -254,22 +225,15 @@ export class Requests implements StreamHost {
 
   /** Releases responses that are not read, and restores the windows; called about once per second. */
   sweep(nowMs: number, elapsedMs: number): void {
-    for (const { stream, code } of this.#parts.sender.unread(nowMs, elapsedMs))
-      this.#drop(stream, code);
+    const { cancel, enhanceYourCalm } = ErrorCode;
+    for (const stream of this.#parts.sender.unread(nowMs, elapsedMs))
+      this.#drop(stream, nowMs >= stream.readDeadlineMs ? cancel : enhanceYourCalm);
     this.#windows.sweep(this.#requestBytes);
   }
 
   /** Resets the streams with the most unsent bytes, until `bytes` are released. */
   dropResponses(bytes: number): void {
-    const streams = [...this.#streams.open.values()].filter(
-      ({ responseBytes }) => responseBytes > 0,
-    );
-    let left = Math.max(bytes, evictedShareMin * this.#parts.responses.bytes);
-    for (const stream of streams.sort((a, b) => b.responseBytes - a.responseBytes)) {
-      if (left <= 0) return;
-      left -= stream.responseBytes;
-      if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
-    }
+    this.#evict(bytes, (stream) => stream.responseBytes, { isLargestFirst: true });
   }
 
   /** The connection receives nothing more. */
@@ -328,28 +292,22 @@ export class Requests implements StreamHost {
     return this.#unfinished.used + Math.max(0, this.#calls.used - fixedBytes);
   }
 
-  /** Resets the newest streams. Their requests may be running, so they must not be rejected. */
-  #dropCalls(bytes: number): void {
-    let left = Math.max(bytes, evictedShareMin * this.#calls.used);
-    for (const stream of [...this.#streams.open.values()].reverse()) {
+  /** Ends streams, by default the newest, until `bytes` of one account are released. */
+  #evict(
+    bytes: number,
+    bytesOf: (stream: Http2Stream) => number,
+    { isLargestFirst = false } = {},
+  ): void {
+    const streams = [...this.#streams.open.values()].filter((stream) => bytesOf(stream) > 0);
+    if (isLargestFirst) streams.sort((a, b) => bytesOf(a) - bytesOf(b));
+    const usedBytes = streams.reduce((sum, stream) => sum + bytesOf(stream), 0);
+    let left = Math.max(bytes, evictedShareMin * usedBytes);
+    for (const stream of streams.reverse()) {
       if (left <= 0) return;
-      left -= stream.callBytes;
+      left -= bytesOf(stream);
+      if (stream.unfinishedBytes > 0) stream.receiver?.onEvicted();
+      // A complete request may be running, so it must not get an error that promises no effect.
       if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
-    }
-  }
-
-  /** Ends the newest streams that hold memory. */
-  #evict(bytes: number): void {
-    const unfinished = this.#unfinished;
-    const usedMax = unfinished.used - Math.max(bytes, evictedShareMin * unfinished.used);
-    for (const stream of [...this.#streams.open.values()].reverse()) {
-      if (unfinished.used <= usedMax) return;
-      if (stream.unfinishedBytes > 0) {
-        stream.receiver?.onEvicted();
-        this.settle(stream);
-      }
-      // Its request may be running, so it must not get an error that promises no effect.
-      if (stream.headBytes > 0) this.#drop(stream, ErrorCode.enhanceYourCalm);
     }
   }
 
@@ -398,27 +356,22 @@ export class Requests implements StreamHost {
     if (!inList) return ErrorCode.enhanceYourCalm;
     // Clients repeat a few header lists: reuse head and route of the last requests.
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
-      this.#request = this.#recentRequest() ?? this.#newRequest();
+      this.#request = this.#routedRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
     const isHeld = this.#headBytes === 0 || this.#unfinished.take(this.#headBytes);
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
 
-  #recentRequest(): RoutedRequest | undefined {
+  #routedRequest(): RoutedRequest {
     const { fields, count } = this.#decoder;
-    return this.#recentRoutes.find(({ head }) => head.matches(fields, count));
-  }
-
-  #newRequest(): RoutedRequest {
-    const { fields, count } = this.#decoder;
+    const recent = this.#recentRoutes.find(({ head }) => head.matches(fields, count));
+    if (recent !== undefined) return recent;
     const head = new RequestHead(fields.slice(0, count));
     const { handler, isSecure, caller } = this.#parts;
     const route = head.fault === undefined ? handler.route(head, isSecure, caller) : noRoute;
     const request = { head, route };
-    if (this.#headBytes > 0) return request;
-    if (this.#recentRoutes.length < recentRequestsMax) this.#recentRoutes.push(request);
-    else this.#recentRoutes[this.#nextRecentRouteIndex] = request;
-    this.#nextRecentRouteIndex = (this.#nextRecentRouteIndex + 1) % recentRequestsMax;
+    if (this.#headBytes === 0) this.#recentRoutes.push(request);
+    if (this.#recentRoutes.length > recentRequestsMax) this.#recentRoutes.shift();
     return request;
   }
 
@@ -466,13 +419,13 @@ export class Requests implements StreamHost {
     } else if (by === ClosedBy.ends) {
       throw new ConnectionFault(ErrorCode.streamClosed, `${name} on closed stream ${id}`);
     } else {
-      throw idFault(`${name} on stream ${id}, which is not open`);
+      throw protocolFault(`${name} on stream ${id}, which is not open`);
     }
   }
 
   #requireUsed(id: number, name: string): void {
     if (id % 2 === 1 && id <= this.#streams.lastId) return;
-    throw idFault(`${name} on idle stream ${id}`);
+    throw protocolFault(`${name} on idle stream ${id}`);
   }
 
   // The peer violated a rule on one stream: reset only that stream.
@@ -496,11 +449,10 @@ export class Requests implements StreamHost {
     stream.closed = true;
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
-    const unfinishedBytes = stream.headBytes + stream.unfinishedBytes;
-    if (unfinishedBytes > 0) this.#unfinished.release(unfinishedBytes);
+    this.settle(stream);
+    if (stream.headBytes > 0) this.#unfinished.release(stream.headBytes);
     if (stream.callBytes > 0) this.#calls.release(stream.callBytes);
-    stream.headBytes = stream.unfinishedBytes = stream.callBytes = 0;
-    if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
+    stream.headBytes = stream.callBytes = 0;
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
@@ -515,8 +467,8 @@ export class Requests implements StreamHost {
 
 const noBytes = Buffer.alloc(0);
 
-const idFault = (reason: string): ConnectionFault =>
+export const protocolFault = (reason: string): ConnectionFault =>
   new ConnectionFault(ErrorCode.protocolError, reason);
 
-const sizeFault = (reason: string): ConnectionFault =>
+export const sizeFault = (reason: string): ConnectionFault =>
   new ConnectionFault(ErrorCode.frameSizeError, reason);

@@ -7,7 +7,6 @@ import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import {
   type CapacityWaiter,
   fitsConnection,
-  inFlightFactor,
   ResponseQueue,
   smallResponseBytes,
 } from "./responseQueue.ts";
@@ -92,7 +91,6 @@ export class ResponseCapacity {
     this.#server = server;
     this.#account = server.budget.open({
       group,
-      usedMax: inFlightFactor * bytesMax,
       // Calls must not end while a method is writing, for example to all watchers of a key.
       reclaim: (bytes) => {
         if (this.#bytesToDrop === 0) queueMicrotask(dropNow);

@@ -15,7 +15,7 @@ import {
   initialWindowBytes,
   windowBytesMax,
 } from "./frames.ts";
-import type { Http2Limits, TokenBucket } from "./limits.ts";
+import type { TokenBucket } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
@@ -35,17 +35,10 @@ export interface SenderHost {
   onOutput(): void;
 }
 
-/** A response to drop because its client does not read it. */
-export interface Unread {
-  readonly stream: Http2Stream;
-  readonly code: ErrorCode;
-}
-
 export class Sender {
   readonly #out: Output;
   readonly #blocks: ResponseBlocks;
   readonly #host: SenderHost;
-  readonly #limits: Http2Limits;
   readonly #memory: ClientMemory;
   readonly #responses: ResponseCapacity;
   readonly #idleFrames: TokenBucket;
@@ -63,7 +56,6 @@ export class Sender {
     readonly out: Output;
     readonly blocks: ResponseBlocks;
     readonly host: SenderHost;
-    readonly limits: Http2Limits;
     readonly memory: ClientMemory;
     readonly responses: ResponseCapacity;
     readonly idleFrames: TokenBucket;
@@ -71,7 +63,6 @@ export class Sender {
     this.#out = parts.out;
     this.#blocks = parts.blocks;
     this.#host = parts.host;
-    this.#limits = parts.limits;
     this.#memory = parts.memory;
     this.#responses = parts.responses;
     this.#idleFrames = parts.idleFrames;
@@ -94,30 +85,25 @@ export class Sender {
 
   /** Always queued: the response is too long for one turn. */
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
-    const length = prefix.length + totalBytes(parts);
-    if (!this.#responses.take(length)) return false;
-    this.#sendHead(stream);
-    const queue = this.#queueOf(stream);
-    queue.push(prefix);
-    for (const part of parts) queue.pushOwned(part);
-    if (stream.schedule === Schedule.none) this.#schedule(stream);
-    this.#host.onOutput();
-    return true;
+    const queue = this.#queueFor(stream, prefix.length + totalBytes(parts));
+    queue?.push(prefix);
+    for (const part of parts) queue?.pushOwned(part);
+    return queue !== undefined;
   }
 
   write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
     const length = prefix.length + body.length;
-    if (stream.backlogBytes === 0 && this.#canSendImmediately(stream, length)) {
-      this.#sendHead(stream);
-      const at = this.#out.begin(FrameType.data, 0, stream.id, length);
-      this.#out.chunk.set(prefix, at);
-      this.#out.chunk.set(body, at + prefix.length);
-      this.#spend(stream, length);
-    } else {
-      if (!this.#responses.take(length)) return false;
-      this.#sendHead(stream);
-      this.#enqueue(stream, prefix, body);
+    if (stream.backlogBytes > 0 || !this.#canSendImmediately(stream, length)) {
+      const queue = this.#queueFor(stream, length);
+      queue?.push(prefix);
+      queue?.push(body);
+      return queue !== undefined;
     }
+    this.#sendHead(stream);
+    const at = this.#out.begin(FrameType.data, 0, stream.id, length);
+    this.#out.chunk.set(prefix, at);
+    this.#out.chunk.set(body, at + prefix.length);
+    this.#spend(stream, length);
     this.#host.onOutput();
     return true;
   }
@@ -200,22 +186,18 @@ export class Sender {
    * Responses that their clients did not read in time, or that got no window for too long. A stream
    * that its method keeps open may stall without limit, unless others wait for its memory.
    */
-  unread(nowMs: number, elapsedMs: number): readonly Unread[] {
-    const unread: Unread[] = [];
-    const { responseStallMsMax, contendedStallMsMax } = this.#limits;
+  unread(nowMs: number, elapsedMs: number): readonly Http2Stream[] {
+    const unread: Http2Stream[] = [];
+    const { stallMsMax, contendedStallMsMax } = this.#memory.limits;
     const look = (stream: Http2Stream, isStarved: boolean): void => {
-      const isOpenEnded = stream.ending === undefined && stream.reservedBytes === 0;
       if (stream.closed) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
       stream.stalledBytes = stream.backlogBytes;
-      if (nowMs >= stream.readDeadlineMs) unread.push({ stream, code: ErrorCode.cancel });
-      else {
-        const isInTheWay = this.#responses.isInTheWay && stream.responseBytes > smallResponseBytes;
-        const usualMsMax = isOpenEnded ? Number.POSITIVE_INFINITY : responseStallMsMax;
-        if (stream.stalledMs > (isInTheWay ? contendedStallMsMax : usualMsMax))
-          unread.push({ stream, code: ErrorCode.enhanceYourCalm });
-      }
+      const isOpenEnded = stream.ending === undefined && stream.reservedBytes === 0;
+      const isInTheWay = this.#responses.isInTheWay && stream.responseBytes > smallResponseBytes;
+      const msMax = isInTheWay ? contendedStallMsMax : isOpenEnded ? Infinity : stallMsMax;
+      if (nowMs >= stream.readDeadlineMs || stream.stalledMs > msMax) unread.push(stream);
     };
     for (const stream of this.#blockedStreams) look(stream, true);
     // A socket that accepts nothing has its own limit.
@@ -268,14 +250,12 @@ export class Sender {
     this.#idleFrames.addTokens(tokensPerDataFrame);
   }
 
-  #enqueue(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): void {
-    const queue = this.#queueOf(stream);
-    queue.push(prefix);
-    queue.push(body);
+  /** Counts bytes that the caller then queues. @returns undefined if they exceed the limit. */
+  #queueFor(stream: Http2Stream, length: number): ByteQueue | undefined {
+    if (!this.#responses.take(length)) return undefined;
+    this.#sendHead(stream);
     if (stream.schedule === Schedule.none) this.#schedule(stream);
-  }
-
-  #queueOf(stream: Http2Stream): ByteQueue {
+    this.#host.onOutput();
     stream.queue ??= new ByteQueue();
     return stream.queue;
   }

@@ -7,36 +7,30 @@
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
 
-import { Fifo } from "../../base/fifo.ts";
-import type { CreditPool, CreditWaiter } from "./creditPool.ts";
-import { initialWindowBytes } from "./frames.ts";
+import { type ClientMemory, reducedWindowBytes } from "./clientMemory.ts";
+import type { CreditWaiter } from "./creditPool.ts";
+import { initialWindowBytes, Setting } from "./frames.ts";
+import type { Output } from "./output.ts";
 import type { Http2Stream } from "./stream.ts";
+import type { StreamTable } from "./streamTable.ts";
 
-/** Enough for lease renewals, and for most reads and watch requests. */
-export const reducedWindowBytes = 2_048;
-
-export interface StreamWindowsHost {
-  readonly openStreams: ReadonlyMap<number, Http2Stream>;
-  readonly credit: CreditPool;
-  /** The initial window while the connection holds little. */
-  usualBytes(): number;
-  /** Whether the connections together hold so much that each with more than one window is heavy. */
-  isMemoryShort(): boolean;
-  /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
-  creditBytesMax(): number;
-  announce(stream: Http2Stream, increment: number): void;
-  announceInitial(bytes: number): void;
+export interface StreamWindowsParts {
+  readonly streams: StreamTable;
+  readonly memory: ClientMemory;
+  readonly out: Output;
+  readonly onOutput: () => void;
 }
 
 export class StreamWindows implements CreditWaiter {
-  readonly #host: StreamWindowsHost;
-  #waiting = new Fifo<Http2Stream>();
+  readonly #parts: StreamWindowsParts;
+  /** Longest-waiting first. */
+  readonly #waiting = new Set<Http2Stream>();
   #creditBytes = 0;
   /** As last announced. */
   initialBytes = initialWindowBytes;
 
-  constructor(host: StreamWindowsHost) {
-    this.#host = host;
+  constructor(parts: StreamWindowsParts) {
+    this.#parts = parts;
   }
 
   /** Enlarges the stream's window as far as its present message needs, now or later. */
@@ -56,15 +50,15 @@ export class StreamWindows implements CreditWaiter {
     else if (stream.creditBytes > 0) this.#grant(stream, lacking);
     else if (!stream.waitsForWindow) {
       stream.waitsForWindow = true;
-      this.#waiting.push(stream);
-      this.#serve();
+      this.#waiting.add(stream);
+      this.onTurn();
     }
   }
 
   /** Counts the bytes as credit until `release`, without enlarging the window. */
   withhold(stream: Http2Stream, bytes: number): void {
     this.#creditBytes += bytes;
-    this.#host.credit.add(bytes);
+    this.#parts.memory.credit.add(bytes);
     stream.creditBytes += bytes;
   }
 
@@ -73,53 +67,67 @@ export class StreamWindows implements CreditWaiter {
     const { creditBytes } = stream;
     this.#creditBytes -= creditBytes;
     stream.creditBytes = 0;
-    this.#host.credit.release(creditBytes);
-    this.#serve();
+    stream.waitsForWindow = false;
+    this.#waiting.delete(stream);
+    this.#parts.memory.credit.release(creditBytes);
+    this.onTurn();
   }
 
+  /** Grants credit to the waiting messages, as far as the limits allow. */
   onTurn(): void {
-    this.#serve();
+    const { credit } = this.#parts.memory;
+    for (const stream of this.#waiting) {
+      const isOver = stream.remoteEnded || stream.missingBytes === 0;
+      const bytes = isOver ? 0 : this.#lackingBytes(stream);
+      if (bytes > 0) {
+        // A single message always gets credit, whatever the limit.
+        if (this.#creditBytes > 0 && this.#creditBytes + bytes > this.#creditBytesMax) break;
+        // What has arrived also counts, or the complete messages would exceed the shared limit.
+        if (!credit.mayGrant(this, stream.bufferedBytes + bytes)) return;
+        this.withhold(stream, stream.bufferedBytes);
+        this.#grant(stream, bytes);
+      }
+      this.#waiting.delete(stream);
+      stream.waitsForWindow = false;
+    }
+    credit.withdraw(this);
   }
 
   /** Announces the initial window if it differs from the protocol's. */
   start(): void {
-    this.#setInitial(this.#host.usualBytes());
+    this.#setInitial(this.#parts.memory.streamWindowBytes);
   }
 
   /** @param requestBytes the memory that the connection's requests use now. */
   reduceIfHeavy(requestBytes: number): void {
     if (this.initialBytes === reducedWindowBytes || requestBytes <= initialWindowBytes) return;
-    if (requestBytes <= 2 * this.#host.creditBytesMax() && !this.#host.isMemoryShort()) return;
+    if (requestBytes <= 2 * this.#creditBytesMax && !this.#parts.memory.isShort) return;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
-    for (const stream of this.#host.openStreams.values())
+    for (const stream of this.#parts.streams.open.values())
       if (!stream.remoteEnded) this.update(stream);
   }
 
   /** Restores the initial window if the connection holds little. Call it about once per second. */
   sweep(requestBytes: number): void {
-    this.#forgetClosed();
-    this.#serve();
-    const usualBytes = this.#host.usualBytes();
-    if (this.initialBytes >= usualBytes || this.#waiting.length > 0) return;
-    const lightBytesMax = this.#host.isMemoryShort() ? 0 : this.#host.creditBytesMax();
-    if (requestBytes <= lightBytesMax) this.#setInitial(usualBytes);
+    this.onTurn();
+    const { streamWindowBytes, isShort } = this.#parts.memory;
+    if (this.initialBytes >= streamWindowBytes || this.#waiting.size > 0) return;
+    if (requestBytes <= (isShort ? 0 : this.#creditBytesMax)) this.#setInitial(streamWindowBytes);
   }
 
-  // They would accumulate behind a message whose client does not finish it.
-  #forgetClosed(): void {
-    if (this.#waiting.length <= 2 * this.#host.openStreams.size) return;
-    const open = new Fifo<Http2Stream>();
-    this.#waiting.visit((stream) => {
-      if (!stream.closed) open.push(stream);
-    });
-    this.#waiting = open;
+  /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
+  get #creditBytesMax(): number {
+    const { limits, credit, unfinishedRequests } = this.#parts.memory;
+    const share = credit.bytesMax() / Math.max(1, unfinishedRequests.activeCount);
+    return Math.min(limits.creditBytesPerConnectionMax, share);
   }
 
   #setInitial(bytes: number): void {
     if (bytes === this.initialBytes) return;
     this.initialBytes = bytes;
-    this.#host.announceInitial(bytes);
+    this.#parts.out.settings([[Setting.initialWindowSize, bytes]]);
+    this.#parts.onOutput();
   }
 
   // `receiveWindow` ignores the reduction, so that data already on its way is no violation.
@@ -131,27 +139,6 @@ export class StreamWindows implements CreditWaiter {
     return Math.max(1, stream.missingBytes) - this.#windowOf(stream);
   }
 
-  #serve(): void {
-    const { credit } = this.#host;
-    for (let stream = this.#waiting.first; stream !== undefined; stream = this.#waiting.first) {
-      const isOver = stream.closed || stream.remoteEnded || stream.missingBytes === 0;
-      const bytes = isOver ? 0 : this.#lackingBytes(stream);
-      // A single message always gets credit, whatever the limit.
-      const fits =
-        this.#creditBytes === 0 || this.#creditBytes + bytes <= this.#host.creditBytesMax();
-      if (bytes > 0 && !fits) break;
-      // What has arrived also counts, or the complete messages would exceed the shared limit.
-      const receivedBytes = stream.bufferedBytes;
-      if (bytes > 0 && !credit.mayGrant(this, receivedBytes + bytes)) return;
-      this.#waiting.shift();
-      stream.waitsForWindow = false;
-      if (bytes <= 0) continue;
-      this.withhold(stream, receivedBytes);
-      this.#grant(stream, bytes);
-    }
-    credit.withdraw(this);
-  }
-
   #grant(stream: Http2Stream, bytes: number): void {
     this.withhold(stream, bytes);
     this.#enlarge(stream, bytes);
@@ -159,6 +146,7 @@ export class StreamWindows implements CreditWaiter {
 
   #enlarge(stream: Http2Stream, bytes: number): void {
     stream.receiveWindow += bytes;
-    this.#host.announce(stream, bytes);
+    this.#parts.out.windowUpdate(stream.id, bytes);
+    this.#parts.onOutput();
   }
 }

@@ -3,8 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
-import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
-import { reducedWindowBytes } from "../../protocol/http2/streamWindows.ts";
+import { type ClientMemory, reducedWindowBytes } from "../../protocol/http2/clientMemory.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import type { GatewayLimits, HttpReply } from "./exchange.ts";
 

@@ -23,13 +23,23 @@ export function serverLimitsFor(requests: RequestLimits, memory: MemoryLimits): 
   const messageBytes = messageBytesMax(requests);
   const atLeast = (usualBytes: number): number =>
     Math.max(usualBytes, largeMessagesBytes(requests));
+  const gateway = defaultGatewayLimits;
   const { session } = defaultClientSocketLimits;
   const streamBacklogBytesMax = memory.streamBacklogBytes;
   return {
     http2: { queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax) },
     grpc: { messageBytesMax: messageBytes, streamBacklogBytesMax },
     gateway: {
-      ...gatewayLimitsFor(messageBytes, atLeast),
+      messageBytesMax: messageBytes,
+      // Base64 and white space make a body longer than its message.
+      bodyBytesMax: 2 * messageBytes,
+      // A longer body may need more time.
+      requestMsMax: Math.ceil(
+        gateway.requestMsMax * Math.max(1, messageBytes / gateway.messageBytesMax),
+      ),
+      responseBytesMax: atLeast(gateway.responseBytesMax),
+      bufferedResponseBytesMax: atLeast(gateway.bufferedResponseBytesMax),
+      streamBacklogAbortBytes: atLeast(gateway.streamBacklogAbortBytes),
       streamBacklogBytesMax,
       headerBytesMax: memory.headerBytes,
     },
@@ -51,21 +61,3 @@ export function serverLimitsFor(requests: RequestLimits, memory: MemoryLimits): 
 }
 
 const batchOverheadBytes = 6 << 20;
-
-function gatewayLimitsFor(
-  messageBytes: number,
-  atLeast: (usualBytes: number) => number,
-): Partial<GatewayLimits> {
-  const usual = defaultGatewayLimits;
-  const times = messageBytes / usual.messageBytesMax;
-  return {
-    messageBytesMax: messageBytes,
-    // Base64 and white space make a body longer than its message.
-    bodyBytesMax: 2 * messageBytes,
-    // A longer body may need more time.
-    requestMsMax: Math.ceil(usual.requestMsMax * Math.max(1, times)),
-    responseBytesMax: atLeast(usual.responseBytesMax),
-    bufferedResponseBytesMax: atLeast(usual.bufferedResponseBytesMax),
-    streamBacklogAbortBytes: atLeast(usual.streamBacklogAbortBytes),
-  };
-}
