@@ -18,9 +18,6 @@ import { QuorumLoss } from "./turn/quorumLoss.ts";
 import type { Reads } from "./turn/reads.ts";
 import type { WriteQueue } from "./turn/writeQueue.ts";
 
-/** Least time between two warnings that entries are dropped. */
-const warningIntervalMs = 60_000;
-
 interface AdmissionParts {
   readonly pending: Pending;
   readonly writes: WriteQueue;
@@ -42,7 +39,6 @@ export class Admission {
   #droppingSinceTick: number | undefined;
   /** At the last heartbeat. A member that needs a snapshot drops no entries, but the leader pauses too. */
   #hadObstacle = false;
-  #nextWarningTick = 0;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
     const { settings, ports, raft } = context;
@@ -131,19 +127,15 @@ export class Admission {
 
   /** Logs that entries have been dropped for long, or asks the leader for them once they fit. */
   onHeartbeat(): void {
-    const { raft, turns, settings, ports } = this.#context;
+    const { raft, turns, settings, rateLimitedLog } = this.#context;
     const reason = this.#entryObstacle;
     const ticks = turns.tickCount - (this.#droppingSinceTick ?? turns.tickCount);
     if (reason === undefined) {
       if (this.#hadObstacle || this.#droppingSinceTick !== undefined) raft.requestEntries();
       this.#droppingSinceTick = undefined;
-    } else if (
-      ticks >= 2 * settings.timing.electionTicks &&
-      turns.tickCount >= this.#nextWarningTick
-    ) {
-      this.#nextWarningTick =
-        turns.tickCount + Math.ceil(warningIntervalMs / settings.timing.tickMs);
-      ports.log.warn("not accepting entries from the leader: this member is falling behind", {
+    } else if (ticks >= 2 * settings.timing.electionTicks) {
+      const message = "not accepting entries from the leader: this member is falling behind";
+      rateLimitedLog.warn(`dropped entries: ${reason}`, message, {
         reason,
         took: `${ticks * settings.timing.tickMs}ms`,
       });

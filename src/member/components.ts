@@ -60,7 +60,7 @@ export interface Components extends MemberContext {
 }
 
 export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
-  const { limits, ports, raft, state } = context;
+  const { settings, limits, ports, turns, raft, state } = context;
   const pending = createPending(context);
   const backlog = new BacklogSpace(context);
   const writes = new WriteQueue({
@@ -70,7 +70,13 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     valueBytes: (key) => state.current.store.read.valueBytes(key),
   });
   const reads = createReads(context);
-  const rounds = createRounds(context, pending);
+  const rounds = new Rounds({
+    raft,
+    pending,
+    clock: ports.clock,
+    wakeIn: turns.raftOnly.requestTurnIn,
+    deferMs: settings.thresholds.deferMs ?? deferMsMax,
+  });
   const store = new StoreMaintenance(context, pending);
   const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
   const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
@@ -157,16 +163,5 @@ function createReads(context: MemberContext): Reads {
     requestReadIndex: (requestId) => raft.readIndex(requestId),
     fetches,
     requestTurn: () => ports.requestTurn(),
-  });
-}
-
-function createRounds(context: MemberContext, pending: Pending): Rounds {
-  const { settings, ports, turns, raft } = context;
-  return new Rounds({
-    raft,
-    pending,
-    clock: ports.clock,
-    wakeIn: turns.raftOnly.requestTurnIn,
-    deferMs: settings.thresholds.deferMs ?? deferMsMax,
   });
 }

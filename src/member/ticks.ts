@@ -40,7 +40,7 @@ export class Ticks {
     this.#components = components;
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
     this.#writeTicks = [
-      { name: "rounds", run: () => rounds.tick() },
+      { name: "rounds", run: () => rounds.isWaiting },
       { name: "relay", run: () => this.#checkRelay(), polls: true },
       { name: "pending", run: () => this.#tickWrites() },
       { name: "disk space", run: () => this.#checkDiskSpace(), polls: true },

@@ -7,7 +7,7 @@ import { RaftNode } from "../../src/raft/node.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { put } from "./support.ts";
 
-test("a follower with a full disk reports it, logs dropped entries once a minute, and ends the leader's pause", () => {
+test("a follower with a full disk reports it, logs dropped entries once, and ends the leader's pause", () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
   const cluster = new LocalCluster(3, 1, { log });
@@ -31,7 +31,7 @@ test("a follower with a full disk reports it, logs dropped entries once a minute
   };
   cluster.tick(400);
   assert.ok(sentBytes < 15_000_000, `${sentBytes} bytes in 40 s`);
-  assert.equal(warnings.filter((line) => line.startsWith("not accepting entries")).length, 2);
+  assert.equal(warnings.filter((line) => line.startsWith("not accepting entries")).length, 1);
 
   // The longest pause begins with an attempt.
   for (sentBytes = 0; sentBytes < 1_000_000; ) cluster.tick(1);

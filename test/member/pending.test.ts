@@ -12,7 +12,6 @@ import {
 import type { ProposalCompletion } from "../../src/member/service.ts";
 import {
   batchBytesMax,
-  batchesInFlightMax,
   completeAll,
   forwardBytesPerTick,
   Pending,
@@ -144,7 +143,7 @@ test("pending batches are proposed in order, in groups that fit into a message",
 
 test("other commands in flight do not extend the timeout of a command", () => {
   const { pending } = setUp();
-  const callers = Array.from({ length: batchesInFlightMax + 3 }, () => new Caller());
+  const callers = Array.from({ length: 5 }, () => new Caller());
   const endedAt = new Map<Caller, number>();
   for (let tick = 0; tick < 200; tick++) {
     const caller = callers[tick];

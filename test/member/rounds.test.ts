@@ -3,9 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, Term } from "../../src/base/brand.ts";
-import { overlapMsMin } from "../../src/member/turn/overlap.ts";
-import { batchesOverlappingMax, Pending } from "../../src/member/turn/pending.ts";
-import { holdTicksMax, Rounds } from "../../src/member/turn/rounds.ts";
+import { Pending } from "../../src/member/turn/pending.ts";
+import { holdMsMax, holdMsMin, Rounds } from "../../src/member/turn/rounds.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 
 const self = MemberId(1n);
@@ -73,12 +72,12 @@ test("a leader delays proposals while a round is recent, and small proposals sli
   raft.uncommittedBytes = 1_000;
   add(9);
   assert.ok(!turn(), "a near peer would answer soon");
-  assert.deepEqual(wakes, [overlapMsMin], "and if not, it is looked at again");
-  pass(overlapMsMin);
+  assert.deepEqual(wakes, [holdMsMin], "and if not, it is looked at again");
+  pass(holdMsMin);
   assert.ok(rounds.isDue);
   assert.ok(turn(), "nobody waits for a far one");
   raft.uncommittedBytes = 1_900;
-  pass(overlapMsMin);
+  pass(holdMsMin);
   add(2);
   assert.ok(!turn(), "too little for a round of its own");
   pass(wakes.at(-1) ?? 0);
@@ -88,7 +87,7 @@ test("a leader delays proposals while a round is recent, and small proposals sli
   assert.ok(rounds.isDue, "all is committed");
 });
 
-test("delayed proposals, including forwarded ones, are all released after a few ticks", () => {
+test("delayed proposals, including forwarded ones, are all released after the longest hold", () => {
   const { raft, rounds, add, pass, turn, forwards } = setUp();
   add(10);
   turn();
@@ -102,19 +101,19 @@ test("delayed proposals, including forwarded ones, are all released after a few 
       datas: [new Uint8Array(bytes)],
     });
   forward(400);
-  pass(overlapMsMin);
+  pass(holdMsMin);
   turn();
   assert.equal(forwards(), 0);
   forward(100);
   turn();
   assert.equal(forwards(), 2);
   forward(1);
-  for (let i = 0; i < holdTicksMax; i++) rounds.tick();
+  pass(holdMsMax);
   turn();
   assert.equal(forwards(), 3);
 });
 
-test("a follower limits its batches in flight, with a higher limit for overlapping batches", () => {
+test("a follower holds a third batch, and further ones ever longer", () => {
   const { raft, add, pass, turn, proposed } = setUp();
   const asFollower = (): boolean => {
     const went = turn();
@@ -127,10 +126,10 @@ test("a follower limits its batches in flight, with a higher limit for overlappi
   }
   add(50);
   assert.ok(!asFollower(), "two are enough while answers are near");
-  for (let i = 0; i < 2 * batchesOverlappingMax; i++) {
-    pass(100);
-    asFollower();
-    add(50);
+  for (let ms = 0; ms < 400; ms++) {
+    pass(1);
+    if (asFollower()) add(50);
   }
-  assert.equal(proposed.length, batchesOverlappingMax);
+  // With n batches in progress, the next waits for about 2n ms.
+  assert.ok(Math.abs(proposed.length - Math.sqrt(400)) <= 3, `${proposed.length} batches`);
 });

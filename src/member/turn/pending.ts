@@ -4,6 +4,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errCanceled,
@@ -20,7 +21,6 @@ import {
 import { closeDeferred, type Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
-import { overlapsAfterMs } from "./overlap.ts";
 import {
   costOfBatch,
   defaultWindowBounds,
@@ -31,14 +31,6 @@ import {
 
 /** Largest batch in one raft entry, unless a single command is larger. */
 export const batchBytesMax = 1 << 20;
-/**
- * Most batches of this member in progress. With more callers, batches become larger instead of more
- * numerous. An idle member answers at once, and a busy one needs fewer syncs, frames and quorum
- * rounds.
- */
-export const batchesInFlightMax = 2;
-/** The same limit when responses take long, as from distant members; see overlap.ts. */
-export const batchesOverlappingMax = 16;
 /**
  * Most bytes proposed to raft at once, unless a single batch is larger. They form one message to
  * the leader.
@@ -56,15 +48,16 @@ interface LateCommand {
 }
 
 interface Batch {
+  /** These two are set when the batch is closed. */
   sequence: number;
   data: Uint8Array;
-  readonly completions: Completions;
+  completions: Completions;
   /** When each command arrived, which was before the batch opened if it waited in the queue. */
-  readonly arrivalTicks: readonly number[];
+  arrivalTicks: number[];
   /** Size of the commands' bodies, for the limit. */
-  readonly bodyBytes: number;
+  bodyBytes: number;
   /** What the commands have taken from the write window. */
-  readonly windowCost: number;
+  windowCost: number;
   readonly windowMark: WindowMark;
   readonly openedTick: number;
   readonly createdMs: number;
@@ -110,24 +103,17 @@ export class Pending {
   readonly timing: Pick<PendingOptions, "tickMs" | "waitTicksMax">;
   readonly #builder = new BatchBuilder();
   readonly #options: PendingOptions;
-  #openWindowCost = 0;
-  /** The cost in progress before and after the last command joined the open batch. */
-  #openCostBefore = 0;
-  #openCostAfter = 0;
-  #openDeliveredCost = 0;
-  #openBatchCompletions: Completions = [];
-  #openArrivalTicks: number[] = [];
-  /** Complete batches of this turn that are not proposed yet. */
-  #sealedBatches: Batch[] = [];
+  /** The batch that receives new commands. */
+  #open: Batch | undefined = undefined;
+  /** Batches that are not proposed yet, and take no more commands. */
+  #closed: Batch[] = [];
   /** Proposed batches, in order of their sequence numbers. */
   readonly #waiting = new Map<number, Batch>();
   #sequence = 0;
   /** The size of the commands in batches. */
   bodyBytes = 0;
-  #openBodyBytes = 0;
-  /** Tick of the first command in the open batch. */
-  #batchOpenedAtTick = 0;
-  #batchOpenedAtMs = 0;
+  /** The part of them that is not proposed yet. */
+  openBytes = 0;
   /** Commands in batches. */
   commands = 0;
   /** Batches of this member that were applied, and commands without an outcome in time. */
@@ -150,38 +136,35 @@ export class Pending {
     windowCost = 0,
     arrivalTick = this.tickCount,
   ): void {
-    if (
-      this.#openBatchCompletions.length > 0 &&
-      this.#builder.byteLength + body.length > batchBytesMax
-    )
-      this.#seal();
-    if (this.#openBatchCompletions.length === 0) {
-      this.#batchOpenedAtTick = this.tickCount;
-      this.#openDeliveredCost = this.window.deliveredCost;
-      this.#batchOpenedAtMs = this.#options.times?.nowMs() ?? 0;
-    }
+    if (this.#builder.byteLength + body.length > batchBytesMax) this.#close();
+    this.#open ??= this.#newBatch();
+    const batch = this.#open;
     this.#builder.add(kind, body);
-    this.#openBatchCompletions.push(completion);
+    batch.completions.push(completion);
+    batch.arrivalTicks.push(arrivalTick);
+    batch.bodyBytes += body.length;
+    batch.windowCost += windowCost;
+    batch.windowMark.costBefore = this.window.cost;
+    this.window.cost += windowCost;
+    batch.windowMark.costAfter = this.window.cost;
     this.commands++;
     this.bodyBytes += body.length;
-    this.#openBodyBytes += body.length;
-    this.#openWindowCost += windowCost;
-    this.#openArrivalTicks.push(arrivalTick);
-    this.#openCostBefore = this.window.cost;
-    this.window.cost += windowCost;
-    this.#openCostAfter = this.window.cost;
+    this.openBytes += body.length;
   }
 
   /** Whether some commands are not proposed yet. */
   get hasOpen(): boolean {
-    return this.#sealedBatches.length > 0 || this.#openBatchCompletions.length > 0;
+    return this.#open !== undefined || this.hasClosed;
   }
 
-  /** Bytes of the commands that are not proposed yet. */
-  get openBytes(): number {
-    let bytes = this.#openBodyBytes;
-    for (const batch of this.#sealedBatches) bytes += batch.bodyBytes;
-    return bytes;
+  /** Whether a batch that is not proposed yet would gain nothing by waiting. */
+  get hasClosed(): boolean {
+    return this.#closed.length > 0;
+  }
+
+  /** The proposed batches without an outcome. */
+  get inFlightCount(): number {
+    return this.#waiting.size;
   }
 
   /** Whether the oldest batch has waited `ticks`, plus the time to transmit it at this rate. */
@@ -197,26 +180,9 @@ export class Pending {
     return this.bodyBytes - this.openBytes;
   }
 
-  /**
-   * @returns whether `proposeTurn` would propose something now.
-   *
-   * @param sinceMs time since the start of the last round.
-   */
-  canPropose(sinceMs: number): boolean {
-    return (
-      this.#sealedBatches.length > 0 ||
-      (this.#openBatchCompletions.length > 0 && this.#hasSpace(sinceMs))
-    );
-  }
-
-  /** Closes the open batch, unless too many are in progress, and proposes all closed batches. */
-  proposeTurn(sinceMs = 0): void {
-    if (this.#openBatchCompletions.length > 0 && this.#hasSpace(sinceMs)) this.#seal();
-    if (this.#sealedBatches.length === 0) return;
-    const batches = this.#sealedBatches;
-    this.#sealedBatches = [];
-    for (const batch of batches) this.#waiting.set(batch.sequence, batch);
-    proposeInGroups(batches, this.#options.propose);
+  /** Proposes all commands that are not proposed yet. */
+  proposeTurn(): void {
+    this.#propose(this.#takeUnproposed());
   }
 
   /**
@@ -226,11 +192,9 @@ export class Pending {
    * @returns the callers of the batch; undefined if they do not wait here.
    */
   take(data: Uint8Array): Readonly<Completions> | undefined {
-    if (this.#waiting.size === 0) return undefined;
     const batch = this.#find(data);
     if (batch === undefined) return undefined;
-    this.#waiting.delete(batch.sequence);
-    this.#uncount(batch, { isApplied: true });
+    this.#remove(batch, { isApplied: true });
     this.appliedCount++;
     this.#options.onOutcome?.(
       batch.completions.length,
@@ -247,7 +211,7 @@ export class Pending {
   onCommitted(data: Uint8Array, logIndex: number): boolean {
     this.window.logIndex = logIndex;
     this.window.deliveredCost += costOfBatch(data);
-    return this.#waiting.size > 0 && this.#find(data) !== undefined;
+    return this.#find(data) !== undefined;
   }
 
   /**
@@ -262,18 +226,15 @@ export class Pending {
     this.#waiting.delete(batch.sequence);
     const { completions, arrivalTicks } = batch;
     const isAwaited = completions.map((each) => each !== undefined && !each.call?.cancelled);
-    const sequence = ++this.#sequence;
-    const renewed = {
-      ...batch,
-      sequence,
-      data: restampBatch(batch.data, sequence, (i) => isAwaited[i] === true),
-      completions: completions.filter((_, i) => isAwaited[i]),
-      arrivalTicks: arrivalTicks.filter((_, i) => isAwaited[i]),
-      sentTick: this.tickCount,
-    };
-    this.commands -= completions.length - renewed.completions.length;
-    if (renewed.completions.length > 0) this.#sealedBatches.push(renewed);
-    else this.#uncount(renewed, { isApplied: false });
+    batch.sequence = ++this.#sequence;
+    batch.data = restampBatch(batch.data, batch.sequence, (i) => isAwaited[i] === true);
+    batch.completions = completions.filter((_, i) => isAwaited[i]);
+    batch.arrivalTicks = arrivalTicks.filter((_, i) => isAwaited[i]);
+    this.commands -= completions.length - batch.completions.length;
+    if (batch.completions.length > 0) {
+      this.#closed.push(batch);
+      this.openBytes += batch.bodyBytes;
+    } else this.#remove(batch, { isApplied: false });
     for (const [i, each] of completions.entries()) if (!isAwaited[i]) each?.onRejected(errCanceled);
   }
 
@@ -288,8 +249,7 @@ export class Pending {
     if (last?.incarnation !== this.#options.incarnation) return;
     for (const batch of this.#waiting.values()) {
       if (batch.sequence > last.sequence) continue;
-      this.#waiting.delete(batch.sequence);
-      this.#uncount(batch, { isApplied: false });
+      this.#remove(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
   }
@@ -302,7 +262,7 @@ export class Pending {
 
   /** Proposes all batches again. Only a timeout makes the next attempt wait longer. */
   resend(): void {
-    if (this.#waiting.size > 0) this.#proposeAgain([...this.#waiting.values()]);
+    this.#propose([...this.#waiting.values()]);
   }
 
   /** Rejects commands after their timeout, and repeats unanswered batches, oldest first. */
@@ -311,82 +271,71 @@ export class Pending {
     let resend = false;
     const late: LateCommand[] = [];
     for (const batch of this.#waiting.values()) {
-      if (!this.#takeLate(batch.completions, batch.arrivalTicks, late)) {
-        this.#waiting.delete(batch.sequence);
-        this.#uncount(batch, { isApplied: false });
-      } else if (!batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks) {
-        resend = true;
-      }
+      if (!this.#takeLate(batch, late)) this.#remove(batch, { isApplied: false });
+      else resend ||= !batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks;
     }
-    // The timeout also applies to commands that wait for a free batch.
-    const open = this.#openBatchCompletions;
-    if (open.length > 0 && !this.#takeLate(open, this.#openArrivalTicks, late))
-      this.#uncount(this.#closeOpen(), { isApplied: false });
     this.failedCount += late.length;
     for (const { completion, error } of late) rejectAll([completion], error);
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
-      this.#proposeAgain(lost);
+      this.#propose(lost);
     }
   }
 
   /** Rejects all commands, including those not proposed yet. */
   rejectAll(error: EtcdError): void {
-    if (this.#openBatchCompletions.length > 0) this.#seal();
-    const batches = [...this.#waiting.values(), ...this.#sealedBatches];
+    this.#takeUnproposed();
+    const batches = [...this.#waiting.values()];
     this.#waiting.clear();
-    this.#sealedBatches = [];
     this.bodyBytes = 0;
     this.commands = 0;
     this.window.cost = 0;
     for (const batch of batches) rejectAll(batch.completions, error);
   }
 
-  #hasSpace(sinceMs: number): boolean {
-    if (this.#waiting.size < batchesInFlightMax) return true;
-    if (this.#waiting.size >= batchesOverlappingMax) return false;
-    return sinceMs >= overlapsAfterMs(this.#openBodyBytes, this.inFlightBytes);
-  }
-
-  #seal(): void {
-    this.#sealedBatches.push(this.#closeOpen());
-  }
-
-  #closeOpen(): Batch {
-    this.#options.onBatch?.(this.#openBatchCompletions.length);
-    this.#sequence++;
-    this.observer?.onBatch(this.#sequence, this.#openBatchCompletions.length);
-    const origin = {
-      member: this.#options.self,
-      incarnation: this.#options.incarnation,
-      sequence: this.#sequence,
-    };
-    const batch = {
-      sequence: this.#sequence,
-      data: this.#builder.finish(origin),
-      completions: this.#openBatchCompletions,
-      arrivalTicks: this.#openArrivalTicks,
-      bodyBytes: this.#openBodyBytes,
-      windowCost: this.#openWindowCost,
-      windowMark: {
-        costBefore: this.#openCostBefore,
-        costAfter: this.#openCostAfter,
-        deliveredCost: this.#openDeliveredCost,
-      },
-      openedTick: this.#batchOpenedAtTick,
-      createdMs: this.#batchOpenedAtMs,
-      sentTick: this.tickCount,
-      resendTicks: this.#options.resendTicksMin + Math.floor(this.bodyBytes / forwardBytesPerTick),
+  #newBatch(): Batch {
+    return {
+      sequence: 0,
+      data: emptyBytes,
+      completions: [],
+      arrivalTicks: [],
+      bodyBytes: 0,
+      windowCost: 0,
+      windowMark: { costBefore: 0, costAfter: 0, deliveredCost: this.window.deliveredCost },
+      openedTick: this.tickCount,
+      createdMs: this.#options.times?.nowMs() ?? 0,
+      sentTick: 0,
+      resendTicks: 0,
       isInLeaderLog: false,
     };
-    this.#openBatchCompletions = [];
-    this.#openArrivalTicks = [];
-    this.#openBodyBytes = this.#openWindowCost = 0;
-    return batch;
+  }
+
+  #close(): void {
+    const batch = this.#open;
+    if (batch === undefined) return;
+    const { self, incarnation, resendTicksMin } = this.#options;
+    batch.sequence = ++this.#sequence;
+    batch.data = this.#builder.finish({ member: self, incarnation, sequence: batch.sequence });
+    batch.resendTicks = resendTicksMin + Math.floor(this.bodyBytes / forwardBytesPerTick);
+    this.#open = undefined;
+    this.#closed.push(batch);
+    this.#options.onBatch?.(batch.completions.length);
+    this.observer?.onBatch(batch.sequence, batch.completions.length);
+  }
+
+  /** Closes the open batch. The returned batches then count as proposed. */
+  #takeUnproposed(): readonly Batch[] {
+    this.#close();
+    const batches = this.#closed;
+    this.#closed = [];
+    this.openBytes = 0;
+    for (const batch of batches) this.#waiting.set(batch.sequence, batch);
+    return batches;
   }
 
   #find(data: Uint8Array): Batch | undefined {
+    if (this.#waiting.size === 0) return undefined;
     const origin = batchOrigin(data);
     if (origin.member !== this.#options.self || origin.incarnation !== this.#options.incarnation)
       return undefined;
@@ -397,11 +346,7 @@ export class Pending {
    * Moves the callers whose timeout has passed from a batch to `late`. Their commands stay in it.
    * @returns whether the batch has callers left.
    */
-  #takeLate(
-    completions: Completions,
-    arrivalTicks: readonly number[],
-    late: LateCommand[],
-  ): boolean {
+  #takeLate({ completions, arrivalTicks }: Batch, late: LateCommand[]): boolean {
     for (const [i, completion] of completions.entries()) {
       const arrivalTick = arrivalTicks[i] ?? 0;
       if (completion === undefined || this.tickCount - arrivalTick < this.#options.waitTicksMax)
@@ -413,7 +358,8 @@ export class Pending {
     return completions.some((completion) => completion !== undefined);
   }
 
-  #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
+  #remove(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
+    this.#waiting.delete(batch.sequence);
     const { windowMark: mark, windowCost: cost, createdMs: startMs } = batch;
     const endMs = this.#options.times?.nowMs() ?? 0;
     this.#options.times?.requests.onBatch(batch.data, endMs - startMs, isApplied);
@@ -427,25 +373,20 @@ export class Pending {
     this.bodyBytes -= batch.bodyBytes;
   }
 
-  #proposeAgain(batches: readonly Batch[]): void {
-    for (const batch of batches) batch.sentTick = this.tickCount;
-    proposeInGroups(batches, this.#options.propose);
-  }
-}
-
-function proposeInGroups(batches: readonly Batch[], propose: ProposeBatches): void {
-  for (let from = 0; from < batches.length; ) {
-    const datas: Uint8Array[] = [];
-    let bytes = 0;
-    for (let batch = batches[from]; batch !== undefined; batch = batches[from + datas.length]) {
-      bytes += batch.data.length;
-      if (datas.length > 0 && bytes > proposalBytesMax) break;
-      datas.push(batch.data);
+  /** Proposes the batches in groups of up to `proposalBytesMax`. */
+  #propose(batches: readonly Batch[]): void {
+    for (let from = 0, to = 1, bytes = 0; from < batches.length; to++) {
+      bytes += batches[to - 1]?.data.length ?? 0;
+      if (bytes + (batches[to]?.data.length ?? Infinity) <= proposalBytesMax) continue;
+      const group = batches.slice(from, to);
+      const isInLeaderLog = this.#options.propose(group.map(({ data }) => data));
+      for (const batch of group) {
+        batch.sentTick = this.tickCount;
+        batch.isInLeaderLog = isInLeaderLog;
+      }
+      from = to;
+      bytes = 0;
     }
-    const isInLeaderLog = propose(datas);
-    for (const batch of batches.slice(from, from + datas.length))
-      batch.isInLeaderLog = isInLeaderLog;
-    from += datas.length;
   }
 }
 

@@ -1,21 +1,24 @@
-// Decides when waiting commands are proposed. While a leader has uncommitted entries, it holds new
-// ones back, so that a busy cluster needs a sync and a frame per round instead of per batch. This
-// saves nothing while all wait for a distant peer, so the delay ends after a short time if enough
-// data is waiting (src/docs/internals/consensus.md).
+// Decides when waiting commands are proposed. While a leader has uncommitted entries, or a follower has
+// several batches in progress, it holds new ones back, so that a busy cluster needs a sync and a frame
+// per round instead of per batch. This saves nothing while all wait for a distant peer, so rounds overlap
+// after a short time, the sooner the more data is waiting (src/docs/internals/consensus.md).
 import { totalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
-import { overlapsAfterMs } from "./overlap.ts";
 import type { Pending } from "./pending.ts";
 import { WriteSeries } from "./writeSeries.ts";
 
-/**
- * Ticks after which nothing is held back, since waiting for such a slow commit has no advantage.
- */
-export const holdTicksMax = 2;
-/** Longer delays need no timer, since ticks handle them. */
-const wakeMsMax = 100;
+/** Batches of a follower in progress from which it holds commands. An idle member answers at once. */
+const batchesInFlightMax = 2;
+/** The shortest hold: about the duration of a round between nearby members. */
+export const holdMsMin = 1;
+/** The longest hold, since waiting for such a slow commit has no advantage. */
+export const holdMsMax = 200;
+/** A round with at least this share of the data in transit has the shortest hold ... */
+const largeShare = 0.5;
+/** ... and a smaller one a longer hold, in inverse proportion: 20 ms for a tenth. */
+const smallShareMs = 2;
 
 type Forward = Extract<Message, { readonly kind: "forward" }>;
 
@@ -42,8 +45,6 @@ export class Rounds {
   /** The batches of followers that wait for the next round. */
   #forwards: Forward[] = [];
   readonly #parts: RoundsParts;
-  /** Ticks since the last round started. */
-  #ticks = 0;
   #beganMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: RoundsParts) {
@@ -56,20 +57,9 @@ export class Rounds {
     this.forwardedBytes += totalBytes(forward.datas);
   }
 
-  /** @returns whether commands are waiting. */
-  tick(): boolean {
-    this.#ticks++;
-    return this.isWaiting;
-  }
-
   /** Whether `begin` would propose something. */
   get isDue(): boolean {
-    return this.isWaiting && this.#mayBegin(this.#sinceMs);
-  }
-
-  #mayBegin(sinceMs: number): boolean {
-    if (this.#isHolding(sinceMs)) return false;
-    return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
+    return this.isWaiting && this.#sinceMs >= this.#holdMs;
   }
 
   begin(): void {
@@ -80,15 +70,14 @@ export class Rounds {
     const nowMs = clock.nowMs();
     const sinceMs = nowMs - this.#beganMs;
     if (series.isDeferring) series.expire(nowMs);
-    if (!isWaiting || !this.#mayBegin(sinceMs)) return;
+    if (!isWaiting || sinceMs < this.#holdMs) return;
     const forwards = this.#forwards;
     if (forwards.length > 0) this.#forwards = [];
     this.forwardedBytes = 0;
-    this.#ticks = 0;
     this.#beganMs = nowMs;
     const isBroadcast = series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
-    pending.proposeTurn(sinceMs);
+    pending.proposeTurn();
     if (isBroadcast) raft.releaseDeferred();
   }
 
@@ -97,12 +86,11 @@ export class Rounds {
    * event.
    */
   wakeWhenDue(): void {
-    const { raft, pending, clock, wakeIn } = this.#parts;
+    const { clock, wakeIn } = this.#parts;
     if (this.series.isDeferring) wakeIn?.(this.series.dueMs - clock.nowMs());
     if (!this.isWaiting || wakeIn === undefined) return;
-    const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
-    const ms = overlapsAfterMs(this.#waitingBytes, underWay) - this.#sinceMs;
-    if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
+    const ms = this.#holdMs - this.#sinceMs;
+    if (ms > 0) wakeIn(ms);
   }
 
   /** Whether commands wait for a round. */
@@ -110,17 +98,18 @@ export class Rounds {
     return this.#forwards.length > 0 || this.#parts.pending.hasOpen;
   }
 
-  get #waitingBytes(): number {
-    return this.#parts.pending.openBytes + this.forwardedBytes;
-  }
-
   get #sinceMs(): number {
     return this.#parts.clock.nowMs() - this.#beganMs;
   }
 
-  #isHolding(sinceMs: number): boolean {
-    const { raft } = this.#parts;
-    if (!raft.isCommitting || this.#ticks >= holdTicksMax) return false;
-    return sinceMs < overlapsAfterMs(this.#waitingBytes, raft.uncommittedBytes);
+  /** The time from the start of the last round until the next may start. */
+  get #holdMs(): number {
+    const { raft, pending } = this.#parts;
+    const isBusy = pending.inFlightCount >= batchesInFlightMax && !pending.hasClosed;
+    if (!raft.isCommitting && (!isBusy || this.#forwards.length > 0)) return 0;
+    const inFlightBytes = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
+    const waitingBytes = pending.openBytes + this.forwardedBytes;
+    if (waitingBytes >= largeShare * inFlightBytes) return holdMsMin;
+    return Math.min(holdMsMax, (smallShareMs * inFlightBytes) / waitingBytes);
   }
 }

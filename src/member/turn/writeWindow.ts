@@ -35,8 +35,8 @@ const growthMax = 8;
 /** The window at the time when a batch received its last command. */
 export interface WindowMark {
   /** The cost in progress before and after that command was added. */
-  readonly costBefore: number;
-  readonly costAfter: number;
+  costBefore: number;
+  costAfter: number;
   /** `WriteWindow.deliveredCost` when the batch received its first command. */
   readonly deliveredCost: number;
 }

@@ -35,8 +35,8 @@ export const memberMutants: readonly Mutant[] = [
     name: "a batch is retried with a new sequence number",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `  #proposeAgain(batches: readonly Batch[]): void {\n`,
-    replace: `  #proposeAgain(batches: readonly Batch[]): void {
+    find: `  #propose(batches: readonly Batch[]): void {\n`,
+    replace: `  #propose(batches: readonly Batch[]): void {
     for (const batch of batches) {
       this.#waiting.delete(batch.sequence);
       batch.sequence = ++this.#sequence;
