@@ -54,7 +54,6 @@ import { respondWithParts } from "./streamedResponse.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 import { WriteCall } from "./writeCall.ts";
 
-type Write = Extract<RequestOp, { readonly kind: "put" | "txn" }>;
 type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
 
 /** Shared, since it keeps its last request in memory and each user has a service. */
@@ -95,14 +94,21 @@ export class KvService {
   readonly put: UnaryMethod = (call, message) => {
     // A put of only a key and a value is valid.
     if (plainPut.read(message, 0, message.length))
-      this.#propose(call, CommandKind.put, message, undefined);
-    else this.#proposePut(new WriteCall(call, false), message);
+      return this.#propose(call, CommandKind.put, message);
+    const request = decodePutRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const rejection = checkPut(request);
+    if (rejection !== undefined) return call.fail(rejection);
+    const copiedKeys = withCopiedKeys({ kind: "put", request });
+    this.#propose(new WriteCall(call, false), CommandKind.put, message, copiedKeys);
   };
 
   readonly deleteRange: UnaryMethod = (call, message) => {
     const request = decodeDeleteRangeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    this.#propose(call, CommandKind.deleteRange, message, checkDeleteRange(request));
+    const rejection = checkDeleteRange(request);
+    if (rejection !== undefined) return call.fail(rejection);
+    this.#propose(call, CommandKind.deleteRange, message);
   };
 
   readonly txn: UnaryMethod = (call, message) => {
@@ -113,7 +119,7 @@ export class KvService {
     const rejection = checkTxn(request, this.#limits.txnOpsMax);
     if (rejection !== undefined) return call.fail(rejection);
     if (!isReadOnly(request)) {
-      this.#write(call, { kind: "txn", request }, message);
+      this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
       readNow(new TxnRead(this.#readContext, call, Buffer.from(message)), this.#readContext);
     } else {
@@ -144,27 +150,15 @@ export class KvService {
     this.#member.propose(CommandKind.compact, message, completion);
   };
 
-  #proposePut(call: UnaryCall, message: Uint8Array): void {
-    const request = decodePutRequest(message);
-    if (request instanceof Malformed) {
-      call.fail(errMalformed(request.reason));
-      return;
-    }
-    const rejection = checkPut(request);
-    if (rejection !== undefined) call.fail(rejection);
-    else this.#write(call, { kind: "put", request }, message);
-  }
-
-  #write(call: UnaryCall, op: Write, message: Uint8Array): void {
+  #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
+    const member = this.#member;
+    const completion = new Proposal(
+      this.#responses,
+      call,
+      withCopiedKeys({ kind: "txn", request }),
+    );
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) call.fail(rejection);
-    else this.#submit(op, message, new Proposal(this.#responses, call, withCopiedKeys(op)));
-  }
-
-  #submit({ kind, request }: Write, message: Uint8Array, completion: Proposal): void {
-    const member = this.#member;
-    const { call } = completion;
-    if (kind === "put") member.propose(CommandKind.put, message, completion);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
     else if (wantComparedRows(member.state, request)) {
@@ -177,11 +171,11 @@ export class KvService {
     call: UnaryCall,
     kind: CommandKind,
     message: Uint8Array,
-    rejection: EtcdError | undefined,
+    copiedKeys?: readonly Uint8Array[],
   ): void {
-    const first = rejection ?? checkSize(message, this.#limits.requestBytesMax);
-    if (first !== undefined) call.fail(first);
-    else this.#member.propose(kind, message, new Proposal(this.#responses, call));
+    const rejection = checkSize(message, this.#limits.requestBytesMax);
+    if (rejection !== undefined) call.fail(rejection);
+    else this.#member.propose(kind, message, new Proposal(this.#responses, call, copiedKeys));
   }
 }
 

@@ -15,34 +15,33 @@ import type {
 import { noopStreamHandler, responseBytesOf } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
-/** A token bucket that may be overdrawn, since the size of a response is known only afterwards. */
-class TokenBucket {
-  readonly #perSecond: number;
-  #left: number;
-
-  constructor(perSecond = Number.POSITIVE_INFINITY) {
-    this.#perSecond = this.#left = perSecond;
-  }
-
-  get isAvailable(): boolean {
-    return this.#left > 0;
-  }
-
-  refill(elapsedMs: number): void {
-    if (elapsedMs > 0)
-      this.#left = Math.min(this.#perSecond, this.#left + (this.#perSecond * elapsedMs) / 1_000);
-  }
-
-  take(amount: number): void {
-    this.#left -= amount;
-  }
-}
-
-interface Account {
+/** What a user may still use. It may be overdrawn, since the size of a response is known only afterwards. */
+class Account {
   readonly limit: UserLimit;
-  readonly requests: TokenBucket;
-  readonly bytes: TokenBucket;
-  refilledMs: number;
+  bytes: number;
+  #requests: number;
+  #refilledMs: number;
+
+  constructor(limit: UserLimit, nowMs: number) {
+    this.limit = limit;
+    this.bytes = limit.bytesPerSecond ?? Infinity;
+    this.#requests = limit.requestsPerSecond ?? Infinity;
+    this.#refilledMs = nowMs;
+  }
+
+  /** Counts a request, unless a rate is exceeded. */
+  admits(nowMs: number): boolean {
+    const { requestsPerSecond: requests = Infinity, bytesPerSecond: bytes = Infinity } = this.limit;
+    const seconds = (nowMs - this.#refilledMs) / 1_000;
+    this.#refilledMs = nowMs;
+    if (seconds > 0) {
+      this.#requests = Math.min(requests, this.#requests + requests * seconds);
+      this.bytes = Math.min(bytes, this.bytes + bytes * seconds);
+    }
+    if (this.#requests <= 0 || this.bytes <= 0) return false;
+    this.#requests--;
+    return true;
+  }
 }
 
 export class UserLimits {
@@ -69,11 +68,8 @@ export class UserLimits {
   set(limits: ReadonlyMap<string, UserLimit>): void {
     this.#limits = limits;
     this.#accounts = new Map();
-    for (const [user, limit] of limits) {
-      const requests = new TokenBucket(limit.requestsPerSecond);
-      const bytes = new TokenBucket(limit.bytesPerSecond);
-      this.#accounts.set(user, { limit, requests, bytes, refilledMs: this.#clock.nowMs() });
-    }
+    for (const [user, limit] of limits)
+      this.#accounts.set(user, new Account(limit, this.#clock.nowMs()));
   }
 
   /** @param count the user's watchers on this member. */
@@ -121,8 +117,8 @@ export class UserLimits {
       const account = this.#accountOf(user);
       if (account === undefined || isRelease(message)) return method(call, message);
       if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
-      account.bytes.take(message.length);
-      method(new MeteredCall(call, account.bytes), message);
+      account.bytes -= message.length;
+      method(new MeteredCall(call, account), message);
     };
   }
 
@@ -130,58 +126,52 @@ export class UserLimits {
     return (call) => {
       const account = this.#accountOf(user);
       if (account === undefined) return method(call);
-      if (this.#admits(user, account)) return new MeteredStream(call, account.bytes).start(method);
+      if (this.#admits(user, account)) return new MeteredStream(call, account).start(method);
       call.fail(errTooManyRequests);
       return noopStreamHandler;
     };
   }
 
   #admits(user: string, account: Account): boolean {
-    const { requests, bytes } = account;
-    const nowMs = this.#clock.nowMs();
-    requests.refill(nowMs - account.refilledMs);
-    bytes.refill(nowMs - account.refilledMs);
-    account.refilledMs = nowMs;
-    const isAdmitted = requests.isAvailable && bytes.isAvailable;
-    if (isAdmitted) requests.take(1);
-    else this.#onExceeded(user);
+    const isAdmitted = account.admits(this.#clock.nowMs());
+    if (!isAdmitted) this.#onExceeded(user);
     return isAdmitted;
   }
 }
 
 class MeteredCall extends UnaryWrapper {
-  readonly #bytes: TokenBucket;
+  readonly #account: Account;
 
-  constructor(call: UnaryCall, bytes: TokenBucket) {
+  constructor(call: UnaryCall, account: Account) {
     super(call);
-    this.#bytes = bytes;
+    this.#account = account;
   }
 
   respond(message: Uint8Array): void {
-    this.#bytes.take(message.length);
+    this.#account.bytes -= message.length;
     this.call.respond(message);
   }
 
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
-    this.#bytes.take(responseBytesOf(parts, later));
+    this.#account.bytes -= responseBytesOf(parts, later);
     this.call.respondInParts(parts, later);
   }
 }
 
 class MeteredStream extends StreamWrapper {
-  readonly #bytes: TokenBucket;
+  readonly #account: Account;
 
-  constructor(call: StreamCall, bytes: TokenBucket) {
+  constructor(call: StreamCall, account: Account) {
     super(call);
-    this.#bytes = bytes;
+    this.#account = account;
   }
 
   protected onRequest(message: Uint8Array): void {
-    this.#bytes.take(message.length);
+    this.#account.bytes -= message.length;
   }
 
   protected onResponse(message: Uint8Array): void {
-    this.#bytes.take(message.length);
+    this.#account.bytes -= message.length;
   }
 
   protected onEnd(): void {}
