@@ -107,7 +107,6 @@ export class WatchHub implements WatchStreamHost {
     this.#deferrals = new Deferrals(stalledTicksMax);
     this.#deliveries = new LongDeliveries({
       stepRowsMax: Math.min(options.roundRowsMax ?? stepRowsMax, stepRowsMax),
-      stalledTicksMax,
       oldestRevision: () => this.#oldestRevision,
       send: (watcher, part) => this.#sendOne(watcher, part),
       onFinished: (stream, acceptsMore) => this.#onLongSent(stream, acceptsMore),
@@ -203,9 +202,8 @@ export class WatchHub implements WatchStreamHost {
     this.#capacity.reclaimExcess();
     this.deliver();
     const hasDeferrals = this.#deferrals.tick(this.#store);
-    const holdsHistory = this.#deliveries.tick(this.#store);
     const hasProgress = this.#progress.tick(this.#store.revision);
-    return hasDeferrals || holdsHistory || hasProgress;
+    return hasDeferrals || hasProgress;
   }
 
   /** The state was replaced by a newer one: all live watchers catch up from their positions. */

@@ -17,8 +17,6 @@ const keptBytesPerRow = 2_048;
 
 export interface DeliveryHost {
   readonly stepRowsMax: number;
-  /** How long a compaction may wait for one client in all, however fast it reads. */
-  readonly stalledTicksMax: number;
   /** The first revision whose rows still exist. */
   oldestRevision(): number;
   /** @returns false if the stream accepts no more for now. */
@@ -51,8 +49,6 @@ interface Delivery {
   sentBytes: number;
   /** Whether it waits for `onDrained`. If not, it is queued. */
   isWaiting: boolean;
-  /** Ticks in which a compaction waited for it while its stream was full. */
-  stalledTicks: number;
 }
 
 export class LongDeliveries {
@@ -92,7 +88,6 @@ export class LongDeliveries {
       fragmentIndex: 0,
       sentBytes: 0,
       isWaiting: false,
-      stalledTicks: 0,
     };
     this.#open.set(watcher.stream, delivery);
     const cost = this.#step(delivery);
@@ -116,19 +111,6 @@ export class LongDeliveries {
     return delivery !== undefined;
   }
 
-  /** Interrupts the clients that have delayed a compaction too long. @returns whether any may do so. */
-  tick({ compactedRevision }: Store): boolean {
-    let holdsHistory = false;
-    for (const delivery of this.#open.values()) {
-      if (delivery.reader === undefined) continue;
-      holdsHistory = true;
-      const isBlocking = delivery.message.oldestRevision < compactedRevision;
-      if (isBlocking && delivery.isWaiting) delivery.stalledTicks++;
-      if (delivery.stalledTicks > this.#host.stalledTicksMax) this.#interrupt(delivery);
-    }
-    return holdsHistory;
-  }
-
   onStoreReplaced(): void {
     for (const delivery of this.#open.values()) this.#interrupt(delivery);
   }
@@ -142,7 +124,8 @@ export class LongDeliveries {
   }
 
   /** @returns undefined if the history is gone. */
-  #newReader({ store, message, nextSub }: Delivery): Reader | undefined {
+  #newReader(delivery: Delivery): Reader | undefined {
+    const { store, message, nextSub } = delivery;
     const { source, lastSub, oldestRevision } = message;
     if (oldestRevision < this.#host.oldestRevision()) return undefined;
     const rows = new RevisionRows(store, {
@@ -152,7 +135,13 @@ export class LongDeliveries {
       stepRowsMax: this.#host.stepRowsMax,
       needsPrevKv: (key) => oldestRevision < source.revision && contains(message, key),
     });
-    return { rows, release: store.hold(oldestRevision) };
+    const release = store.hold(oldestRevision, {
+      get waitsForClient() {
+        return delivery.isWaiting;
+      },
+      onExpired: () => this.#interrupt(delivery),
+    });
+    return { rows, release };
   }
 
   #enqueue(delivery: Delivery): void {

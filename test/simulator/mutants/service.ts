@@ -42,8 +42,8 @@ export const serviceMutants: readonly Mutant[] = [
     name: "a client that stops reading a long message blocks compaction",
     trap,
     file: "src/state/watch/longDeliveries.ts",
-    find: `if (isBlocking && delivery.isWaiting) delivery.stalledTicks++;`,
-    replace: ``,
+    find: `return delivery.isWaiting;`,
+    replace: `return false;`,
     focus: { ...largeExpiry, features: { ...largeExpiry.features, stalledClients: 1 } },
   },
   {

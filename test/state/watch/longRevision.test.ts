@@ -100,10 +100,18 @@ test("later events and progress follow a long message, also after a compaction",
   assert.deepEqual(sink.progress, [revision + 1]);
 });
 
+/** Long enough for every limit on a stalled client. */
+function passTicks({ hub, store }: ReturnType<typeof harnessWith>): void {
+  for (let ticks = 0; ticks < 1_000; ticks++) {
+    hub.tick();
+    store.expireHolds(50);
+  }
+}
+
 test("a client that stops within a long message is interrupted only if a compaction waits for it", () => {
   const harness = harnessWith(1);
   const { sink, revision } = stalledInDeletion(harness);
-  for (let ticks = 0; ticks < 1_000; ticks++) assert.ok(harness.hub.tick());
+  passTicks(harness);
   assert.deepEqual(sink.denied, []);
   harness.compact(revision);
   const rowCount = (): number => {
@@ -112,7 +120,7 @@ test("a client that stops within a long message is interrupted only if a compact
     return count;
   };
   assert.equal(rowCount(), keys.length);
-  while (harness.hub.tick());
+  passTicks(harness);
   assert.deepEqual(sink.denied, [{ id: 0, reason: errWatchInterrupted.message }]);
   harness.put("z");
   harness.compact(revision + 1);
@@ -123,7 +131,7 @@ test("a message that is kept in memory outlives a compaction, however long its c
   const harness = harnessWith(400_000, "v".repeat(10_000));
   const { sink, stream } = stalledInDeletion(harness);
   harness.compact(harness.put("z"));
-  while (harness.hub.tick());
+  passTicks(harness);
   sink.open = true;
   stream.drained();
   harness.settle();
@@ -145,7 +153,7 @@ test("a stalled client gives its memory to a later revision, and reads the rest 
   );
   // The later message is kept, so it needs no history.
   harness.compact(harness.put("z"));
-  while (harness.hub.tick());
+  passTicks(harness);
   other.sink.open = true;
   other.stream.drained();
   harness.settle();
@@ -159,7 +167,7 @@ test("without previous values, a compaction at the revision itself does not wait
   const revision = harness.deleteFrom("a");
   harness.settle();
   harness.compact(revision);
-  for (let ticks = 0; ticks < 1_000; ticks++) harness.hub.tick();
+  passTicks(harness);
   sink.open = true;
   stream.drained();
   harness.settle();
