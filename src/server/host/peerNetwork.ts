@@ -57,8 +57,6 @@ export interface MeshOptions {
   /** What the member knows about another one. */
   readonly peerStatus: (id: MemberId, logId: number) => PeerStatus;
   readonly onExcluded: (reason: Exclusion, peer: MemberId) => void;
-  /** See `SocketLinkOptions`. */
-  readonly budgetBytes?: () => number;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
@@ -72,7 +70,8 @@ export class PeerNetwork {
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
   readonly #unknownPeerLog: RateLimitedLog;
   readonly #limit: ConnectionLimit;
-  readonly #ports = new PortLink();
+  readonly #ports: PortLink;
+  readonly #budgetBytes: () => number;
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
   /** Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS. */
@@ -89,8 +88,13 @@ export class PeerNetwork {
   /** Peers in this process. */
   readonly #attached = new Set<MemberId>();
 
-  /** @param connectionsMax limit of incoming connections, on all addresses together. */
-  constructor(log: Log, connectionsMax = peerConnectionsMax) {
+  /**
+   * @param connectionsMax limit of incoming connections, on all addresses together.
+   * @param budgetBytes limits the backlog of each peer.
+   */
+  constructor(log: Log, connectionsMax = peerConnectionsMax, budgetBytes = (): number => Infinity) {
+    this.#budgetBytes = budgetBytes;
+    this.#ports = new PortLink({}, budgetBytes);
     const full = new RateLimitedLog(log, systemClock);
     this.#limit = new ConnectionLimit(connectionsMax, (connections) =>
       full.warn("full", "closed an unidentified connection: the peer port is full", {
@@ -151,13 +155,13 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, electionTicks, peerStatus, onExcluded, members, budgetBytes }: MeshOptions): void {
+  open({ self, electionTicks, peerStatus, onExcluded, members }: MeshOptions): void {
     const sockets = new SocketLink({
       self,
       random: systemRandom,
       log: this.#log,
       limits: { redialMsMax },
-      ...(budgetBytes && { budgetBytes }),
+      budgetBytes: this.#budgetBytes,
       local: this.#ports,
       isEnrolled: this.#requiresTls,
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),

@@ -79,7 +79,9 @@ export class HostResources {
     this.trust =
       enrollment &&
       new TrustStore(new PkiDirectory(enrollment.directory), enrollment.subject, this.log);
-    this.peers = new PeerNetwork(this.log, files?.shares.peers);
+    // It exceeds what Raft and the write window have in flight, also with the largest requests.
+    const peerBacklogBytes = (): number => memoryLimits.storeBacklogBytes;
+    this.peers = new PeerNetwork(this.log, files?.shares.peers, peerBacklogBytes);
     this.pages = new MemberPages({
       isTimed: settings.metrics === "extensive",
       peerTls: data.mesh?.tls,

@@ -300,8 +300,6 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
       requiredLevel: () => member().internals.applier.store.featureLevel,
     },
     electionTicks: settings.timing.electionTicks,
-    // It exceeds what Raft and the write window have in flight, also with the largest requests.
-    budgetBytes: () => member().service.limits.storeBacklogBytes,
     peerStatus: (peer, logId) => member().internals.directory.peerStatus(peer, logId),
     onExcluded: (why, peer) => {
       if (why === "removed") return lifecycle.onRemoved();

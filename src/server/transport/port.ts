@@ -34,6 +34,7 @@ export class PortLink implements PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   onExited: ((peer: MemberId) => void) | undefined;
   readonly #limits: PortLinkLimits;
+  readonly #budgetBytes: () => number;
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
   #muted: ReadonlySet<MemberId> = new Set();
@@ -42,7 +43,9 @@ export class PortLink implements PeerLink {
   #droppedFrames = 0;
   #badFrames = 0;
 
-  constructor(limits: Partial<PortLinkLimits> = {}) {
+  /** @param budgetBytes lowers `backlogBytesMax`, to no less than the bytes between two acknowledgements. */
+  constructor(limits: Partial<PortLinkLimits> = {}, budgetBytes = (): number => Infinity) {
+    this.#budgetBytes = budgetBytes;
     this.#limits = { ...defaultPortLinkLimits, ...limits };
   }
 
@@ -87,7 +90,8 @@ export class PortLink implements PeerLink {
   }
 
   send(to: MemberId, frame: Uint8Array): boolean {
-    const isSent = !this.#muted.has(to) && this.#ports.get(to)?.send(frame) === true;
+    const isSent =
+      !this.#muted.has(to) && this.#ports.get(to)?.send(frame, this.#budgetBytes()) === true;
     if (!isSent) this.#droppedFrames++;
     return isSent;
   }
@@ -156,8 +160,9 @@ class PeerPort {
   }
 
   /** @returns false if the backlog is full: the frame is dropped. */
-  send(frame: Uint8Array): boolean {
-    return this.#sendWithin(this.#limits.backlogBytesMax, frame);
+  send(frame: Uint8Array, budgetBytes: number): boolean {
+    const bytesMax = Math.max(budgetBytes, this.#acknowledgeEveryBytes);
+    return this.#sendWithin(Math.min(bytesMax, this.#limits.backlogBytesMax), frame);
   }
 
   /** @returns false if the backlog is too full for a bulk frame. */

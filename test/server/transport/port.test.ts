@@ -9,8 +9,12 @@ import { turnsUntil } from "../../support/turns.ts";
 
 const peer = MemberId(2n);
 
-function linkAndPort(t: TestContext, backlogBytesMax = 1_000_000): [PortLink, MessagePort] {
-  const link = new PortLink({ backlogBytesMax });
+function linkAndPort(
+  t: TestContext,
+  backlogBytesMax = 1_000_000,
+  budgetBytes?: () => number,
+): [PortLink, MessagePort] {
+  const link = new PortLink({ backlogBytesMax }, budgetBytes);
   const { port1, port2 } = new MessageChannel();
   link.attach(peer, port1);
   t.after(() => {
@@ -24,6 +28,19 @@ test("the backlog limit applies to many small frames as well as to a few large o
   const [link] = linkAndPort(t, 100 * frameOverheadBytes);
   for (let i = 0; i < 1_000; i++) link.send(peer, Uint8Array.of(i));
   assert.ok(link.counters.droppedFrames > 890, `${link.counters.droppedFrames} dropped`);
+});
+
+test("the backlog follows the memory budget, and always reaches the next acknowledgement", (t) => {
+  let budgetBytes = 1;
+  const [link] = linkAndPort(t, 400 * frameOverheadBytes, () => budgetBytes);
+  const fill = (): number => {
+    let count = 0;
+    while (link.send(peer, new Uint8Array(0))) count++;
+    return count;
+  };
+  assert.equal(fill(), 101);
+  budgetBytes = 150 * frameOverheadBytes;
+  assert.equal(fill(), 50);
 });
 
 test("a valid acknowledgement reduces the backlog, and an impossible one is ignored", async (t) => {
