@@ -43,7 +43,7 @@ export class Workload {
     this.#members = members;
     this.#actions = new ActionGenerator(world.random, world.config, checkers.history);
     this.#greedy = new GreedyClient(world, members, (client, member, onEnd) =>
-      this.#issue({ client, action: this.#actions.put(), member, onEnd }),
+      this.#issue({ client, action: this.#actions.smallPut(), member, onEnd }),
     );
     this.#callParts = {
       checkers,
