@@ -57,8 +57,8 @@ export type Topic =
   | "Other";
 
 export interface CommandDescription {
-  /** The arguments, without flags. */
-  readonly usage: string;
+  /** The arguments, without flags. Absent if the command takes none. */
+  readonly usage?: string;
   readonly summary: string;
   /** A complete line, without the name of the tool. */
   readonly example: string;

@@ -23,43 +23,36 @@ const user = () => import("./commands/user.ts");
 
 export const commands: CommandTable = {
   "alarm disarm": {
-    usage: "",
     summary: "Clear all alarms",
     example: "alarm disarm",
     load: async () => (await maintenance()).alarmDisarm,
   },
   "alarm list": {
-    usage: "",
     summary: "List active alarms",
     example: "alarm list",
     load: async () => (await maintenance()).alarmList,
   },
   "auth disable": {
-    usage: "",
     summary: "Disable authentication",
     example: "auth disable --user root",
     load: async () => (await auth()).disable,
   },
   "auth enable": {
-    usage: "",
     summary: "Enable authentication (requires the root user)",
     example: "auth enable",
     load: async () => (await auth()).enable,
   },
   "auth status": {
-    usage: "",
     summary: "Show whether authentication is enabled",
     example: "auth status",
     load: async () => (await auth()).status,
   },
   "check datascale": {
-    usage: "",
     summary: "Measure the memory used for a large number of keys",
     example: "check datascale --load=s",
     load: async () => (await check()).datascale,
   },
   "check perf": {
-    usage: "",
     summary: "Check write throughput and latency for one minute",
     example: "check perf --load=m",
     load: async () => (await check()).perf,
@@ -79,7 +72,6 @@ export const commands: CommandTable = {
     load: async () => (await config()).get,
   },
   "config list": {
-    usage: "",
     summary: "List the settings, and the flags that override them",
     example: "config list",
     load: async () => (await config()).list,
@@ -97,7 +89,6 @@ export const commands: CommandTable = {
     load: async () => (await config()).unset,
   },
   defrag: {
-    usage: "",
     summary: "Reclaim the disk space freed by compaction",
     example: "defrag --cluster",
     topic: "Storage",
@@ -112,14 +103,12 @@ export const commands: CommandTable = {
     load: async () => del,
   },
   doctor: {
-    usage: "",
     summary: "Check links, disks, clocks and certificates",
     example: "doctor --endpoints=host1:2379",
     topic: "Diagnosis",
     load: async () => (await import("./commands/doctor.ts")).doctor,
   },
   "downgrade cancel": {
-    usage: "",
     summary: "Cancel the downgrade in progress",
     example: "downgrade cancel",
     load: async () => (await downgrade()).cancel,
@@ -153,25 +142,21 @@ export const commands: CommandTable = {
     load: async () => (await import("./commands/elect.ts")).elect,
   },
   "endpoint hashkv": {
-    usage: "",
     summary: "Print the hash of each endpoint's key history",
     example: "endpoint hashkv --cluster",
     load: async () => (await endpoint()).hashKv,
   },
   "endpoint health": {
-    usage: "",
     summary: "Check the health of each endpoint",
     example: "endpoint health --cluster",
     load: async () => (await endpoint()).health,
   },
   "endpoint status": {
-    usage: "",
     summary: "Show the role, size and Raft index of each endpoint",
     example: "endpoint status --cluster -w table",
     load: async () => (await endpoint()).status,
   },
   export: {
-    usage: "",
     summary: "Write keys to standard output as JSON Lines",
     example: "export --prefix web/ > keys.jsonl",
     topic: "Keys",
@@ -202,7 +187,6 @@ export const commands: CommandTable = {
     load: async () => (await fault()).hangDisk,
   },
   "fault heal": {
-    usage: "",
     summary: "End all faults; killed members stay down",
     example: "fault heal",
     load: async () => (await fault()).heal,
@@ -220,7 +204,6 @@ export const commands: CommandTable = {
     load: async () => (await fault()).kill,
   },
   "fault list": {
-    usage: "",
     summary: "List the active faults",
     example: "fault list",
     load: async () => (await fault()).list,
@@ -309,7 +292,6 @@ export const commands: CommandTable = {
     load: async () => (await lease()).keepAlive,
   },
   "lease list": {
-    usage: "",
     summary: "List the leases",
     example: "lease list",
     load: async () => (await lease()).list,
@@ -356,7 +338,6 @@ export const commands: CommandTable = {
     load: async () => (await member()).add,
   },
   "member list": {
-    usage: "",
     summary: "List the members",
     example: "member list -w table",
     load: async () => (await member()).list,
@@ -395,14 +376,12 @@ export const commands: CommandTable = {
     load: async () => put,
   },
   revert: {
-    usage: "",
     summary: "Restore keys to their state at an earlier revision or time",
     example: "revert --prefix app/ --to-time 1h --dry-run",
     topic: "Keys",
     load: async () => (await import("./commands/revert.ts")).revert,
   },
   "quota list": {
-    usage: "",
     summary: "List the quotas and their use",
     example: "quota list",
     load: async () => (await quota()).list,
@@ -447,7 +426,6 @@ export const commands: CommandTable = {
     load: async () => (await role()).grantPermission,
   },
   "role list": {
-    usage: "",
     summary: "List the roles",
     example: "role list",
     load: async () => (await role()).list,
@@ -466,21 +444,18 @@ export const commands: CommandTable = {
     load: async () => (await snapshot()).save,
   },
   top: {
-    usage: "",
     summary: "Monitor members and the load by client and prefix",
     example: "top --sort=lag",
     topic: "Diagnosis",
     load: async () => (await import("./commands/top.ts")).top,
   },
   txn: {
-    usage: "",
     summary: "Run a transaction read from standard input",
     example: "txn --interactive",
     topic: "Keys",
     load: async () => (await import("./commands/txn.ts")).txn,
   },
   ui: {
-    usage: "",
     summary: "Serve the dashboard on this machine",
     example: "ui --port=8379",
     topic: "Diagnosis",
@@ -511,7 +486,6 @@ export const commands: CommandTable = {
     load: async () => (await user()).grantRole,
   },
   "user list": {
-    usage: "",
     summary: "List the users",
     example: "user list",
     load: async () => (await user()).list,

@@ -88,7 +88,7 @@ export function printUsageError(
   }
   const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
   const near = typed === undefined ? undefined : nearestFlag(typed, { ...globalFlags, ...flags });
-  const isOfProgram = found.row.usage.includes("[-- command") && near === undefined;
+  const isOfProgram = found.row.usage?.includes("[-- command") && near === undefined;
   const dashes = isOfProgram ? "; write -- before a command with flags of its own" : "";
   const hint = near === undefined ? dashes : `; did you mean --${near}?`;
   io.writeError(`Error: ${message}${hint}\nRun '${tool} ${found.name} --help' for its flags.`);

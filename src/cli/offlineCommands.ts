@@ -12,7 +12,6 @@ export const offlineCommands: CommandTable = {
     load: async () => (await import("./commands/completion.ts")).completion,
   },
   defrag: {
-    usage: "",
     summary: "Defragment the data directory of a stopped member",
     example: "defrag --data-dir /var/lib/quorlet",
     topic: "Storage",
@@ -38,7 +37,6 @@ export const offlineCommands: CommandTable = {
     load: async () => (await snapshot()).status,
   },
   version: {
-    usage: "",
     summary: "Print the tool and API versions",
     example: "version",
     load: async () => (await import("./commands/version.ts")).version,

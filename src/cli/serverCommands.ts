@@ -15,7 +15,6 @@ export const serverCommands = {
   },
   serve: {
     syntax: "server",
-    usage: "",
     summary: "Run one member of a cluster; the word serve is optional",
     example: "serve --name m1 --data-dir /var/lib/quorlet",
     topic: "Start",

@@ -36,12 +36,12 @@ async function section([name, row]: readonly [string, CommandRow]): Promise<stri
     row.aliases && `Also available as ${codeList(row.aliases)}.`,
     base && `It accepts ${baseFlagLinks[base]}.`,
   ];
-  const usage = `${name} ${row.usage}`.trim();
+
   return blocks(
     `## ${name}`,
     sentences.filter(Boolean).join(" "),
     [
-      row.usage && `- Usage: ${code(`quorlet ${usage}`)}\n`,
+      row.usage && `- Usage: ${code(`quorlet ${name} ${row.usage}`)}\n`,
       row.example !== name && `- Example: ${code(`quorlet ${row.example}`)}\n`,
     ]
       .filter(Boolean)

@@ -33,7 +33,6 @@ const member = {
 export const setupCommands = {
   init: {
     syntax: "server",
-    usage: "",
     summary: "Create a cluster with mutual TLS and run its first member",
     example: "init --data-dir /var/lib/quorlet --advertise host1",
     topic: "Start",
@@ -66,7 +65,6 @@ export const setupCommands = {
   },
   autojoin: {
     syntax: "server",
-    usage: "",
     summary: "Create, join or leave a cluster of numbered containers, and run a member",
     example: "autojoin --hosts m{} --advertise m1 --shared-dir /s --data-dir /data",
     topic: "Members",
@@ -85,7 +83,6 @@ export const setupCommands = {
   },
   leave: {
     syntax: "server",
-    usage: "",
     summary: "Remove this host's member from its cluster",
     example: "leave --data-dir /var/lib/quorlet",
     topic: "Members",
@@ -93,14 +90,12 @@ export const setupCommands = {
   },
   "token create": {
     syntax: "server",
-    usage: "",
     summary: "Create a join token",
     example: "token create --ttl 1h --data-dir /var/lib/quorlet",
     flags: { ...directory, ttl: flag("24h", "lifetime of the token") },
   },
   "token list": {
     syntax: "server",
-    usage: "",
     summary: "List the join tokens",
     example: "token list --data-dir /var/lib/quorlet",
     flags: directory,
@@ -127,7 +122,6 @@ export const setupCommands = {
   },
   "credentials list": {
     syntax: "server",
-    usage: "",
     summary: "List the client certificates",
     example: "credentials list --data-dir /var/lib/quorlet",
     flags: anyMember,
@@ -155,7 +149,6 @@ export const setupCommands = {
   },
   "ca rotate": {
     syntax: "server",
-    usage: "",
     summary: "Start to replace the certificate authorities",
     example: "ca rotate --data-dir /var/lib/quorlet",
     flags: {
@@ -166,21 +159,18 @@ export const setupCommands = {
   },
   "ca status": {
     syntax: "server",
-    usage: "",
     summary: "Show the certificate authorities and the state of a rotation",
     example: "ca status --data-dir /var/lib/quorlet",
     flags: directory,
   },
   "ca finish": {
     syntax: "server",
-    usage: "",
     summary: "Stop accepting the certificates of the old client CA",
     example: "ca finish --data-dir /var/lib/quorlet",
     flags: directory,
   },
   probe: {
     syntax: "server",
-    usage: "",
     summary: "Check the health of this host's member, without credentials",
     example: "probe --data-dir /var/lib/quorlet",
     topic: "Diagnosis",

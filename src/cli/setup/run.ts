@@ -10,6 +10,7 @@ import { CertificateFileError } from "../../server/tls/certificateFiles.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
+import { type ServerRow } from "../command.ts";
 import { groupHelp, unknownCommand } from "../commandGroups.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
@@ -70,7 +71,8 @@ export async function runSetup(
     const line = parseSetupLine(word, args, process.env);
     const name = nameOf(word, line);
     const operands = line.operands.slice(name === word ? 0 : 1);
-    const expected = setupCommands[name].usage.split(" ").filter(Boolean);
+    const row: ServerRow = setupCommands[name];
+    const expected = row.usage?.split(" ") ?? [];
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
     if (operands.length < countMin || operands.length > expected.length)
       throw usageError(`invalid arguments; usage: ${usageOf(name)}`);
