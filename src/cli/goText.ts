@@ -6,36 +6,34 @@ import { bytesOf, isUtf8, stringOf } from "./byteStrings.ts";
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
 
-/** An invalid number. The message is the same as in etcdctl. */
-export class NotANumber extends Error {
-  override readonly name = "NotANumber";
-}
+/** Creates the error for an invalid number. The reason is the same as in etcdctl. */
+type Rejection = (reason: string) => Error;
 
 /**
  * Parses a signed 64-bit integer.
  *
  * @param base 0: determined by the prefix, as in 0x10.
- * @throws {NotANumber}
  */
-export function parseInt64(text: string, base: 0 | 10 | 16): bigint {
+export function parseInt64(
+  text: string,
+  base: 0 | 10 | 16,
+  invalid: Rejection = RangeError,
+): bigint {
   const [, sign = "", digits = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   const size = digitsOf(digits, base);
-  if (size === undefined) throw notANumber("ParseInt", text, "invalid syntax");
+  if (size === undefined) throw invalid(reasonOf("ParseInt", text, "invalid syntax"));
   const value = sign === "-" ? -size : size;
   if (value > int64Max || value < -int64Max - 1n) {
-    throw notANumber("ParseInt", text, "value out of range");
+    throw invalid(reasonOf("ParseInt", text, "value out of range"));
   }
   return value;
 }
 
-/**
- * Parses a hexadecimal id.
- * @throws {NotANumber}
- */
-export function parseHexId(text: string): bigint {
+/** Parses a hexadecimal id. */
+export function parseHexId(text: string, invalid: Rejection): bigint {
   const value = digitsOf(text, 16);
-  if (value === undefined) throw notANumber("ParseUint", text, "invalid syntax");
-  if (value > uint64Max) throw notANumber("ParseUint", text, "value out of range");
+  if (value === undefined) throw invalid(reasonOf("ParseUint", text, "invalid syntax"));
+  if (value > uint64Max) throw invalid(reasonOf("ParseUint", text, "value out of range"));
   return value;
 }
 
@@ -47,8 +45,8 @@ function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
   return /^(0x[\da-f]+|0o[0-7]+|0b[01]+|[1-9]\d*)$/i.test(plain) ? BigInt(plain) : undefined;
 }
 
-const notANumber = (parser: string, text: string, reason: string): NotANumber =>
-  new NotANumber(`strconv.${parser}: parsing ${quoted(text)}: ${reason}`);
+const reasonOf = (parser: string, text: string, problem: string): string =>
+  `strconv.${parser}: parsing ${quoted(text)}: ${problem}`;
 
 const escapes: Readonly<Record<string, string>> = {
   "\x07": "\\a",

@@ -1,18 +1,13 @@
 // Lease ids, which are hexadecimal on the command line.
 import { badArguments } from "./failure.ts";
-import { NotANumber, parseInt64 } from "./goText.ts";
+import { parseInt64 } from "./goText.ts";
 
 /**
  * @param name start of the error message.
  * @throws {Failure}
  */
 export function leaseIdOf(text: string, name = "bad lease ID arg"): bigint {
-  try {
-    return parseInt64(text, 16);
-  } catch (error) {
-    if (!(error instanceof NotANumber)) throw error;
-    throw badArguments(`${name} (${error.message}), expecting ID in Hex`);
-  }
+  return parseInt64(text, 16, (reason) => badArguments(`${name} (${reason}), expecting ID in Hex`));
 }
 
 export const leaseIdText = (id: bigint): string =>

@@ -7,7 +7,7 @@ import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { NotANumber, parseInt64 } from "../goText.ts";
+import { parseInt64 } from "../goText.ts";
 import { callWithProgress } from "../operations.ts";
 import { parseTimeFlag, resolveTime, timeForms } from "../timeFlag.ts";
 
@@ -49,13 +49,8 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
 /** A time is never accepted here: "5m" could also mean five million. */
 function revisionOf(words: readonly string[], tool: Call["tool"]): bigint {
   const text = onlyArgument(words, "compaction command needs 1 argument");
-  try {
-    return parseInt64(text, 10);
-  } catch (cause) {
-    if (!(cause instanceof NotANumber)) throw cause;
-    const hint = tool === "quorlet" ? "; to give a time, use --to-time" : "";
-    throw new Failure(cause.message + hint, undefined, { cause });
-  }
+  const hint = tool === "quorlet" ? "; to give a time, use --to-time" : "";
+  return parseInt64(text, 10, (reason) => new Failure(reason + hint));
 }
 
 /** @returns a full second, because any other time can select writes that are later than it. */

@@ -24,7 +24,7 @@ import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { NotANumber, parseInt64 } from "../goText.ts";
+import { parseInt64 } from "../goText.ts";
 import { firstOf } from "../holding.ts";
 import { leaseIdOf, leaseIdText } from "../leaseId.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
@@ -32,7 +32,8 @@ import type { EncodedResponse, Report } from "../output/report.ts";
 
 export const grant = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "lease grant command needs TTL argument");
-  const request = { ttlSec: ttlOf(text), id: LeaseId(0n) };
+  const ttl = parseInt64(text, 10, (reason) => badArguments(`bad TTL (${reason})`));
+  const request = { ttlSec: Number(ttl), id: LeaseId(0n) };
   const cluster = await call.cluster();
   const bytes = await cluster
     .call("/etcdserverpb.Lease/LeaseGrant", encodeLeaseGrantRequest(new Writer(), request))
@@ -202,15 +203,6 @@ async function keepUntilLost(
     failed.signal.throwIfAborted();
   } finally {
     keeper.close();
-  }
-}
-
-function ttlOf(text: string): number {
-  try {
-    return Number(parseInt64(text, 10));
-  } catch (error) {
-    if (error instanceof NotANumber) throw badArguments(`bad TTL (${error.message})`);
-    throw error;
   }
 }
 

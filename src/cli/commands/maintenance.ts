@@ -7,7 +7,7 @@ import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId, NotANumber, parseHexId } from "../goText.ts";
+import { hexId, parseHexId } from "../goText.ts";
 import { callWithProgress } from "../operations.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
@@ -111,7 +111,7 @@ async function requireSameCluster(
 
 export const moveLeader = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "move-leader command needs 1 argument");
-  const targetID = memberIdOf(text);
+  const targetID = parseHexId(text, badArguments);
   const cluster = await call.cluster();
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);
@@ -133,11 +133,3 @@ export const moveLeader = command({}, async ({ words, ...call }) => {
   }
   throw badArguments(`no leader endpoint given at [${cluster.endpoints.join(" ")}]`);
 });
-
-function memberIdOf(text: string): bigint {
-  try {
-    return parseHexId(text);
-  } catch (error) {
-    throw error instanceof NotANumber ? badArguments(error.message) : error;
-  }
-}

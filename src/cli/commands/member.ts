@@ -2,9 +2,9 @@
 
 import { callMethod, headerOf } from "../callMethod.ts";
 import { type Command, command } from "../command.ts";
-import { badArguments } from "../failure.ts";
+import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId, NotANumber, parseHexId, quoted } from "../goText.ts";
+import { hexId, parseHexId, quoted } from "../goText.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { Json } from "../output/json.ts";
@@ -167,14 +167,10 @@ const changed = (id: bigint, action: string, message: Message): readonly Line[] 
 
 const padded = (id: bigint): string => hexId(id).padStart(16);
 
-function memberIdOf([text, ...more]: readonly string[]): bigint {
-  if (text === undefined || more.length > 0) throw badArguments("member ID is not provided");
-  try {
-    return parseHexId(text);
-  } catch (error) {
-    if (!(error instanceof NotANumber)) throw error;
-    throw badArguments(`bad member ID arg (${error.message}), expecting ID in Hex`);
-  }
+function memberIdOf(words: readonly string[]): bigint {
+  return parseHexId(onlyArgument(words, "member ID is not provided"), (reason) =>
+    badArguments(`bad member ID arg (${reason}), expecting ID in Hex`),
+  );
 }
 
 function peerUrlsOf(text: string): readonly string[] {

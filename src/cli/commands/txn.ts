@@ -21,7 +21,7 @@ import {
   valuesOf,
   warnOfRepeated,
 } from "../flags/clientSyntax.ts";
-import { NotANumber, parseInt64, quoted, unquoted } from "../goText.ts";
+import { parseInt64, quoted, unquoted } from "../goText.ts";
 import { txnReport } from "../output/keyValues.ts";
 import { trimSpace, wordsOf } from "../words.ts";
 import { deleteRequest, delFlags, getFlags, getRequest, putFlags, putRequest } from "./kv.ts";
@@ -119,15 +119,10 @@ function operandOf(
   line: string,
 ): Compare["operand"] {
   if (target === "value") return { kind: "value", value: bytes };
-  try {
-    if (target === "lease") {
-      return { kind: "lease", value: LeaseId(parseInt64(utf8Text(bytes), 16)) };
-    }
-    return { kind: target, value: Number(parseInt64(utf8Text(bytes), 10)) };
-  } catch (error) {
-    if (!(error instanceof NotANumber)) throw error;
-    throw invalid(`invalid txn compare request: ${line}`);
-  }
+  const numberIn = (base: 10 | 16): bigint =>
+    parseInt64(utf8Text(bytes), base, () => invalid(`invalid txn compare request: ${line}`));
+  if (target === "lease") return { kind: "lease", value: LeaseId(numberIn(16)) };
+  return { kind: target, value: Number(numberIn(10)) };
 }
 
 /**

@@ -1,7 +1,9 @@
 // Parses flags by etcdctl's rules: they may appear anywhere, and `--` ends them.
+
+import { errorMessage } from "../../base/builtins.ts";
 import { parseDuration } from "../../base/duration.ts";
 import { ExitCode, Failure } from "../failure.ts";
-import { NotANumber, parseInt64, quoted } from "../goText.ts";
+import { parseInt64, quoted } from "../goText.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
 import { repeatedFlagWarning } from "./repeated.ts";
@@ -154,8 +156,7 @@ export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
     parseInt64(text, 0);
     return undefined;
   } catch (error) {
-    if (error instanceof NotANumber) return error.message;
-    throw error;
+    return errorMessage(error);
   }
 }
 
