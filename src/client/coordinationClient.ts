@@ -19,13 +19,13 @@ import {
 } from "./concurrency/lock.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type WaitOptions, withTimeout } from "./connection/retry.ts";
+import { requireFunction } from "./helpers/backgroundTask.ts";
 import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { HelperStore } from "./helpers/helperStore.ts";
 import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
 import { type RegisterOptions, Registration } from "./helpers/registration.ts";
 import { type ClientParts, KeyClient } from "./keyClient.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { describe } from "./numbers.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
 import { type Bytes, leaseIdOf } from "./requests.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
@@ -149,8 +149,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     options: LockOptions = {},
   ): Promise<T> {
     warnUnknownOptions("client.withLock", options, lockOptions);
-    if (typeof run !== "function")
-      throw new TypeError(`run must be a function; received ${describe(run)}`);
+    requireFunction("run", run);
     return runLocked(await acquireLock(this, name, options), run);
   }
 

@@ -4,6 +4,7 @@
 import { MemberId } from "../base/brand.ts";
 import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
+import { fieldsOf, listOf } from "../server/enrollment/protocol.ts";
 import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { fetchMembers } from "../server/transport/fetchMembers.ts";
@@ -138,18 +139,16 @@ async function queryPeers(
 
 /** @returns undefined if `json` is not a valid response of a member. */
 export function parseMembers(json: unknown): ClusterSeed | undefined {
-  if (!isRecord(json) || !Array.isArray(json.members)) return undefined;
-  const clusterId = idOf(json.clusterId);
-  const members = json.members.map(parseMember);
+  const clusterId = idOf(fieldsOf(json).clusterId);
+  const members = listOf(fieldsOf(json).members).map(parseMember);
   if (clusterId === undefined || members.length === 0) return undefined;
   const known = members.filter((member) => member !== undefined);
   return known.length === members.length ? { clusterId, members: known } : undefined;
 }
 
 function parseMember(json: unknown): MemberSeed | undefined {
-  if (!isRecord(json)) return undefined;
-  const { name, peerUrls } = json;
-  const id = idOf(json.id);
+  const { id: hexId, name, peerUrls } = fieldsOf(json);
+  const id = idOf(hexId);
   if (id === undefined || typeof name !== "string" || !Array.isArray(peerUrls)) return undefined;
   const urls = peerUrls.filter((url): url is string => typeof url === "string");
   return urls.length === peerUrls.length ? { id: MemberId(id), name, peerUrls: urls } : undefined;
@@ -160,6 +159,3 @@ function idOf(value: unknown): bigint | undefined {
     ? BigInt(`0x${value}`)
     : undefined;
 }
-
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null;

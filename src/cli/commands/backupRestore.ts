@@ -32,8 +32,6 @@ import {
 import { namingScratchDirectory } from "../../backup/snapshots.ts";
 import { verifyBackup } from "../../backup/verify.ts";
 import { timeText, WallClock } from "../../backup/wallClock.ts";
-import { isRangeError } from "../../base/builtins.ts";
-import { parsePointInTime } from "../../base/pointInTime.ts";
 import { sizeText } from "../../base/sizeText.ts";
 import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { markerName } from "../../storage/directory/markerFile.ts";
@@ -42,6 +40,7 @@ import { type Call, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
+import { parseTimeFlag } from "../timeFlag.ts";
 import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
 
@@ -223,14 +222,8 @@ function targetOf({ flags, line: { given } }: Call<typeof restoreFlags>): Restor
     if (flags[name] < 1) throw badArguments(`--${name} must be at least 1, but is ${flags[name]}`);
     return flags[name];
   };
-  try {
-    const timeMs = given.has("to-time")
-      ? parsePointInTime(flags["to-time"], Date.now())
-      : undefined;
-    return { timeMs, revision: positive("to-revision"), period: positive("period") };
-  } catch (error) {
-    throw isRangeError(error) ? badArguments(`--to-time: ${error.message}`) : error;
-  }
+  const timeMs = given.has("to-time") ? parseTimeFlag("to-time", flags["to-time"]) : undefined;
+  return { timeMs, revision: positive("to-revision"), period: positive("period") };
 }
 
 /** A failure leaves an existing file as it was. */

@@ -4,7 +4,7 @@ import { crc32c } from "../../base/crc.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import type { EtcdChange, EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
 import { command } from "../command.ts";
-import { badArguments, Failure } from "../failure.ts";
+import { Failure, onlyArgument } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import { withDatabase } from "./snapshot.ts";
 
@@ -13,10 +13,7 @@ const flags = {
 } as const;
 
 export const hashkv = command(flags, async ({ words, flags: { rev }, print }) => {
-  const [path] = words;
-  if (path === undefined || words.length > 1) {
-    throw badArguments("hashkv requires exactly one argument");
-  }
+  const path = onlyArgument(words, "hashkv requires exactly one argument");
   const { hash, revision, compacted } = await withDatabase(path, (database) =>
     hashOf(database, rev),
   );

@@ -206,10 +206,8 @@ async function keepUntilLost(
   }
 }
 
-function onlyLease([id, ...more]: readonly string[], needs: string): LeaseId {
-  if (id === undefined || more.length > 0) throw badArguments(needs);
-  return LeaseId(leaseIdOf(id));
-}
+const onlyLease = (words: readonly string[], needs: string): LeaseId =>
+  LeaseId(leaseIdOf(onlyArgument(words, needs)));
 
 const failedTo =
   (what: string) =>

@@ -8,7 +8,7 @@ import { op } from "../../client/txn.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";
 import { bytesOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
-import { badArguments } from "../failure.ts";
+import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
@@ -41,10 +41,7 @@ const mirrorFlags = {
 const reportIntervalMs = 30_000;
 
 export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...call }) => {
-  const [endpoint] = words;
-  if (endpoint === undefined || words.length > 1) {
-    throw badArguments("make-mirror takes one destination argument");
-  }
+  const endpoint = onlyArgument(words, "make-mirror takes one destination argument");
   if (flags["no-dest-prefix"] && flags["dest-prefix"] !== "") {
     throw badArguments(
       "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",

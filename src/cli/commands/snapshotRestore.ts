@@ -11,7 +11,7 @@ import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { type Call, command } from "../command.ts";
-import { badArguments, Failure } from "../failure.ts";
+import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
@@ -69,10 +69,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   }
   const dataDir = wanted["data-dir"] || (tool === "etcdctl" ? `${wanted.name}.etcd` : "");
   if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
-  const [file] = words;
-  if (file === undefined || words.length > 1) {
-    throw badArguments("snapshot restore requires exactly one argument");
-  }
+  const file = onlyArgument(words, "snapshot restore requires exactly one argument");
   const bumpRevision = bumpOf({ tool, flags: wanted, line });
   const walDir = wanted["wal-dir"] || undefined;
   const progress = new ProgressLine(io, "restore");

@@ -2,6 +2,8 @@
 // until the commit, and collects the conditions under which its reads are still valid.
 import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { contains } from "../../base/intervals.ts";
+import { type Interval } from "../../base/rangeTree.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import { checkReplaced } from "../conversions.ts";
@@ -14,15 +16,7 @@ import { KeyValue } from "../results.ts";
 import { checkTtl } from "../ttl.ts";
 import { compare } from "../txn.ts";
 import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
-import {
-  after,
-  contains,
-  type Interval,
-  intervalOf,
-  isSingleKey,
-  rangeOfInterval,
-  WriteSet,
-} from "./writeSet.ts";
+import { after, intervalOf, isSingleKey, rangeOfInterval, WriteSet } from "./writeSet.ts";
 
 const pastOptions = ["revision", "at"];
 const pastAdvice = "a transaction reads the current revision";

@@ -1,16 +1,12 @@
 // The writes of a transaction that has not committed yet. Keys are Latin-1 text, which sorts in byte
 // order and can be the key of a map.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import { contains } from "../../base/intervals.ts";
+import { type Interval } from "../../base/rangeTree.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
 import { type KeyRange, rangeOf } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { op } from "../txn.ts";
-
-/** The keys in [from, to). Without `to`, all keys from `from` on. */
-export interface Interval {
-  readonly from: string;
-  readonly to: string | undefined;
-}
 
 export const after = (key: string): string => `${key}\0`;
 
@@ -27,9 +23,6 @@ export function rangeOfInterval(interval: Interval): KeyRange {
   const key = fromLatin1(interval.from);
   return isSingleKey(interval) ? key : { key, rangeEnd: fromLatin1(interval.to ?? "\0") };
 }
-
-export const contains = ({ from, to }: Interval, key: string): boolean =>
-  from <= key && (to === undefined || key < to);
 
 interface Put {
   readonly pair: KeyValue;

@@ -5,8 +5,6 @@ import { pause } from "../../client/connection/retry.ts";
 
 export const refreshMs = 1_000;
 
-export const messageOf = (error: unknown): string => errorMessage(error);
-
 export interface Loaded<T> {
   /** The last that was loaded for these inputs. */
   readonly value?: T | undefined;
@@ -35,7 +33,7 @@ export function useLoaded<T>(
         value = await load(signal, value);
         if (!signal.aborted) setState({ subject, value });
       } catch (error) {
-        if (!signal.aborted) setState({ subject, value, problem: messageOf(error) });
+        if (!signal.aborted) setState({ subject, value, problem: errorMessage(error) });
       }
       if (againMs === undefined) return;
       do await pause(againMs, signal);
@@ -65,7 +63,7 @@ export function useAction(): Action {
     setRunning((count) => count + 1);
     setProblem(undefined);
     act()
-      .catch((error: unknown) => setProblem(messageOf(error)))
+      .catch((error: unknown) => setProblem(errorMessage(error)))
       .finally(() => setRunning((count) => count - 1));
   }
   return { isBusy: running > 0, problem, run };

@@ -1,5 +1,6 @@
 // One user's view of a cluster: the connections and the state that they reported.
 import { signal } from "@preact/signals";
+import { errorMessage } from "../../base/builtins.ts";
 import {
   errAuthFailed,
   errInvalidAuthToken,
@@ -21,7 +22,7 @@ import {
   sampleMs,
 } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
-import { messageOf, refreshMs } from "../kit/tasks.ts";
+import { refreshMs } from "../kit/tasks.ts";
 import { History } from "./history.ts";
 import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
@@ -72,7 +73,7 @@ export class Session {
         // Two addresses may lead to one member, whose work must count once.
         if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
-      onError: (error, link) => this.#onError(messageOf(error), link),
+      onError: (error, link) => this.#onError(errorMessage(error), link),
     });
     this.client = new Client(this.links);
     // The content policy names the members of the time when the page was loaded.

@@ -1,5 +1,6 @@
 // The load by client and prefix. Each member samples its own requests, so all are asked.
 import { useState } from "preact/hooks";
+import { errorMessage } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { sizeText } from "../../base/sizeText.ts";
@@ -14,7 +15,7 @@ import {
 } from "../../server/inspect/loadReport.ts";
 import { Choice } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem } from "../kit/parts.tsx";
-import { messageOf, refreshMs, useLoaded } from "../kit/tasks.ts";
+import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { inspect } from "../live/inspect.ts";
 import type { Session } from "../live/session.ts";
 import { shownInterval } from "../text/byteText.ts";
@@ -164,7 +165,7 @@ async function surveyOf(session: Session, request: LoadRequest): Promise<Survey>
       return [await inspect(link.channel, "Load", request)];
     } catch (error) {
       const isOlder = error instanceof EtcdError && error.code === StatusCode.unimplemented;
-      const reason = isOlder ? "its release does not report its load" : messageOf(error);
+      const reason = isOlder ? "its release does not report its load" : errorMessage(error);
       missing.push(`${nameOf(session, id)} is not included: ${reason}.`);
       return [];
     }
