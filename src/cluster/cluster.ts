@@ -9,7 +9,14 @@ import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { type WaitOptions, within } from "../client/connection/retry.ts";
 import { clientOptions, waitOptions } from "../client/options.ts";
+import { parsed } from "../client/results.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
+import {
+  decodeMemberAddResponse,
+  encodeMemberAddRequest,
+  encodeMemberIdRequest,
+} from "../protocol/proto/clusterCodec.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 import { runDashboardAction } from "./actions.ts";
 import type { ProxyOptions } from "./clientProxies.ts";
 import type { ClientProxy } from "./clientProxy.ts";
@@ -22,7 +29,6 @@ import { findMember, type MemberSelector } from "./findMember.ts";
 import { whileHeld } from "./heldProcess.ts";
 import { type ClusterSeed, hasAllInitialMembers } from "./identity.ts";
 import { MemberGroup } from "./memberGroup.ts";
-import { requestAddMember, requestRemoveMember } from "./operator.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 /** Longest wait for a leader; an election takes a second or two. */
@@ -166,9 +172,9 @@ export class Cluster implements AsyncDisposable {
     const { learner = false } = options;
     const name = this.#group.reserveName();
     const peerUrls = [`inproc://${name}`];
-    const id = MemberId(
-      await this.asOwner((channel) => requestAddMember(channel, { peerUrls, learner })),
-    );
+    const request = encodeMemberAddRequest(new Writer(), { peerUrls, isLearner: learner });
+    const response = await this.#changeMembers("MemberAdd", request);
+    const id = MemberId(parsed(decodeMemberAddResponse(response)).member.id);
     const supervisor = await this.#group.add({ name, id, peerUrls, joined: true });
     return this.member(this.#group.supervisors.indexOf(supervisor));
   }
@@ -182,7 +188,10 @@ export class Cluster implements AsyncDisposable {
   async removeMember(id: bigint): Promise<void> {
     const wasMember = this.#group.supervisors.some((supervisor) => supervisor.id === id);
     try {
-      await this.asOwner((channel) => requestRemoveMember(channel, id));
+      await this.#changeMembers(
+        "MemberRemove",
+        encodeMemberIdRequest(new Writer(), { id, peerUrls: [] }),
+      );
     } catch (error) {
       // A member that removes itself may be disconnected before its response arrives.
       if (!wasMember || !this.#group.isRemoved(MemberId(id))) throw error;
@@ -259,6 +268,10 @@ export class Cluster implements AsyncDisposable {
     } finally {
       channel.close();
     }
+  }
+
+  #changeMembers(method: string, request: Uint8Array): Promise<Uint8Array> {
+    return this.asOwner((channel) => channel.unary(`/etcdserverpb.Cluster/${method}`, request));
   }
 
   /** Waits for a linearizable read, at most for `settleMsMax`. */

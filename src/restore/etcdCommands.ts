@@ -3,6 +3,7 @@
 import { hashSync } from "bcryptjs";
 import { emptyBytes } from "../base/bytes.ts";
 import {
+  decodePasswordRequest,
   decodeUserAddRequest,
   encodePairRequest,
   encodeUserAddRequest,
@@ -117,16 +118,8 @@ function withPasswordHash(action: AuthAction, message: Uint8Array): Uint8Array {
     return encodeUserAddRequest(new Writer(), { ...user, password: "", passwordHash });
   }
   if (action !== AuthAction.userPassword) return message;
-  const reader = new Reader(message);
-  let [name, password, passwordHash] = ["", "", ""];
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) name = reader.string();
-    else if (tag === 0x12) password = reader.string();
-    else if (tag === 0x1a) passwordHash = reader.string();
-    else reader.skip(tag, 3);
-  }
-  wellFormed(reader.fault);
-  return encodePairRequest(new Writer(), [name, hashOf({ password, passwordHash })]);
+  const change = wellFormed(decodePasswordRequest(message));
+  return encodePairRequest(new Writer(), [change.name, hashOf(change)]);
 }
 
 /** etcd 3.4 logs the password itself; later releases log its hash in base64. */
