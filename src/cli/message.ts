@@ -68,11 +68,7 @@ export class Message {
   }
 
   bytes(name: string): Uint8Array {
-    return this.byteStrings(name).at(-1) ?? emptyBytes;
-  }
-
-  byteStrings(name: string): readonly Uint8Array[] {
-    return this.all(name).filter((value) => isUint8Array(value));
+    return this.all(name).findLast(isUint8Array) ?? emptyBytes;
   }
 
   /** @returns undefined if the field is not set. */

@@ -159,7 +159,9 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     client: async (globals) => {
       const target = await (globals ? openCluster(globals) : ownCluster());
       await target.connect();
-      const client = (await import("./typedClient.ts")).typedClient(target);
+      // Imported here because put, get and del do not need it.
+      const { Client } = await import("../client/client.ts");
+      const client = new Client(target.channel);
       open.push(client);
       return client;
     },

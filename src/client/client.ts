@@ -3,7 +3,8 @@
 // implements it.
 
 import { emptyBytes } from "../base/bytes.ts";
-import { requestMemberList, requestStatus } from "./clusterCalls.ts";
+import { decodeMemberListResponse } from "../protocol/proto/clusterCodec.ts";
+import { decodeStatusResponse } from "../protocol/proto/maintenanceCodec.ts";
 import type { MemberListResult, StatusResult } from "./clusterResponses.ts";
 import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import { Config, Quotas } from "./config.ts";
@@ -17,6 +18,7 @@ import { Maintenance } from "./maintenance.ts";
 import { describe } from "./numbers.ts";
 import { callOptions, rejectCondition } from "./options.ts";
 import { type Bytes, type KeyRange, toBytes } from "./requests.ts";
+import { parsed, serializable } from "./results.ts";
 import {
   type RevertOptions,
   type RevertResult,
@@ -26,6 +28,7 @@ import {
 } from "./revert.ts";
 import { TimeResolver } from "./timeResolver.ts";
 import { KeyTurns } from "./transaction/keyTurns.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import {
   countUsage,
@@ -128,7 +131,10 @@ export class Client extends CoordinationClient implements Disposable {
    */
   async memberList(options: CallOptions = {}): Promise<MemberListResult> {
     warnUnknownOptions("client.memberList", options, callOptions);
-    return await requestMemberList(this.#channel, options);
+    const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
+    const linearizable = Uint8Array.of(0x08, 1);
+    const response = await unaryCall(this.#channel, info, linearizable, options);
+    return serializable(parsed(decodeMemberListResponse(response)));
   }
 
   /**
@@ -138,7 +144,10 @@ export class Client extends CoordinationClient implements Disposable {
    */
   async status(options: CallOptions = {}): Promise<StatusResult> {
     warnUnknownOptions("client.status", options, callOptions);
-    return await requestStatus(this.#channel, options);
+    const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
+    const response = await unaryCall(this.#channel, info, emptyBytes, options);
+    const { downgradeTarget, ...status } = parsed(decodeStatusResponse(response));
+    return serializable(status);
   }
 
   /**

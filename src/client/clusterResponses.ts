@@ -1,7 +1,3 @@
-// The results of the member list and status requests.
-import { decodeMemberListResponse } from "../protocol/proto/clusterCodec.ts";
-import { decodeStatusResponse } from "../protocol/proto/maintenanceCodec.ts";
-import { decodeAs } from "../protocol/proto/schema.ts";
 import type { Header } from "./results.ts";
 
 export interface ClusterMember {
@@ -38,9 +34,3 @@ export interface StatusResult {
   readonly errors: readonly string[];
   readonly isLearner: boolean;
 }
-
-export const decodeMemberList = decodeMemberListResponse;
-export const decodeStatus = decodeAs(
-  { decode: decodeStatusResponse },
-  ({ downgradeTarget, ...status }): StatusResult => status,
-);

@@ -1,4 +1,6 @@
-import { requestHistoryId } from "./clusterCalls.ts";
+import { emptyBytes } from "../base/bytes.ts";
+import { EtcdError, StatusCode } from "../base/errors.ts";
+import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";
 import type { Codec } from "./codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
@@ -33,6 +35,7 @@ import {
   type WriteOptions,
 } from "./requests.ts";
 import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./results.ts";
+import { parsed } from "./results.ts";
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
 import { TimeResolver } from "./timeResolver.ts";
 import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
@@ -52,6 +55,7 @@ import {
 import type { Transaction } from "./transaction/transaction.ts";
 import { writeWithTtl } from "./ttl.ts";
 import { compare, type Txn } from "./txn.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import { watchOptions } from "./watch.ts";
@@ -375,6 +379,13 @@ export abstract class KeyClient {
    */
   async historyId(options: CallOptions = {}): Promise<string | undefined> {
     warnUnknownOptions("client.historyId", options, callOptions);
-    return await requestHistoryId(this.#channel, options);
+    const info = { path: historyIdPath, name: "historyId" };
+    try {
+      const response = await unaryCall(this.#channel, info, emptyBytes, options);
+      return parsed(historyIdResponse.decode(response)).historyId || undefined;
+    } catch (error) {
+      if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
+      throw error;
+    }
   }
 }

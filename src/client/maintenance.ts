@@ -3,6 +3,7 @@
 import { emptyBytes } from "../base/bytes.ts";
 import {
   decodeMemberAddResponse,
+  decodeMemberListResponse,
   encodeMemberAddRequest,
   encodeMemberIdRequest,
 } from "../protocol/proto/clusterCodec.ts";
@@ -18,7 +19,7 @@ import {
   encodeMoveLeaderRequest,
 } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { type ClusterMember, decodeMemberList } from "./clusterResponses.ts";
+import { type ClusterMember } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { messagesOf } from "./messages.ts";
@@ -157,7 +158,7 @@ export class Maintenance {
     options?: CallOptions,
   ): Promise<readonly ClusterMember[]> {
     const response = await this.#call(method, encodeMemberIdRequest(this.#writer, member), options);
-    return serializable(parsed(decodeMemberList(response)).members);
+    return serializable(parsed(decodeMemberListResponse(response)).members);
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {

@@ -1,6 +1,7 @@
 // The command top: shows the state of the members and who uses them, and updates it regularly.
 
 import { EtcdError } from "../../base/errors.ts";
+import { Client } from "../../client/client.ts";
 import { pause } from "../../client/connection/retry.ts";
 import {
   type ClientGrouping,
@@ -22,7 +23,6 @@ import { loadLines, type Size, sortedLoad } from "../top/loadScreen.ts";
 import { readStatus } from "../top/member.ts";
 import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
-import { typedClient } from "../typedClient.ts";
 
 const topFlags = {
   count: { kind: "integer", help: "exit after this many updates (0: run until interrupted)" },
@@ -74,7 +74,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     const load = loads.length > 0 ? mergeLoad(loads) : undefined;
     const needsWatch = shown.watchesPrefixes && load === undefined;
     if (!needsWatch) hot?.close();
-    hot = needsWatch ? (hot ?? new HotPrefixes(typedClient(cluster))) : undefined;
+    hot = needsWatch ? (hot ?? new HotPrefixes(new Client(cluster.channel))) : undefined;
     view = { rows, alarms: await alarmsOf(cluster), load, prefixes: hot?.rates() };
   };
   const draw = (): void => {

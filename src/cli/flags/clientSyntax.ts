@@ -2,7 +2,7 @@
 
 import { errorMessage } from "../../base/builtins.ts";
 import { parseDuration } from "../../base/duration.ts";
-import { ExitCode, Failure } from "../failure.ts";
+import { Failure } from "../failure.ts";
 import { parseInt64, quoted } from "../goText.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
@@ -65,11 +65,11 @@ interface Reading {
 
 function readLong(arg: string, left: string[], reading: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
-  if (name === "" || name.startsWith("-")) throw usage(`bad flag syntax: ${arg}`);
+  if (name === "" || name.startsWith("-")) throw new UsageError(`bad flag syntax: ${arg}`);
   const flag = flagOf(reading.table, name);
-  if (flag === undefined) throw usage(`unknown flag: --${name}`);
+  if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
-  if (text === undefined) throw usage(`flag needs an argument: --${name}`);
+  if (text === undefined) throw new UsageError(`flag needs an argument: --${name}`);
   setFlag(reading, { name, flag, text });
 }
 
@@ -83,7 +83,7 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
     const letter = letters.charAt(0);
     const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
     if (name === undefined || flag === undefined) {
-      throw usage(`unknown shorthand flag: ${`'${letter}'`} in -${letters}`);
+      throw new UsageError(`unknown shorthand flag: ${`'${letter}'`} in -${letters}`);
     }
     const rest = letters.slice(1);
     if (rest.startsWith("=")) {
@@ -93,7 +93,8 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
     if (flag.kind === "bool") setFlag(reading, { name, flag, text: "true" });
     else {
       const text = rest === "" ? left.shift() : rest;
-      if (text === undefined) throw usage(`flag needs an argument: '${letter}' in -${letters}`);
+      if (text === undefined)
+        throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
       setFlag(reading, { name, flag, text });
       return;
     }
@@ -111,7 +112,7 @@ function setFlag({ given, repeated }: Reading, { name, flag, text }: FlagArgumen
   const reason = valueErrorOf(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
-    throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
+    throw new UsageError(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
   }
   const before = given.get(name);
   const isAdded = before !== undefined && flag.kind === "list";
@@ -126,8 +127,6 @@ function listOf(text: string): readonly string[] {
 
 const joinLists = (first: string, second: string): string =>
   [...listOf(first), ...listOf(second)].map((item) => `"${item.replaceAll('"', '""')}"`).join();
-
-const usage = (message: string): UsageError => new UsageError(message, ExitCode.error);
 
 const flagOf = (table: FlagTable, name: string): Flag | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined;
