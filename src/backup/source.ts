@@ -109,10 +109,6 @@ export class Source {
 
   #read(path: string, request: Uint8Array, signal: AbortSignal | undefined): Promise<Uint8Array> {
     const options = { timeoutMs: requestTimeoutMs, ...(signal && { signal }) };
-    return retryWithin(
-      options,
-      () => this.channel.unary(path, request, options),
-      () => true,
-    );
+    return retryWithin(options, () => this.channel.unary(path, request, options));
   }
 }

@@ -70,8 +70,6 @@ export async function withIssuers(
 }
 
 export interface Endpoint {
-  /** As the user wrote it. */
-  readonly endpoint: string;
   readonly origin: string;
   readonly isSecure: boolean;
   /** A unix socket to dial. The origin then only names the server. */
@@ -86,25 +84,21 @@ export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | und
   // No regular expressions on the common path: compiling them would delay every command.
   if (endpoint.startsWith("unix:") || endpoint.startsWith("unixs:")) {
     const path = endpoint.replace(/^unixs?:(\/\/)?/, "");
-    return socketEndpoint(endpoint, path, hasTls || endpoint.startsWith("unixs:"));
+    return socketEndpoint(path, hasTls || endpoint.startsWith("unixs:"));
   }
   const scheme = ["http://", "https://"].find((start) => endpoint.toLowerCase().startsWith(start));
   const rest = endpoint.slice(scheme?.length);
   const isSecure = scheme === undefined ? hasTls : scheme === "https://";
   const url = `${isSecure ? "https" : "http"}://${rest.startsWith(":") && rest !== ":" ? "127.0.0.1" : ""}${rest}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
-  return { endpoint, origin: new URL(url).origin, isSecure };
+  return { origin: new URL(url).origin, isSecure };
 }
 
 /** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */
-function socketEndpoint(
-  endpoint: string,
-  socketPath: string,
-  isSecure: boolean,
-): Endpoint | undefined {
+function socketEndpoint(socketPath: string, isSecure: boolean): Endpoint | undefined {
   if (socketPath === "") return undefined;
-  if (!isSecure) return { endpoint, origin: "http://localhost", isSecure, socketPath };
+  if (!isSecure) return { origin: "http://localhost", isSecure, socketPath };
   const name = socketPath.slice(socketPath.lastIndexOf("/") + 1).replace(/:\d*$/, "");
   const isHost = /^([\w.-]+|\[[\da-f:]+\])$/i.test(name) && URL.canParse(`https://${name}`);
-  return { endpoint, origin: `https://${isHost ? name : "socket.invalid"}`, isSecure, socketPath };
+  return { origin: `https://${isHost ? name : "socket.invalid"}`, isSecure, socketPath };
 }

@@ -70,7 +70,7 @@ export class Cluster implements AsyncDisposable {
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     checkOptions(options);
-    const { seed } = await planCluster(options.members ?? 3, options.dataDir);
+    const seed = await planCluster(options.members ?? 3, options.dataDir);
     if (!hasAllInitialMembers(seed)) {
       throw new StartError(
         `${options.dataDir} holds one member of a larger cluster: start it with quorlet --name NAME --data-dir DIR`,

@@ -54,16 +54,16 @@ export interface DataLocation {
 export async function planCluster(
   memberCount: number,
   dataDir: string | undefined,
-): Promise<{ readonly seed: ClusterSeed; readonly isNew: boolean }> {
+): Promise<ClusterSeed> {
   if (dataDir !== undefined && (await isSecured(dataDir))) {
     throw new StartError(
       `${dataDir} was set up by quorlet init or join and requires mutual TLS: run quorlet --data-dir ${shellWord(dataDir)}`,
     );
   }
   const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);
-  if (state?.kind === "ours") return { seed: seedOf(state.marker), isNew: false };
+  if (state?.kind === "ours") return seedOf(state.marker);
   // The random token distinguishes clusters whose members have the same names.
-  return { seed: seedCluster(memberCount, randomBytes(16).toString("hex")), isNew: true };
+  return seedCluster(memberCount, randomBytes(16).toString("hex"));
 }
 
 export interface DataLocationOptions extends ClaimOptions {

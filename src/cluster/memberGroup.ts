@@ -216,7 +216,7 @@ export class MemberGroup {
     };
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));
-    return new Supervisor(data, { id, log: this.log, hooks: this.#hooks(), newLogFeed });
+    return new Supervisor(data, { log: this.log, hooks: this.#hooks(), newLogFeed });
   }
 
   async #close(): Promise<void> {

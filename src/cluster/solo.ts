@@ -105,20 +105,15 @@ export class SoloMember {
   readonly #leaving = new AbortController();
 
   constructor(options: SoloOptions) {
-    const { self, settings, newLogFeed } = options;
+    const { settings, newLogFeed } = options;
     const { logLevel: level, logFormat: format } = settings;
     this.#options = options;
     const write = newLogFeed && feedWriter(newLogFeed());
     this.#log = systemLog({ level, caller: "cluster", format, write });
     const { onWaiting } = options;
     this.#waiters = new Waiters({ log: this.#log, ...(onWaiting && { onWaiting }) });
-    const data = threadDataOf(options);
-    this.#supervisor = new Supervisor(data, {
-      id: self.id,
-      log: this.#log,
-      hooks: this.#hooks(),
-      newLogFeed,
-    });
+    const parts = { log: this.#log, hooks: this.#hooks(), newLogFeed };
+    this.#supervisor = new Supervisor(threadDataOf(options), parts);
   }
 
   get state(): MemberState {

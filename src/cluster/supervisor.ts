@@ -1,6 +1,6 @@
 // Starts a member's thread, watches it and restarts it after a crash. Holds the state of one
 // member.
-import type { MemberId } from "../base/brand.ts";
+import { MemberId } from "../base/brand.ts";
 import { errorMessage } from "../base/builtins.ts";
 import type { Log } from "../base/ports.ts";
 import { systemClock } from "../base/system.ts";
@@ -87,7 +87,6 @@ export class Supervisor {
   constructor(
     data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
     parts: {
-      id: MemberId;
       log: Log;
       hooks: SupervisorHooks;
       /** Creates a log feed for each thread. Without it, threads write to stderr themselves. */
@@ -95,7 +94,7 @@ export class Supervisor {
     },
   ) {
     const { listen, ...rest } = data;
-    this.id = parts.id;
+    this.id = MemberId(data.id);
     this.name = data.name;
     this.#data = rest;
     this.#listen = listen;

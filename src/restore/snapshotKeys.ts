@@ -18,8 +18,6 @@ export interface SnapshotChange {
   readonly keyValue: KeyValue;
   readonly isDeletion: boolean;
   readonly revision: number;
-  /** The size of the encoded key-value. */
-  readonly bytes: number;
 }
 
 /** False if the file cannot be read. Does not read from a pipe, which would consume its contents. */
@@ -97,12 +95,7 @@ export class SnapshotKeys {
   /** Yields every put and deletion that the file holds, oldest first, in constant memory. */
   *changes(): Generator<SnapshotChange, void> {
     for (const { value, isDeletion, revision } of this.#rows()) {
-      yield {
-        keyValue: decode(value),
-        isDeletion,
-        revision,
-        bytes: value.length,
-      };
+      yield { keyValue: decode(value), isDeletion, revision };
     }
   }
 

@@ -136,7 +136,7 @@ test("a restarting member reports its startup progress", async () => {
   const cluster = await Cluster.start({ members: 1, dataDir });
   await cluster.client().put("a", "b");
   await cluster.close();
-  const { seed } = await planCluster(1, dataDir);
+  const seed = await planCluster(1, dataDir);
   const location = await openDataLocation(seed, dataDir);
   const id = MemberId(seed.members[0]?.id ?? 0n);
   const data = {
@@ -159,7 +159,7 @@ test("a restarting member reports its startup progress", async () => {
       onFailed: fail,
       onRemoved: fail,
     };
-    new Supervisor(data, { id, log: silentLog, hooks }).spawn();
+    new Supervisor(data, { log: silentLog, hooks }).spawn();
   });
   await supervisor.stop({ handOver: false });
   await location.release();

@@ -1,8 +1,8 @@
 // The result of a command, for all output formats. As in etcdctl, a missing format is refused.
 import type { Json } from "./json.ts";
 
-/** A string or unchanged bytes. Several parts form one line. */
-export type Line = string | Uint8Array | readonly (string | Uint8Array)[];
+/** A string or unchanged bytes. */
+export type Line = string | Uint8Array;
 
 export interface Table {
   readonly head: readonly string[];

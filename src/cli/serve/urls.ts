@@ -6,12 +6,10 @@ import { parseUnixUrl } from "../../server/transport/unixSocket.ts";
 import { ConfigError } from "./configError.ts";
 
 const schemes = ["http", "https", "ws", "wss"] as const;
-export type Scheme = (typeof schemes)[number] | "unix" | "unixs";
 
 export interface ServerUrl {
   /** As the user wrote it, since ids are computed from this text. */
   readonly text: string;
-  readonly scheme: Scheme;
   readonly address: Address;
   readonly isTls: boolean;
 }
@@ -24,7 +22,7 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
   const socket = parseUnixUrl(text);
   if (socket !== undefined) {
     const { host, path, isTls } = socket;
-    return { text, scheme: isTls ? "unixs" : "unix", address: { host, port: 0, path }, isTls };
+    return { text, address: { host, port: 0, path }, isTls };
   }
   const origin = flagsWithPaths.includes(flag) ? withoutPath(text) : text;
   const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(origin) ?? [];
@@ -41,7 +39,7 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
     throw new ConfigError(`--${flag}: URL address does not have the form "host:port": ${text}`);
   }
   const isTls = known === "https" || known === "wss";
-  return { text, scheme: known, address, isTls };
+  return { text, address, isTls };
 }
 
 /** Whether the address can only be used for listening, not for connecting. */

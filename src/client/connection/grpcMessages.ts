@@ -17,11 +17,6 @@ export class MessageCollector {
   #bytes = 0;
   #neededBytes = prefixBytes;
 
-  /** Whether there is no incomplete message. */
-  get isEmpty(): boolean {
-    return this.#bytes === 0;
-  }
-
   /** @returns the complete messages; undefined if one is compressed, which is not supported. */
   add(chunk: Uint8Array): readonly Uint8Array[] | undefined {
     this.#chunks.push(chunk);
