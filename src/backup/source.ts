@@ -1,7 +1,7 @@
 // The requests that a backup sends to its cluster. All but the history ID belong to etcd's API.
 import type { LeaseId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import { EtcdError, StatusCode } from "../base/errors.ts";
+import { isUnimplemented } from "../client/callError.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { retryWithin } from "../client/connection/retry.ts";
 import { parsed } from "../client/results.ts";
@@ -32,9 +32,6 @@ export interface Head {
   /** This revision was written before this time. */
   readonly receivedMs: number;
 }
-
-const isUnimplemented = (error: unknown): boolean =>
-  error instanceof EtcdError && error.code === StatusCode.unimplemented;
 
 /** Every method throws `EtcdError`. */
 export class Source {

@@ -1,5 +1,6 @@
 // Reads a cluster's settings and quotas, and asks each member for the flags that override them.
-import { EtcdError, StatusCode } from "../base/errors.ts";
+import { EtcdError } from "../base/errors.ts";
+import { isUnimplemented } from "../client/callError.ts";
 import { parsed } from "../client/results.ts";
 import { findSetting } from "../protocol/config/settings.ts";
 import {
@@ -28,7 +29,7 @@ export async function callConfig(
   try {
     return await cluster.call(path, request);
   } catch (cause) {
-    if (!(cause instanceof EtcdError) || cause.code !== StatusCode.unimplemented) throw cause;
+    if (!isUnimplemented(cause)) throw cause;
     throw new Failure(
       "settings and quotas require Quorlet 0.7.0 or later on all members, but this server is etcd or an earlier release",
       ExitCode.error,

@@ -1,6 +1,6 @@
 // Reads a range as a stream of parts, which etcd 3.7 and Quorlet support.
 import { emptyBytes, joinBytes } from "../base/bytes.ts";
-import { EtcdError, StatusCode } from "../base/errors.ts";
+import { isUnimplemented } from "../client/callError.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 
@@ -18,7 +18,7 @@ export async function rangeInParts(
       parts.push(responseIn(part));
     }
   } catch (error) {
-    if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
+    if (isUnimplemented(error)) return undefined;
     throw error;
   }
   // Concatenating protobuf messages merges them: lists are appended, and the last header applies.

@@ -81,6 +81,10 @@ export const isClosed = (error: unknown): boolean =>
 export const isCompacted = (error: unknown): boolean =>
   error instanceof CallError && error.reason === "compacted";
 
+/** Whether the server lacks the method, because it is etcd or an earlier release. */
+export const isUnimplemented = (error: unknown): boolean =>
+  error instanceof EtcdError && error.code === StatusCode.unimplemented;
+
 /**
  * Whether a message exceeds a size limit of the server or a proxy, so that the same request fails
  * again. The second text is that of a 0.7.0 member with little memory.

@@ -63,36 +63,38 @@ export type Quota = {
 
 const linearizable = (): Uint8Array => listRequest.encode(new Writer(), { serializable: false });
 
-function send(
-  channel: Channel,
-  name: string,
-  path: string,
+type Send<Action> = (
+  action: Action,
   request: Uint8Array,
   options: CallOptions | undefined,
-): Promise<Uint8Array> {
-  const isWrite = !path.endsWith("/List");
-  (isWrite ? checkWriteOptions : warnUnknownOptions)(name, options, callOptions);
-  return unaryCall(channel, { path, name, isWrite }, request, options);
+) => Promise<Uint8Array>;
+
+/** @param group the property of the client that has the methods, for messages. */
+function senderOf<Action extends string>(
+  channel: Channel,
+  group: string,
+  paths: Readonly<Record<Action, string>>,
+): Send<Action> {
+  return (action, request, options) => {
+    const name = `${group}.${action}`;
+    const isWrite = action !== "list";
+    (isWrite ? checkWriteOptions : warnUnknownOptions)(name, options, callOptions);
+    return unaryCall(channel, { path: paths[action], name, isWrite }, request, options);
+  };
 }
 
 /** With authentication, every call needs the role root. */
 export class Config {
-  readonly #channel: Channel;
+  readonly #send: Send<keyof typeof configPaths>;
 
   /** @internal */
   constructor(channel: Channel) {
-    this.#channel = channel;
+    this.#send = senderOf(channel, "config", configPaths);
   }
 
   /** Lists all settings; the limits of a user only if they are set. */
   async list(options?: CallOptions): Promise<readonly Setting[]> {
-    const response = await send(
-      this.#channel,
-      "config.list",
-      configPaths.list,
-      linearizable(),
-      options,
-    );
+    const response = await this.#send("list", linearizable(), options);
     return parsed(configListResponse.decode(response)).settings.map(toSetting);
   }
 
@@ -126,13 +128,7 @@ export class Config {
     options: CallOptions | undefined,
   ): Promise<Setting & ConfigWarnings> {
     const request = settingRequest.encode(new Writer(), fields);
-    const response = await send(
-      this.#channel,
-      `config.${action}`,
-      configPaths[action],
-      request,
-      options,
-    );
+    const response = await this.#send(action, request, options);
     const { setting, warnings } = parsed(settingResponse.decode(response));
     return { ...toSetting(setting), warnings };
   }
@@ -140,24 +136,18 @@ export class Config {
 
 /** Prefixes are relative to the client's namespace. With authentication, changes need the role root. */
 export class Quotas {
-  readonly #channel: Channel;
+  readonly #send: Send<keyof typeof quotaPaths>;
   readonly #namespace: string;
 
   /** @internal */
   constructor(channel: Channel, scope: KeyScope) {
-    this.#channel = channel;
+    this.#send = senderOf(channel, "quotas", quotaPaths);
     this.#namespace = toLatin1(scope.key(new Uint8Array()));
   }
 
   /** Lists the quotas of the prefixes that the user may read. */
   async list(options?: CallOptions): Promise<readonly Quota[]> {
-    const response = await send(
-      this.#channel,
-      "quotas.list",
-      quotaPaths.list,
-      linearizable(),
-      options,
-    );
+    const response = await this.#send("list", linearizable(), options);
     return parsed(quotaResponse.decode(response))
       .quotas.filter(({ prefix }) => prefix.startsWith(this.#namespace))
       .map((quota) => toQuota(quota, this.#namespace.length));
@@ -187,13 +177,7 @@ export class Quotas {
     options: CallOptions | undefined,
   ): Promise<ConfigWarnings> {
     const request = quotaRequest.encode(new Writer(), fields);
-    const response = await send(
-      this.#channel,
-      `quotas.${action}`,
-      quotaPaths[action],
-      request,
-      options,
-    );
+    const response = await this.#send(action, request, options);
     return { warnings: parsed(quotaResponse.decode(response)).warnings };
   }
 }

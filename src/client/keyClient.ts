@@ -1,6 +1,6 @@
 import { emptyBytes } from "../base/bytes.ts";
-import { EtcdError, StatusCode } from "../base/errors.ts";
 import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";
+import { isUnimplemented } from "./callError.ts";
 import type { Codec } from "./codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
@@ -384,7 +384,7 @@ export abstract class KeyClient {
       const response = await unaryCall(this.#channel, info, emptyBytes, options);
       return parsed(historyIdResponse.decode(response)).historyId || undefined;
     } catch (error) {
-      if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
+      if (isUnimplemented(error)) return undefined;
       throw error;
     }
   }

@@ -217,14 +217,7 @@ async function stepOf(
 }
 
 const ownPair = (pair: KeyValue): KeyValue =>
-  new KeyValue({
-    key: copyBytes(pair.key),
-    value: copyBytes(pair.value),
-    createRevision: pair.createRevision,
-    modRevision: pair.modRevision,
-    version: pair.version,
-    lease: pair.lease,
-  });
+  new KeyValue({ ...pair, key: copyBytes(pair.key), value: copyBytes(pair.value) });
 
 function isDone(
   { old, lease }: Pick<Step, "old" | "lease">,

@@ -1,10 +1,8 @@
-// Reads all pairs of a range, however many: first a page, then a stream of the rest at the same
-// revision. For servers without RangeStream, such as etcd before 3.7, it reads pages.
-import { EtcdError, StatusCode } from "../base/errors.ts";
 import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
 import { encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
+import { isUnimplemented } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Channel } from "./connection/channel.ts";
 import { Backoff, type IterationOptions, isTransient, pause } from "./connection/retry.ts";
@@ -58,7 +56,7 @@ export async function* scanRange(
       }
       return;
     } catch (error) {
-      if (error instanceof EtcdError && error.code === StatusCode.unimplemented) {
+      if (isUnimplemented(error)) {
         for await (const { pairs } of pagesOf(parts.store, rest, pageRequest)) yield* pairs;
         return;
       }

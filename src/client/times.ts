@@ -1,5 +1,5 @@
 // Converts between revisions and times.
-import { EtcdError, StatusCode } from "../base/errors.ts";
+import { StatusCode } from "../base/errors.ts";
 import { parsePointInTime } from "../base/pointInTime.ts";
 import {
   revisionAtPath,
@@ -11,7 +11,7 @@ import {
   timedRevisionsMax,
 } from "../protocol/proto/timeCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { CallError } from "./callError.ts";
+import { CallError, isUnimplemented } from "./callError.ts";
 import { describe } from "./numbers.ts";
 import { parsed } from "./results.ts";
 
@@ -91,6 +91,3 @@ export async function withRevision<Options extends TimeOptions & { readonly revi
     throw new TypeError("the options at and revision must not be combined");
   return { ...options, revision: (await resolve(at)).revision };
 }
-
-const isUnimplemented = (error: unknown): boolean =>
-  error instanceof EtcdError && error.code === StatusCode.unimplemented;

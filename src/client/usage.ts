@@ -2,7 +2,6 @@
 // which lack that call, the client reads the current keys and values and counts those.
 
 import { base64Of, fromLatin1, spanOf, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
-import { EtcdError, StatusCode } from "../base/errors.ts";
 import {
   type NamedUsage,
   type UsageCounts,
@@ -13,6 +12,7 @@ import {
   usageRequestProblem,
 } from "../protocol/usage/report.ts";
 import { emptyKeyCounts, UsageSummary } from "../protocol/usage/summary.ts";
+import { isUnimplemented } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import { type Quota, toQuota } from "./config.ts";
 import type { Channel } from "./connection/channel.ts";
@@ -114,7 +114,7 @@ export async function reportIn(
   try {
     for await (const message of messages) return JSON.parse(utf8Text(message));
   } catch (error) {
-    if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
+    if (isUnimplemented(error)) return undefined;
     throw error;
   }
   throw errStreamEnded;

@@ -9,6 +9,7 @@ import { StartError } from "../../base/startError.ts";
 import { SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
+import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
@@ -39,16 +40,15 @@ export async function openLocation(
 }
 
 /** Converts the errors that are not bugs. */
-export async function reportingFailures(work: () => Promise<void>): Promise<void> {
-  try {
-    await work();
-  } catch (error) {
-    const { name, syscall } = error as NodeJS.ErrnoException;
-    if (name === "AbortError") throw new Failure("interrupted", ExitCode.interrupted);
-    const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, StartError];
-    if (syscall === undefined && !types.some((type) => error instanceof type)) throw error;
-    throw new Failure(errorMessage(error), undefined, { cause: error });
-  }
+export const backupCommand: typeof command = (flags, run) =>
+  command(flags, (call) => run(call).catch(reportFailure));
+
+function reportFailure(error: unknown): never {
+  const { name, syscall } = error as NodeJS.ErrnoException;
+  if (name === "AbortError") throw new Failure("interrupted", ExitCode.interrupted);
+  const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, StartError];
+  if (syscall === undefined && !types.some((type) => error instanceof type)) throw error;
+  throw new Failure(errorMessage(error), undefined, { cause: error });
 }
 
 /** Shows long transfers in one line of a terminal, or else as occasional lines on stderr. */

@@ -36,12 +36,12 @@ import { sizeText } from "../../base/sizeText.ts";
 import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
-import { type Call, command } from "../command.ts";
+import { type Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { parseTimeFlag } from "../timeFlag.ts";
-import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
 
 /** Retention can remove files between the reading of the manifest and that of the listing. */
@@ -77,85 +77,83 @@ async function inventoryOf(archive: Archive) {
   });
 }
 
-export const list = command(sourceFlags, (call) =>
-  reportingFailures(async () => {
-    let archive = await openArchive(await openLocation(call, "from"));
-    let periods = await inventoryOf(archive);
-    for (let attempt = 1; attempt < listAttemptsMax; attempt++) {
-      const isComplete = periods.every(({ missing }) => missing.length === 0);
-      const reopened = isComplete ? undefined : await reopenAfterRetention(archive);
-      if (reopened === undefined) break;
-      archive = reopened;
-      periods = await inventoryOf(archive);
-    }
-    const { manifest } = archive;
-    const { steps } = new WallClock(manifest);
-    await call.print({
-      simple: () =>
-        periods.flatMap(
-          ({ number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision }, at) => [
-            ...(at > 0 ? [`gap: ${gapReason}`] : []),
-            `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
-            `  from ${momentText(first)}`,
-            `  to   ${momentText(last)}`,
-            ...(heldRevision
-              ? [`  held: revision ${heldRevision} stays until quorlet backup release`]
-              : []),
-          ],
-        ),
-      table: () => ({
-        head: ["period", "from", "to", "revisions", "snapshots", "size", "held"],
-        rows: periods.map(({ number, snapshots, first, last, bytes, heldRevision }) => [
-          `${number}`,
-          timeText(first.timeMs),
-          timeText(last.timeMs),
-          `${first.revision}-${last.revision}`,
-          `${snapshots.length}`,
-          sizeText(bytes),
-          `${heldRevision || ""}`,
-        ]),
-      }),
-      json: () => ({
-        periods: periods.map((period) => ({
-          period: period.number,
-          clusterId: period.clusterId,
-          historyId: period.historyId,
-          heldRevision: period.heldRevision || undefined,
-          gapReason: period.gapReason || undefined,
-          from: momentJson(period.first),
-          to: momentJson(period.last),
-          snapshots: period.snapshots.map((one) => ({ name: one.name, ...momentJson(one) })),
-          bytes: period.bytes,
-          missingFiles: period.missing,
-        })),
-        clockSteps: steps.map(({ fromMs, toMs }) => ({
-          from: new Date(fromMs).toISOString(),
-          to: new Date(toMs).toISOString(),
-        })),
-      }),
-    });
-    const warn = (message: string): void => call.io.writeError(`Warning: ${message}`);
-    for (const { message } of damageOf(archive)) warn(message);
-    for (const { number, missing } of periods.filter(({ missing }) => missing.length > 0)) {
-      const others = missing.length > 1 ? ` and ${counted(missing.length - 1, "other file")}` : "";
-      warn(`period ${number} lacks ${missing[0]}${others}; run quorlet backup verify`);
-    }
-    for (const { fromMs, toMs } of steps) {
-      warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
-    }
-    const doubts = manifest.periods.flatMap((period) => [
-      foreignWarning(period),
-      catchUpWarning(manifest, period),
-    ]);
-    const current = manifest.periods.at(-1);
-    doubts.push(current && rivalWarning(manifest.periods, current), futureEndWarning(manifest));
-    for (const doubt of doubts) if (doubt) warn(doubt);
-    if (current?.snapshots.length === 0) {
-      const gap = current.gapReason && `, which began because ${current.gapReason},`;
-      warn(`period ${current.number}${gap} has no complete snapshot yet`);
-    }
-  }),
-);
+export const list = backupCommand(sourceFlags, async (call) => {
+  let archive = await openArchive(await openLocation(call, "from"));
+  let periods = await inventoryOf(archive);
+  for (let attempt = 1; attempt < listAttemptsMax; attempt++) {
+    const isComplete = periods.every(({ missing }) => missing.length === 0);
+    const reopened = isComplete ? undefined : await reopenAfterRetention(archive);
+    if (reopened === undefined) break;
+    archive = reopened;
+    periods = await inventoryOf(archive);
+  }
+  const { manifest } = archive;
+  const { steps } = new WallClock(manifest);
+  await call.print({
+    simple: () =>
+      periods.flatMap(
+        ({ number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision }, at) => [
+          ...(at > 0 ? [`gap: ${gapReason}`] : []),
+          `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
+          `  from ${momentText(first)}`,
+          `  to   ${momentText(last)}`,
+          ...(heldRevision
+            ? [`  held: revision ${heldRevision} stays until quorlet backup release`]
+            : []),
+        ],
+      ),
+    table: () => ({
+      head: ["period", "from", "to", "revisions", "snapshots", "size", "held"],
+      rows: periods.map(({ number, snapshots, first, last, bytes, heldRevision }) => [
+        `${number}`,
+        timeText(first.timeMs),
+        timeText(last.timeMs),
+        `${first.revision}-${last.revision}`,
+        `${snapshots.length}`,
+        sizeText(bytes),
+        `${heldRevision || ""}`,
+      ]),
+    }),
+    json: () => ({
+      periods: periods.map((period) => ({
+        period: period.number,
+        clusterId: period.clusterId,
+        historyId: period.historyId,
+        heldRevision: period.heldRevision || undefined,
+        gapReason: period.gapReason || undefined,
+        from: momentJson(period.first),
+        to: momentJson(period.last),
+        snapshots: period.snapshots.map((one) => ({ name: one.name, ...momentJson(one) })),
+        bytes: period.bytes,
+        missingFiles: period.missing,
+      })),
+      clockSteps: steps.map(({ fromMs, toMs }) => ({
+        from: new Date(fromMs).toISOString(),
+        to: new Date(toMs).toISOString(),
+      })),
+    }),
+  });
+  const warn = (message: string): void => call.io.writeError(`Warning: ${message}`);
+  for (const { message } of damageOf(archive)) warn(message);
+  for (const { number, missing } of periods.filter(({ missing }) => missing.length > 0)) {
+    const others = missing.length > 1 ? ` and ${counted(missing.length - 1, "other file")}` : "";
+    warn(`period ${number} lacks ${missing[0]}${others}; run quorlet backup verify`);
+  }
+  for (const { fromMs, toMs } of steps) {
+    warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
+  }
+  const doubts = manifest.periods.flatMap((period) => [
+    foreignWarning(period),
+    catchUpWarning(manifest, period),
+  ]);
+  const current = manifest.periods.at(-1);
+  doubts.push(current && rivalWarning(manifest.periods, current), futureEndWarning(manifest));
+  for (const doubt of doubts) if (doubt) warn(doubt);
+  if (current?.snapshots.length === 0) {
+    const gap = current.gapReason && `, which began because ${current.gapReason},`;
+    warn(`period ${current.number}${gap} has no complete snapshot yet`);
+  }
+});
 
 const counted = (count: number, noun: string): string =>
   `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -171,24 +169,22 @@ const restoreFlags = {
   period: { kind: "integer", help: "restore from this period, as shown by backup list" },
 } as const satisfies FlagTable;
 
-export const restore = command(restoreFlags, (call) =>
-  reportingFailures(async () => {
-    const target = targetOf(call);
-    const { out } = call.flags;
-    if (out === "") throw new UsageError('required flag(s) "out" not set');
-    await checkOut(out, call.flags["key-file"]);
-    const archive = await openArchive(await openLocation(call, "from"));
-    const restored = await withProgress(call.io, (options) =>
-      replaceFile(out, (file) =>
-        restoreBackup(archive, target, { ...options, file, scratchDirectory: dirname(out) }),
-      ),
-    );
-    await call.print({
-      simple: () => [`Restored ${momentText(restored)} to ${out}`],
-      json: () => ({ ...momentJson(restored), period: restored.period, file: out }),
-    });
-  }),
-);
+export const restore = backupCommand(restoreFlags, async (call) => {
+  const target = targetOf(call);
+  const { out } = call.flags;
+  if (out === "") throw new UsageError('required flag(s) "out" not set');
+  await checkOut(out, call.flags["key-file"]);
+  const archive = await openArchive(await openLocation(call, "from"));
+  const restored = await withProgress(call.io, (options) =>
+    replaceFile(out, (file) =>
+      restoreBackup(archive, target, { ...options, file, scratchDirectory: dirname(out) }),
+    ),
+  );
+  await call.print({
+    simple: () => [`Restored ${momentText(restored)} to ${out}`],
+    json: () => ({ ...momentJson(restored), period: restored.period, file: out }),
+  });
+});
 
 /** Rejects a file that no restore can have written, and whose loss would be a second incident. */
 async function checkOut(out: string, keyFile: string): Promise<void> {
@@ -272,39 +268,35 @@ const verifyFlags = {
   },
 } as const satisfies FlagTable;
 
-export const verify = command(verifyFlags, (call) =>
-  reportingFailures(async () => {
-    const archive = await openArchive(await openLocation(call, "from"));
-    const scratchDirectory = call.flags["scratch-dir"] || tmpdir();
-    const { snapshots, segments, ...latest } = await withProgress(call.io, (options) =>
-      verifyBackup(archive, { ...options, scratchDirectory }).catch((error: unknown) => {
-        throw namingScratchDirectory(error, scratchDirectory);
-      }),
-    );
-    await call.print({
-      simple: () => [
-        `Checked ${counted(snapshots, "snapshot")} and ${counted(segments, "segment")}.`,
-        `A trial restore of ${momentText(latest)} succeeded.`,
-      ],
-      json: () => ({ snapshots, segments, ...momentJson(latest) }),
-    });
-  }),
-);
+export const verify = backupCommand(verifyFlags, async (call) => {
+  const archive = await openArchive(await openLocation(call, "from"));
+  const scratchDirectory = call.flags["scratch-dir"] || tmpdir();
+  const { snapshots, segments, ...latest } = await withProgress(call.io, (options) =>
+    verifyBackup(archive, { ...options, scratchDirectory }).catch((error: unknown) => {
+      throw namingScratchDirectory(error, scratchDirectory);
+    }),
+  );
+  await call.print({
+    simple: () => [
+      `Checked ${counted(snapshots, "snapshot")} and ${counted(segments, "segment")}.`,
+      `A trial restore of ${momentText(latest)} succeeded.`,
+    ],
+    json: () => ({ snapshots, segments, ...momentJson(latest) }),
+  });
+});
 
 const releaseFlags = {
   ...sourceFlags,
   period: { kind: "integer", help: "the held period, as shown by backup list (required)" },
 } as const satisfies FlagTable;
 
-export const release = command(releaseFlags, (call) =>
-  reportingFailures(async () => {
-    if (!call.line.given.has("period")) throw new UsageError('required flag(s) "period" not set');
-    const { period } = call.flags;
-    const { destination, manifest } = await openArchive(await openLocation(call, "from"));
-    await releasePeriod(destination, manifest, period);
-    await call.print({
-      simple: () => [`Released period ${period}. It now expires like any other.`],
-      json: () => ({ period }),
-    });
-  }),
-);
+export const release = backupCommand(releaseFlags, async (call) => {
+  if (!call.line.given.has("period")) throw new UsageError('required flag(s) "period" not set');
+  const { period } = call.flags;
+  const { destination, manifest } = await openArchive(await openLocation(call, "from"));
+  await releasePeriod(destination, manifest, period);
+  await call.print({
+    simple: () => [`Released period ${period}. It now expires like any other.`],
+    json: () => ({ period }),
+  });
+});

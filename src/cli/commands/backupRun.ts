@@ -6,10 +6,10 @@ import type { BackupSettings } from "../../backup/recording.ts";
 import { BackupRunner } from "../../backup/runner.ts";
 import { parseDuration } from "../../base/duration.ts";
 import { systemLog } from "../../base/system.ts";
-import { type Call, command } from "../command.ts";
+import { type Call } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";
 
 const hourMs = 3_600_000;
 const keepForDefault = "7d";
@@ -62,40 +62,37 @@ const runFlags = {
   },
 } as const satisfies FlagTable;
 
-export const run = command(runFlags, (call) =>
-  reportingFailures(async () => {
-    const { io } = call;
-    const settings = settingsOf(call);
-    const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
-    const bundleSource = await bundleSourceOf(call);
-    const cluster = await call.cluster();
-    const destination = await openLocation(call, "to");
-    const progress = new TransferProgress(io);
-    const write = (line: string): void => {
-      progress.end();
-      io.writeError(line.trimEnd());
-    };
-    const runner = new BackupRunner({
-      channel: cluster.channel,
-      connectionErrors: () => cluster.connectionErrors,
-      destination,
-      settings,
-      bundleSource,
-      newClusterId: call.flags["new-cluster-id"].toLowerCase(),
-      log: systemLog({ level: "info", caller: "backup", format: "text", write }),
-      onTransfer: progress.onTransfer,
-    });
-    const listeners: MetricsListener[] = [];
-    try {
-      for (const url of metricsUrls)
-        listeners.push(await listenForMetrics(url, () => runner.status));
-      await runner.run(io.interrupted());
-    } finally {
-      progress.end();
-      for (const listener of listeners) listener.close();
-    }
-  }),
-);
+export const run = backupCommand(runFlags, async (call) => {
+  const { io } = call;
+  const settings = settingsOf(call);
+  const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
+  const bundleSource = await bundleSourceOf(call);
+  const cluster = await call.cluster();
+  const destination = await openLocation(call, "to");
+  const progress = new TransferProgress(io);
+  const write = (line: string): void => {
+    progress.end();
+    io.writeError(line.trimEnd());
+  };
+  const runner = new BackupRunner({
+    channel: cluster.channel,
+    connectionErrors: () => cluster.connectionErrors,
+    destination,
+    settings,
+    bundleSource,
+    newClusterId: call.flags["new-cluster-id"].toLowerCase(),
+    log: systemLog({ level: "info", caller: "backup", format: "text", write }),
+    onTransfer: progress.onTransfer,
+  });
+  const listeners: MetricsListener[] = [];
+  try {
+    for (const url of metricsUrls) listeners.push(await listenForMetrics(url, () => runner.status));
+    await runner.run(io.interrupted());
+  } finally {
+    progress.end();
+    for (const listener of listeners) listener.close();
+  }
+});
 
 async function bundleSourceOf({
   flags,

@@ -1,14 +1,15 @@
 // The commands member add, remove, update, promote and list.
 
 import { callMethod, headerOf } from "../callMethod.ts";
-import { type Command, command } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId, parseHexId, quoted } from "../goText.ts";
 import type { Message } from "../message.ts";
+import { type Fields } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { Json } from "../output/json.ts";
-import type { Line, Report } from "../output/report.ts";
+import type { Report } from "../output/report.ts";
 
 const urlFlags = {
   "peer-urls": { kind: "text", help: "comma-separated peer URLs of the member" },
@@ -59,35 +60,39 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
 
 export const update = command(urlFlags, async ({ flags, words, ...call }) => {
   const ID = memberIdOf(words);
-  const peerURLs = peerUrlsOf(flags["peer-urls"]);
-  const cluster = await call.cluster();
-  const result = await callMethod(cluster, "/etcdserverpb.Cluster/MemberUpdate", { ID, peerURLs });
-  await call.print({
-    encoded: result.encoded,
-    simple: () => changed(ID, "updated in", result.message),
-  });
+  await change(call, "MemberUpdate", { ID, peerURLs: peerUrlsOf(flags["peer-urls"]) });
 });
 
-export const remove = changeOf("MemberRemove", "removed from");
-export const promote = changeOf("MemberPromote", "promoted in");
+export const promote = command({}, (call) =>
+  change(call, "MemberPromote", { ID: memberIdOf(call.words) }),
+);
 
-function changeOf(method: "MemberRemove" | "MemberPromote", action: string): Command {
-  return command({}, async ({ words, ...call }) => {
-    const ID = memberIdOf(words);
-    const result = await callMethod(await call.cluster(), `/etcdserverpb.Cluster/${method}`, {
-      ID,
-    });
-    await call.print({
-      encoded: result.encoded,
-      simple: () => changed(ID, action, result.message),
-    });
-    const { cacert } = call.globals();
-    const isLocal = call.line.given.has("data-dir");
-    if (method !== "MemberRemove" || (!isLocal && cacert === "")) return;
-    const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
-    if (isLocal || isInitAuthority(cacert))
-      for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
-  });
+export const remove = command({}, async (call) => {
+  await change(call, "MemberRemove", { ID: memberIdOf(call.words) });
+  const { cacert } = call.globals();
+  const isLocal = call.line.given.has("data-dir");
+  if (!isLocal && cacert === "") return;
+  const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
+  if (isLocal || isInitAuthority(cacert))
+    for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
+});
+
+const outcomes = {
+  MemberUpdate: "updated in",
+  MemberPromote: "promoted in",
+  MemberRemove: "removed from",
+};
+
+async function change(
+  call: Pick<Call, "cluster" | "print">,
+  method: keyof typeof outcomes,
+  fields: Fields & { readonly ID: bigint },
+): Promise<void> {
+  const cluster = await call.cluster();
+  const { message, encoded } = await callMethod(cluster, `/etcdserverpb.Cluster/${method}`, fields);
+  const clusterId = padded(headerOf(message).clusterId);
+  const line = `Member ${padded(fields.ID)} ${outcomes[method]} cluster ${clusterId}`;
+  await call.print({ encoded, simple: () => [line] });
 }
 
 const listFlags = {
@@ -160,10 +165,6 @@ function withHexIds(message: Message): Json {
     })),
   };
 }
-
-const changed = (id: bigint, action: string, message: Message): readonly Line[] => [
-  `Member ${padded(id)} ${action} cluster ${padded(headerOf(message).clusterId)}`,
-];
 
 const padded = (id: bigint): string => hexId(id).padStart(16);
 

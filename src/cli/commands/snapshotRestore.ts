@@ -17,7 +17,7 @@ import { quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
-import { parseServerUrl } from "../serve/urls.ts";
+import { parseServerUrl, texts } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";
 import { systemText } from "./snapshot.ts";
 
@@ -137,10 +137,7 @@ function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: M
   );
   const members = initialMembers(given["initial-cluster"], { name, advertised });
   const seed = seedMembers(
-    members.map((member) => ({
-      name: member.name,
-      peerUrls: member.peerUrls.map(({ text }) => text),
-    })),
+    members.map((member) => ({ name: member.name, peerUrls: texts(member.peerUrls) })),
     given["initial-cluster-token"],
   );
   const self = seed.members.find((member) => member.name === name);

@@ -86,19 +86,16 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
       throw new UsageError(`unknown shorthand flag: ${`'${letter}'`} in -${letters}`);
     }
     const rest = letters.slice(1);
-    if (rest.startsWith("=")) {
-      setFlag(reading, { name, flag, text: rest.slice(1) });
-      return;
+    if (flag.kind === "bool" && !rest.startsWith("=")) {
+      setFlag(reading, { name, flag, text: "true" });
+      letters = rest;
+      continue;
     }
-    if (flag.kind === "bool") setFlag(reading, { name, flag, text: "true" });
-    else {
-      const text = rest === "" ? left.shift() : rest;
-      if (text === undefined)
-        throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
-      setFlag(reading, { name, flag, text });
-      return;
-    }
-    letters = rest;
+    const text = rest === "" ? left.shift() : rest.replace(/^=/, "");
+    if (text === undefined)
+      throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
+    setFlag(reading, { name, flag, text });
+    return;
   }
 }
 

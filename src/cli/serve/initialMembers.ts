@@ -1,6 +1,6 @@
 // The members with which a cluster begins, as --initial-cluster names them.
 import { ConfigError } from "./configError.ts";
-import { parseServerUrl, type ServerUrl } from "./urls.ts";
+import { parseServerUrl, type ServerUrl, texts } from "./urls.ts";
 
 export interface InitialMember {
   readonly name: string;
@@ -44,8 +44,4 @@ export function initialMembers(
   return [...members].map(([member, peerUrls]) => ({ name: member, peerUrls }));
 }
 
-const sorted = (list: readonly ServerUrl[]): string =>
-  list
-    .map(({ text }) => text)
-    .toSorted()
-    .join(",");
+const sorted = (list: readonly ServerUrl[]): string => texts(list).toSorted().join(",");

@@ -18,7 +18,7 @@ import { peerTlsOf } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
 import { sharedOptions } from "./sharedOptions.ts";
 import { tracingOf } from "./tracing.ts";
-import { isWildcardUrl, parseServerUrl, type ServerUrl } from "./urls.ts";
+import { isWildcardUrl, parseServerUrl, type ServerUrl, texts } from "./urls.ts";
 
 /** Options that are passed to the member unchanged. */
 type MemberOptions = Omit<SoloOptions, "seed" | "self" | "listenPeers" | "listenClient">;
@@ -152,8 +152,6 @@ function warnOfWildcards(settings: Settings, flag: string, found: readonly strin
     settings.warnings.push(`--${flag}: other hosts cannot connect to ${url}`);
   }
 }
-
-const texts = (found: readonly ServerUrl[]): readonly string[] => found.map(({ text }) => text);
 
 type Bootstrap = Pick<ServeConfig, "initialCluster" | "discovery">;
 

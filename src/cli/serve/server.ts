@@ -49,7 +49,7 @@ import { firstSteps, helpOf } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
-import type { ServerUrl } from "./urls.ts";
+import { texts } from "./urls.ts";
 
 async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
   for (const warning of warnings) printError(warning);
@@ -246,8 +246,6 @@ function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
     throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
   }
 }
-
-const texts = (urls: readonly ServerUrl[]): readonly string[] => urls.map(({ text }) => text);
 
 async function addresses(host: string): Promise<readonly string[]> {
   return (await lookup(host, { all: true })).map(({ address }) => address);

@@ -45,3 +45,6 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
 /** Whether the address can only be used for listening, not for connecting. */
 export const isWildcardUrl = (text: string): boolean =>
   /^\w+:\/\/(0\.0\.0\.0|\[[0:]+\]):/.test(text);
+
+export const texts = (urls: readonly ServerUrl[]): readonly string[] =>
+  urls.map(({ text }) => text);
