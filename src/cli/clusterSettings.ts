@@ -1,8 +1,8 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 
 import type { Credentials } from "../client/connection/channel.ts";
-import type { ClientLine } from "./clientLine.ts";
 import type { ClusterSettings } from "./clusterConnection.ts";
+import { type Tool } from "./command.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";
@@ -16,7 +16,7 @@ export interface LocalFlags {
 }
 
 interface SettingsContext {
-  readonly tool: ClientLine["tool"];
+  readonly tool: Tool;
   readonly io: CommandIo;
   readonly local?: LocalFlags | undefined;
 }
@@ -82,13 +82,8 @@ async function endpointsOf(globals: Globals): Promise<readonly string[]> {
   return await discoverEndpoints(globals, resolveSrv);
 }
 
-interface UserFlags {
-  readonly user: string;
-  readonly password: string;
-}
-
 async function credentialsOf(
-  { user, password }: UserFlags,
+  { user, password }: Globals,
   io: CommandIo,
 ): Promise<Credentials | undefined> {
   if (user === "") return undefined;

@@ -1,5 +1,6 @@
 // Suggests words for the end of an incomplete command line.
-import { type ClientLine, clientLine, toolAliases } from "./clientLine.ts";
+import { clientLine, toolAliases } from "./clientLine.ts";
+import { type Tool } from "./command.ts";
 import { groups } from "./commandGroups.ts";
 import { commandsOf, treeOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";
@@ -10,8 +11,6 @@ import { clientFlagsOf, globalFlags } from "./globals.ts";
 import { flagsOfCommand } from "./serve/commandFlags.ts";
 import { serverFlags } from "./serve/flags.ts";
 import { isServerWord } from "./serverCommands.ts";
-
-type Tool = ClientLine["tool"];
 
 /**
  * @param words the last one is incomplete.

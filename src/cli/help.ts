@@ -1,6 +1,7 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
-import { type ClientLine, toolAliases } from "./clientLine.ts";
+import { toolAliases } from "./clientLine.ts";
 import type { Topic } from "./command.ts";
+import { type Tool } from "./command.ts";
 import { detailSections } from "./commandDetails.ts";
 import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
 import { commandsOf, treeOf } from "./commandTree.ts";
@@ -11,8 +12,6 @@ import { parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "./flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "./flags/helpLayout.ts";
 import { globalFlags, helpFlag } from "./globals.ts";
-
-type Tool = ClientLine["tool"];
 
 interface Context {
   readonly tool: Tool;

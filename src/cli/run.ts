@@ -6,6 +6,7 @@ import type { ClientLine } from "./clientLine.ts";
 import { ClusterConnection } from "./clusterConnection.ts";
 import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
+import { type Tool } from "./command.ts";
 import { commandsOf } from "./commandTree.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
@@ -90,7 +91,7 @@ function validateEncoding(
   for (const [name, value] of given) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
 }
 
-function readGlobals({ given }: ParsedLine, tool: ClientLine["tool"], io: CommandIo): Globals {
+function readGlobals({ given }: ParsedLine, tool: Tool, io: CommandIo): Globals {
   const globals = globalsOf(given, io.environment, { isStrict: tool !== "quorlet" });
   for (const [name, value] of Object.entries(globals)) requireUtf8(`--${name}`, `${value}`);
   // ETCDCTL_DISCOVERY_SRV must not redirect a command that names its endpoints.
@@ -105,7 +106,7 @@ interface Open {
 interface Context {
   readonly isLinked: boolean;
   readonly dataDir: string | undefined;
-  readonly tool: ClientLine["tool"];
+  readonly tool: Tool;
   readonly io: CommandIo;
   /** Clusters that are closed at the end. */
   readonly open: Open[];

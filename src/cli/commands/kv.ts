@@ -252,17 +252,12 @@ export function deleteRequest(
   return { ...rangeOf(flags, words), prevKv: flags["prev-kv"] };
 }
 
-interface KeyRange {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
-
 const zeroByte = Uint8Array.of(0);
 
 function rangeOf(
   flags: { readonly prefix: boolean; readonly "from-key": boolean },
   [key = "", end]: readonly string[],
-): KeyRange {
+): Pick<RangeRequest, "key" | "rangeEnd"> {
   const isFromKey = flags["from-key"];
   if (flags.prefix && isFromKey) {
     throw badArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");

@@ -24,6 +24,7 @@ import { badArguments, ExitCode, Failure } from "../failure.ts";
 import {
   type FlagTable,
   type FlagValues,
+  type ParsedLine,
   parseLine,
   UsageError,
   valuesOf,
@@ -71,17 +72,12 @@ interface WatchSpec {
   readonly program: readonly string[];
 }
 
-interface WatchLine {
-  readonly words: readonly string[];
-  readonly afterDashes: readonly string[] | undefined;
-}
-
 /**
  * @param named key and end of the range from the environment.
  * @throws {Failure}
  */
 function parseWatch(
-  { words, afterDashes }: WatchLine,
+  { words, afterDashes }: ParsedLine,
   { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
 ): WatchSpec {
   if (afterDashes?.length === 0) {

@@ -70,7 +70,7 @@ function readLong(arg: string, left: string[], reading: Reading): void {
   if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
   if (text === undefined) throw new UsageError(`flag needs an argument: --${name}`);
-  setFlag(reading, { name, flag, text });
+  setFlag(reading, name, flag, text);
 }
 
 /**
@@ -87,25 +87,19 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
     }
     const rest = letters.slice(1);
     if (flag.kind === "bool" && !rest.startsWith("=")) {
-      setFlag(reading, { name, flag, text: "true" });
+      setFlag(reading, name, flag, "true");
       letters = rest;
       continue;
     }
     const text = rest === "" ? left.shift() : rest.replace(/^=/, "");
     if (text === undefined)
       throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
-    setFlag(reading, { name, flag, text });
+    setFlag(reading, name, flag, text);
     return;
   }
 }
 
-interface FlagArgument {
-  readonly name: string;
-  readonly flag: Flag;
-  readonly text: string;
-}
-
-function setFlag({ given, repeated }: Reading, { name, flag, text }: FlagArgument): void {
+function setFlag({ given, repeated }: Reading, name: string, flag: Flag, text: string): void {
   const reason = valueErrorOf(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;

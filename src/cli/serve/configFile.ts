@@ -87,7 +87,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
   const add = (key: string, name: string, value: unknown): void => {
     const flag = resolveFlag(name, serverFlags);
     if (flag !== undefined) {
-      given.push({ flag, key, text: textOf({ path, key, flag, value }) });
+      given.push({ flag, key, text: textOf(value, flag, `${path}: ${key}`) });
     } else warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
   };
   const { errors, root } = parseYaml(path, readFile);
@@ -152,17 +152,11 @@ const plainText = (text: string): string =>
 
 const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
 
-interface Entry {
-  readonly path: string;
-  readonly key: string;
-  readonly flag: string;
-  readonly value: unknown;
-}
-
-function textOf({ path, key, flag, value }: Entry): string {
+/** @param subject the file and the key, for messages. */
+function textOf(value: unknown, flag: string, subject: string): string {
   if (isNothing(value)) return "";
   if (Array.isArray(value) && !value.some(isRecord)) return value.map(String).join(",");
-  if (typeof value !== "string") throw new ConfigError(`${path}: ${key} must be one value`);
+  if (typeof value !== "string") throw new ConfigError(`${subject} must be one value`);
   // A duration without a unit is in nanoseconds, as in Go.
   const nanoseconds = serverFlags[flag]?.kind === "duration" ? parseInteger(value) : undefined;
   return nanoseconds === undefined ? value : `${nanoseconds}ns`;

@@ -1,17 +1,12 @@
 // Settings for finding the other members of a new cluster without --initial-cluster: through DNS,
 // or a registry in another cluster.
 import type { RegistryAddress } from "../../cluster/registry.ts";
+import { type SrvQuery } from "../../cluster/srvDiscovery.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
-export interface DiscoverySrv {
-  readonly domain: string;
-  /** Suffix of the service name; "" for none. */
-  readonly serviceName: string;
-}
-
 export interface Discovery {
-  readonly srv?: DiscoverySrv;
+  readonly srv?: Omit<SrvQuery, "self">;
   readonly registry?: RegistryAddress;
 }
 

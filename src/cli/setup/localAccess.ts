@@ -1,23 +1,20 @@
 // `--data-dir` on a client command: connects to the member on this host with the directory's keys.
 
 import { StartError } from "../../base/startError.ts";
-import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { localCommandHost } from "../../server/enrollment/clientCertificate.ts";
 import { yearMs } from "../../server/tls/issue.ts";
 import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
+import { type ClusterSettings } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
 
-interface LocalAccess {
-  readonly endpoints: readonly string[];
-  readonly tls: TlsOptions;
-}
-
 /** The CA's key gives full access anyway, so the certificate is for root. It is not stored. */
-export async function localAccess(dataDir: string): Promise<LocalAccess> {
+export async function localAccess(
+  dataDir: string,
+): Promise<Pick<ClusterSettings, "endpoints" | "tls">> {
   const local = new LocalMember(dataDir);
   try {
     await local.localUrl();

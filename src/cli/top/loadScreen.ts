@@ -7,6 +7,7 @@ import { sizeText } from "../../base/sizeText.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
 import { quoted } from "../goText.ts";
 import { alignedLines, truncated } from "../output/columns.ts";
+import { type Table } from "../output/report.ts";
 
 /** Most rows of a table, if the terminal has room for them. */
 const rowsMax = 10;
@@ -32,11 +33,9 @@ export function sortedLoad(load: ClusterLoad, sortBy: string): ClusterLoad {
   };
 }
 
-interface Table {
-  readonly head: readonly string[];
+interface LoadTable extends Table {
   /** So many columns from the left are aligned to the right. */
   readonly numberColumns: number;
-  readonly rows: readonly (readonly string[])[];
 }
 
 export interface Size {
@@ -56,7 +55,7 @@ export function loadLines(load: ClusterLoad, { width, height }: Size): readonly 
     .map((line) => truncated(line, width));
 }
 
-function tablesOf(load: ClusterLoad): readonly Table[] {
+function tablesOf(load: ClusterLoad): readonly LoadTable[] {
   const loadHead = ["READS/S", "WRITES/S", "REJECTED/S", "BYTES/S", "WATCHERS", "LEASES"];
   const moreLeases = load.hasAllLeases ? "" : "+";
   return [
@@ -119,7 +118,7 @@ function rangeText({ from, to }: Interval): string {
 }
 
 /** Gives each table one row, and then one more in turn while there are free lines. */
-function rowCounts(tables: readonly Table[], height: number): readonly number[] {
+function rowCounts(tables: readonly LoadTable[], height: number): readonly number[] {
   const counts = tables.map(() => 1);
   // A table also has a blank line and a head.
   let freeLines = height - 3 * tables.length;
