@@ -2,7 +2,7 @@
 
 import type { Credentials } from "../client/connection/channel.ts";
 import type { ClusterSettings } from "./clusterConnection.ts";
-import { type Tool } from "./command.ts";
+import type { Tool } from "./command.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";

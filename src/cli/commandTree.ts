@@ -2,8 +2,7 @@
 // path in the tree, such as "lease grant".
 import { backupCommands } from "./backupCommands.ts";
 import { toolAliases } from "./clientLine.ts";
-import type { ClientRow, CommandRow, CommandTable } from "./command.ts";
-import { type Tool } from "./command.ts";
+import type { ClientRow, CommandRow, CommandTable, Tool } from "./command.ts";
 import { commands } from "./commandTable.ts";
 import { offlineCommands } from "./offlineCommands.ts";
 import { serverCommands } from "./serverCommands.ts";

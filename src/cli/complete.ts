@@ -1,6 +1,6 @@
 // Suggests words for the end of an incomplete command line.
 import { clientLine, toolAliases } from "./clientLine.ts";
-import { type Tool } from "./command.ts";
+import type { Tool } from "./command.ts";
 import { groups } from "./commandGroups.ts";
 import { commandsOf, treeOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";

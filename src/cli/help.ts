@@ -1,7 +1,6 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
 import { toolAliases } from "./clientLine.ts";
-import type { Topic } from "./command.ts";
-import { type Tool } from "./command.ts";
+import type { Tool, Topic } from "./command.ts";
 import { detailSections } from "./commandDetails.ts";
 import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
 import { commandsOf, treeOf } from "./commandTree.ts";

@@ -1,3 +1,4 @@
+// The results of the member list and status requests.
 import type { Header } from "./results.ts";
 
 export interface ClusterMember {

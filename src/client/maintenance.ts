@@ -19,7 +19,7 @@ import {
   encodeMoveLeaderRequest,
 } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { type ClusterMember } from "./clusterResponses.ts";
+import type { ClusterMember } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { messagesOf } from "./messages.ts";

@@ -1,3 +1,5 @@
+// Reads all pairs of a range, however many: first a page, then a stream of the rest at the same
+// revision. For servers without RangeStream, such as etcd before 3.7, it reads pages.
 import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
 import { encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
 import { Reader } from "../protocol/proto/reader.ts";

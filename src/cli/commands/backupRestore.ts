@@ -36,7 +36,7 @@ import { sizeText } from "../../base/sizeText.ts";
 import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
-import { type Call } from "../command.ts";
+import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";

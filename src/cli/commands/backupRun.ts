@@ -6,7 +6,7 @@ import type { BackupSettings } from "../../backup/recording.ts";
 import { BackupRunner } from "../../backup/runner.ts";
 import { parseDuration } from "../../base/duration.ts";
 import { systemLog } from "../../base/system.ts";
-import { type Call } from "../command.ts";
+import type { Call } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";

@@ -1,5 +1,4 @@
 // Parses flags by etcdctl's rules: they may appear anywhere, and `--` ends them.
-
 import { errorMessage } from "../../base/builtins.ts";
 import { parseDuration } from "../../base/duration.ts";
 import { Failure } from "../failure.ts";

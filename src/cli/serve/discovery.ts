@@ -1,7 +1,7 @@
 // Settings for finding the other members of a new cluster without --initial-cluster: through DNS,
 // or a registry in another cluster.
 import type { RegistryAddress } from "../../cluster/registry.ts";
-import { type SrvQuery } from "../../cluster/srvDiscovery.ts";
+import type { SrvQuery } from "../../cluster/srvDiscovery.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 

@@ -10,7 +10,7 @@ import { CertificateFileError } from "../../server/tls/certificateFiles.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
-import { type ServerRow } from "../command.ts";
+import type { ServerRow } from "../command.ts";
 import { groupHelp, unknownCommand } from "../commandGroups.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";

@@ -7,7 +7,7 @@ import { sizeText } from "../../base/sizeText.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
 import { quoted } from "../goText.ts";
 import { alignedLines, truncated } from "../output/columns.ts";
-import { type Table } from "../output/report.ts";
+import type { Table } from "../output/report.ts";
 
 /** Most rows of a table, if the terminal has room for them. */
 const rowsMax = 10;

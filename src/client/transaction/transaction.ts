@@ -3,7 +3,7 @@
 import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { contains } from "../../base/intervals.ts";
-import { type Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/rangeTree.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import { checkReplaced } from "../conversions.ts";

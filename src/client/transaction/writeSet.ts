@@ -2,7 +2,7 @@
 // order and can be the key of a map.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/intervals.ts";
-import { type Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/rangeTree.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
 import { type KeyRange, rangeOf } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
