@@ -31,6 +31,9 @@ export async function callMethod(
   return { message: Message.decode(encoded.type, bytes), encoded };
 }
 
+export const alarmName = (alarm: Message): string =>
+  ["NONE", "NOSPACE", "CORRUPT"][alarm.number("alarm")] ?? "UNKNOWN";
+
 export function headerOf(message: Message): ResponseHeader {
   const header = message.part("header");
   return {

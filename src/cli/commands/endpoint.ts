@@ -3,14 +3,13 @@
 import { durationText } from "../../base/duration.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { sizeText } from "../../base/sizeText.ts";
-import { callMethod, headerOf, type MethodResult } from "../callMethod.ts";
+import { alarmName, callMethod, headerOf, type MethodResult } from "../callMethod.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId } from "../goText.ts";
-import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
 interface Health {
@@ -103,9 +102,6 @@ async function healthOf(
     member.close();
   }
 }
-
-const alarmName = (alarm: Message): string =>
-  ["NONE", "NOSPACE", "CORRUPT"][alarm.number("alarm")] ?? "UNKNOWN";
 
 interface EndpointResult extends MethodResult {
   readonly endpoint: string;

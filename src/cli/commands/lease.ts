@@ -30,14 +30,17 @@ import { leaseIdOf, leaseIdText } from "../leaseId.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { EncodedResponse, Report } from "../output/report.ts";
 
+const send = (
+  cluster: ClusterConnection,
+  method: string,
+  request: Uint8Array,
+): Promise<Uint8Array> => cluster.call(`/etcdserverpb.Lease/Lease${method}`, request);
+
 export const grant = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "lease grant command needs TTL argument");
   const ttl = parseInt64(text, 10, (reason) => badArguments(`bad TTL (${reason})`));
-  const request = { ttlSec: Number(ttl), id: LeaseId(0n) };
-  const cluster = await call.cluster();
-  const bytes = await cluster
-    .call("/etcdserverpb.Lease/LeaseGrant", encodeLeaseGrantRequest(new Writer(), request))
-    .catch(failedTo("grant"));
+  const request = encodeLeaseGrantRequest(new Writer(), { ttlSec: Number(ttl), id: LeaseId(0n) });
+  const bytes = await send(await call.cluster(), "Grant", request).catch(failedTo("grant"));
   const response = parsed(decodeLeaseTtlResponse(bytes));
   const { header, id, ttlSec } = response;
   await call.print({
@@ -67,10 +70,8 @@ export const revoke = command(revokeFlags, async ({ flags, words, ...call }) => 
     });
   }
   const id = onlyLease(words, "lease revoke command needs 1 argument");
-  const cluster = await call.cluster();
-  const bytes = await cluster
-    .call("/etcdserverpb.Lease/LeaseRevoke", encodeLeaseIdRequest(new Writer(), { id }))
-    .catch(failedTo("revoke"));
+  const request = encodeLeaseIdRequest(new Writer(), { id });
+  const bytes = await send(await call.cluster(), "Revoke", request).catch(failedTo("revoke"));
   await call.print({
     simple: () => [`lease ${leaseIdText(id)} revoked`],
     fields: () => headerLines(parsed(decodeLeaseTtlResponse(bytes)).header),
@@ -82,17 +83,16 @@ const revocationsAtOnce = 200;
 
 /** @returns the number of revoked leases. */
 async function revokeEmpty(cluster: ClusterConnection, ttlSecMin: number): Promise<number> {
-  const call = (method: string, request: Uint8Array): Promise<Uint8Array> =>
-    cluster.call(`/etcdserverpb.Lease/Lease${method}`, request);
-  const ids = parsed(decodeLeaseLeasesResponse(await call("Leases", emptyBytes))).leases.values();
+  const listed = parsed(decodeLeaseLeasesResponse(await send(cluster, "Leases", emptyBytes)));
+  const ids = listed.leases.values();
   let count = 0;
   const work = async (): Promise<void> => {
     for (const id of ids) {
       const query = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: true });
-      const lease = parsed(decodeLeaseTimeToLiveResponse(await call("TimeToLive", query)));
+      const lease = parsed(decodeLeaseTimeToLiveResponse(await send(cluster, "TimeToLive", query)));
       if (lease.keys.length > 0 || lease.grantedTtlSec < ttlSecMin) continue;
       try {
-        await call("Revoke", encodeLeaseIdRequest(new Writer(), { id }));
+        await send(cluster, "Revoke", encodeLeaseIdRequest(new Writer(), { id }));
         count++;
       } catch (error) {
         if (errorMessage(error) !== errLeaseNotFound.message) throw error;
@@ -109,11 +109,8 @@ const timeToLiveFlags = {
 
 export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...call }) => {
   const id = onlyLease(words, "lease timetolive command needs lease ID as argument");
-  const cluster = await call.cluster();
-  const message = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: flags.keys });
-  const bytes = await cluster
-    .call("/etcdserverpb.Lease/LeaseTimeToLive", message)
-    .catch(badConnection);
+  const request = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: flags.keys });
+  const bytes = await send(await call.cluster(), "TimeToLive", request).catch(badConnection);
   const { header, ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(bytes));
   await call.print({
     simple: () => {
@@ -142,10 +139,7 @@ export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...cal
 });
 
 export const list = command({}, async (call) => {
-  const cluster = await call.cluster();
-  const bytes = await cluster
-    .call("/etcdserverpb.Lease/LeaseLeases", emptyBytes)
-    .catch(badConnection);
+  const bytes = await send(await call.cluster(), "Leases", emptyBytes).catch(badConnection);
   const { header, leases } = parsed(decodeLeaseLeasesResponse(bytes));
   await call.print({
     simple: () => [`found ${leases.length} leases`, ...leases.map(leaseIdText)],
@@ -174,9 +168,7 @@ export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call 
   };
   if (flags.once) {
     const request = encodeLeaseIdRequest(new Writer(), { id });
-    const bytes = await cluster
-      .call("/etcdserverpb.Lease/LeaseKeepAlive", request)
-      .catch(badConnection);
+    const bytes = await send(cluster, "KeepAlive", request).catch(badConnection);
     if (parsed(decodeLeaseTtlResponse(bytes)).ttlSec > 0) return await show(bytes);
     throw new Failure("etcdserver: requested lease not found", ExitCode.badConnection);
   }

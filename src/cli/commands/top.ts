@@ -10,7 +10,7 @@ import {
   type LoadRequest,
   mergeLoad,
 } from "../../server/inspect/loadReport.ts";
-import { callMethod } from "../callMethod.ts";
+import { alarmName, callMethod } from "../callMethod.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../eachEndpoint.ts";
@@ -46,7 +46,6 @@ const topFlags = {
 } as const satisfies FlagTable;
 
 const intervalMsMin = 100;
-const alarmNames = ["NONE", "NOSPACE", "CORRUPT"];
 
 /**
  * Switches to the terminal's alternate screen, so that the earlier output is restored at the end.
@@ -210,10 +209,9 @@ class Members {
 async function alarmsOf(cluster: ClusterConnection): Promise<readonly string[]> {
   try {
     const { message } = await callMethod(cluster, "/etcdserverpb.Maintenance/Alarm");
-    return message.parts("alarms").map((alarm) => {
-      const name = alarmNames[alarm.number("alarm")] ?? "UNKNOWN";
-      return `ALARM ${name} of member ${hexId(alarm.id("memberID"))}`;
-    });
+    return message
+      .parts("alarms")
+      .map((alarm) => `ALARM ${alarmName(alarm)} of member ${hexId(alarm.id("memberID"))}`);
   } catch (error) {
     if (error instanceof EtcdError) return [];
     throw error;
