@@ -177,7 +177,8 @@ test("a connection that receives random frames responds or closes, and releases 
     fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {
       written += play(seed).written;
     }),
-    { numRuns: 400 },
+    // Biased draws repeat the seeds near the bounds, and then reach less.
+    { numRuns: 400, unbiased: true },
   );
   assert.ok(written > 400_000, `${written} bytes written: hardly anything was reached`);
 });
