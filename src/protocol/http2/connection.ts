@@ -23,6 +23,7 @@ import {
 import { HeldPing, type HeldPings } from "./heldPings.ts";
 import { type Http2Limits, immediateBytesMax, TokenBucket } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
+import { ReadShare } from "./readShare.ts";
 import { protocolFault, Requests, sizeFault } from "./requests.ts";
 import { ResetLimit } from "./resetLimit.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
@@ -49,11 +50,6 @@ export interface ConnectionHost {
 
 type Phase = "preface" | "settings" | "open" | "ending" | "closed";
 
-/**
- * The streams that a connection may open or reset in one turn. One event of a socket can deliver megabytes
- * of small requests, and all other clients would wait for them.
- */
-export const streamsPerTurnMax = 256;
 const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
@@ -77,6 +73,7 @@ export class Connection {
   readonly #window = new ConnectionWindow();
   readonly #idleFrames: TokenBucket;
   readonly #resets: ResetLimit;
+  readonly #readShare: ReadShare;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
   readonly #socketCopiesWrites: boolean;
@@ -86,9 +83,6 @@ export class Connection {
   #dirty = false;
   #blocked = false;
   #isPaused = false;
-  /** What is left of `streamsPerTurnMax`, and the input that waits for the next turn. */
-  #streamsLeft = streamsPerTurnMax;
-  #deferred: Buffer | undefined = undefined;
   /** Chunks of the pool that a blocked socket still reads. */
   #unsent: Buffer[] = [];
   #sinceMs: number;
@@ -110,6 +104,7 @@ export class Connection {
     // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
     this.#sinceMs = this.#lastReceivedMs = host.timers.nowMs();
     this.#socketCopiesWrites = socket.constructor === Socket;
+    this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);
     this.#idleFrames = new TokenBucket("too many frames without work", {
       burstMax: limits.idleFramesBurstMax,
@@ -180,9 +175,7 @@ export class Connection {
   flush(): void {
     this.#dirty = false;
     this.#flushOutput();
-    const deferred = this.#deferred;
-    this.#deferred = undefined;
-    this.#streamsLeft = streamsPerTurnMax;
+    const deferred = this.#readShare.renew();
     if (deferred !== undefined) this.#onChunk(deferred, deferred.length);
     this.#updateReading();
   }
@@ -282,10 +275,10 @@ export class Connection {
     this.#host.memory.onTransfer?.();
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
-      const end = this.#streamsLeft === 0 ? from : this.#reader.push(chunk, from, this, length);
-      if (this.#streamsLeft === 0) {
-        const rest = chunk.subarray(end, length);
-        this.#deferred = Buffer.concat(this.#deferred ? [this.#deferred, rest] : [rest]);
+      const share = this.#readShare;
+      const end = share.isUsed ? from : this.#reader.push(chunk, from, this, length);
+      if (share.isUsed) {
+        share.defer(chunk.subarray(end, length));
         this.#markDirty();
       }
     } catch (fault) {
@@ -301,7 +294,7 @@ export class Connection {
   /** Does not read from a client that has used its share of the turn, or does not read its responses. */
   #updateReading(): void {
     const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
-    const mustPause = isBehind || this.#streamsLeft === 0;
+    const mustPause = isBehind || this.#readShare.isUsed;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#socket.pause();
@@ -329,7 +322,7 @@ export class Connection {
         break;
       case FrameType.headers:
         this.#requests.onHeaders(frame);
-        this.#streamsLeft--;
+        this.#readShare.onStreamChange(this.streamCount);
         break;
       case FrameType.continuation:
         this.#requests.onContinuation(frame);
@@ -339,7 +332,7 @@ export class Connection {
         break;
       case FrameType.rstStream:
         this.#requests.onReset(frame);
-        this.#streamsLeft--;
+        this.#readShare.onStreamChange(this.streamCount);
         break;
       case FrameType.settings:
         this.#onSettings(frame);
@@ -358,7 +351,7 @@ export class Connection {
       default:
         this.#idleFrames.take(1);
     }
-    return this.#phase === "open" && this.#streamsLeft > 0;
+    return this.#phase === "open" && !this.#readShare.isUsed;
   }
 
   #expectSettings(frame: Frame): void {

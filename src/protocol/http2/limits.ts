@@ -37,7 +37,7 @@ export interface Http2Limits {
   readonly outputBytesMax: number;
   /**
    * The longest response, and the unsent responses of a connection. Above this, no read is started; large ones
-   * already stop at a quarter.
+   * already stop at a quarter. Responses to writes may use up to twice as much, and are rejected beyond.
    */
   readonly queuedBytesPerConnectionMax: number;
   /**

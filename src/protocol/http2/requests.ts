@@ -305,9 +305,12 @@ export class Requests implements StreamHost {
     for (const stream of streams.reverse()) {
       if (left <= 0) return;
       left -= bytesOf(stream);
-      if (stream.unfinishedBytes > 0) stream.receiver?.onEvicted();
+      if (stream.unfinishedBytes > 0) {
+        stream.receiver?.onEvicted();
+        this.settle(stream);
+      }
       // A complete request may be running, so it must not get an error that promises no effect.
-      if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
+      if (!stream.closed && bytesOf(stream) > 0) this.#drop(stream, ErrorCode.enhanceYourCalm);
     }
   }
 

@@ -7,6 +7,7 @@ import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import {
   type CapacityWaiter,
   fitsConnection,
+  inFlightFactor,
   ResponseQueue,
   smallResponseBytes,
 } from "./responseQueue.ts";
@@ -79,6 +80,7 @@ export class ResponseCapacity {
   readonly #server: ServerResponseCapacity;
   readonly #account: Account;
   readonly #queue: ResponseQueue<object>;
+  readonly #takenBytesMax: number;
   #bytesToDrop = 0;
   #waitingSinceMs: number | undefined;
 
@@ -89,6 +91,7 @@ export class ResponseCapacity {
       drop(bytes);
     };
     this.#server = server;
+    this.#takenBytesMax = inFlightFactor * bytesMax;
     this.#account = server.budget.open({
       group,
       // Calls must not end while a method is writing, for example to all watchers of a key.
@@ -128,7 +131,7 @@ export class ResponseCapacity {
   }
 
   take(bytes: number): boolean {
-    return this.#account.take(bytes);
+    return this.bytes + bytes <= this.#takenBytesMax && this.#account.take(bytes);
   }
 
   release(bytes: number): void {

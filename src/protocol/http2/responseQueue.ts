@@ -3,6 +3,8 @@
 
 /** Responses up to this size take too little memory to wait for other clients. */
 export const smallResponseBytes = 16_384;
+/** Responses that cannot wait, such as those to writes, may exceed a connection's limit by this factor. */
+export const inFlightFactor = 2;
 /** A connection starts only small responses above this share of its limit. */
 const largeResponseShare = 1 / 4;
 

@@ -24,6 +24,7 @@ import { bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import {
   type CapacityWaiter,
   fitsConnection,
+  inFlightFactor,
   ResponseQueue,
 } from "../../protocol/http2/responseQueue.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
@@ -39,9 +40,6 @@ import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
 import { SessionMemory } from "./sessionMemory.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
-
-/** Responses that cannot wait, such as those to writes, may exceed a session's limit by this factor. */
-const inFlightFactor = 2;
 
 export interface SessionLimits {
   /** Open calls of one client; further ones are rejected at once. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { type TestContext, test } from "node:test";
-import { Connection, streamsPerTurnMax } from "../../../src/protocol/http2/connection.ts";
+import { Connection } from "../../../src/protocol/http2/connection.ts";
 import {
   connectionPreface,
   ErrorCode,
@@ -10,6 +10,11 @@ import {
   FrameType,
   Setting,
 } from "../../../src/protocol/http2/frames.ts";
+import {
+  limitedStreamsMin,
+  readMsPerTurnMax,
+  streamsPerCheck,
+} from "../../../src/protocol/http2/readShare.ts";
 import type { Pair } from "./hpackEncoder.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { clientMemory, connectionHost, withFullWindows } from "./memoryHost.ts";
@@ -256,7 +261,7 @@ test("incomplete requests above the memory limit are rejected", async (t) => {
 
 for (const path of ["/test.T/Big", "/test.T/Parts"]) {
   test(`unread responses above the memory limit are rejected, and their memory is released: ${path}`, async (t) => {
-    const { port } = await openListener(t, { accounts: { responseBytes: 2 * mib } });
+    const { port } = await openListener(t, { http2: { queuedBytesPerConnectionMax: mib } });
     const peer = await RawPeer.start(port, [initialWindow(0)]);
     peer.window(0, 64 * mib);
     for (let id = 1; id < 7; id += 2) peer.call(id, path, `${mib - 5}`);
@@ -276,8 +281,8 @@ async function unread(
   more: readonly Pair[] = [],
 ): Promise<{ peer: RawPeer; timers: ManualTimers }> {
   const timers = new ManualTimers();
-  const [http2, accounts] = [{ stallMsMax: 10_000 }, { responseBytes: 2 * mib }];
-  const { port } = await openListener(t, { timers, http2, accounts });
+  const http2 = { queuedBytesPerConnectionMax: mib, stallMsMax: 10_000 };
+  const { port } = await openListener(t, { timers, http2 });
   const peer = await RawPeer.start(port, [initialWindow(0)]);
   peer.window(0, 64 * mib);
   for (const id of [1, 3, 5]) peer.call(id, "/test.T/Big", `${mib - 5}`, more);
@@ -481,9 +486,13 @@ test("reading from a connection pauses until its blocked socket has drained", as
   connection.destroy();
 });
 
-test("a connection reads the rest of a burst of requests in later turns", () => {
+test("a connection with many open streams reads the rest of a burst in later turns", (t) => {
+  const timers = new ManualTimers();
+  const open = (): undefined => void timers.advance(readMsPerTurnMax);
+  const host = connectionHost();
+  const handler = { ...host.handler, route: () => ({ open }) };
   const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
-  const connection = new Connection(socket, connectionHost());
+  const connection = new Connection(socket, { ...host, handler, timers });
   connection.start(
     Buffer.concat([connectionPreface, frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0))]),
   );
@@ -496,7 +505,11 @@ test("a connection reads the rest of a burst of requests in later turns", () => 
   const cut = burst.length - 1_001;
   for (const chunk of [burst.subarray(0, cut), burst.subarray(cut)]) socket.emit("data", chunk);
   burst.fill(0);
-  for (let count = streamsPerTurnMax; count < total; count += streamsPerTurnMax) {
+  for (
+    let count = limitedStreamsMin - 1 + streamsPerCheck;
+    count < total;
+    count += streamsPerCheck
+  ) {
     assert.equal(connection.streamCount, count);
     assert.equal(socket.isPaused(), true);
     connection.flush();
@@ -505,11 +518,13 @@ test("a connection reads the rest of a burst of requests in later turns", () => 
   assert.equal(socket.isPaused(), false);
 
   connection.flush();
+  let nowMs = timers.nowMs();
+  t.mock.method(timers, "nowMs", () => (nowMs += readMsPerTurnMax));
   const resets = requests.map((_, i) =>
     frameBytes(FrameType.rstStream, 0, 2 * i + 1, u32(ErrorCode.cancel)),
   );
   socket.emit("data", Buffer.concat(resets));
-  assert.equal(connection.streamCount, total - streamsPerTurnMax, "resets have the same limit");
+  assert.equal(connection.streamCount, total - streamsPerCheck, "resets have the same limit");
   connection.destroy();
 });
 

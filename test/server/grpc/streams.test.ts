@@ -210,7 +210,7 @@ test("a bug in a handler is reported, and ends only its stream", async (t) => {
 });
 
 test("a backlog above the limit ends the stream with RESOURCE_EXHAUSTED", async (t) => {
-  const listener = await openListener(t, { accounts: { responseBytes: 200_000 } });
+  const listener = await openListener(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("1000"));
