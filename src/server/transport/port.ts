@@ -43,7 +43,7 @@ export class PortLink implements PeerLink {
   #droppedFrames = 0;
   #badFrames = 0;
 
-  /** @param budgetBytes lowers `backlogBytesMax`, to no less than the bytes between two acknowledgements. */
+  /** @param budgetBytes lowers `backlogBytesMax`, to no less than bulk frames may use. */
   constructor(limits: Partial<PortLinkLimits> = {}, budgetBytes = (): number => Infinity) {
     this.#budgetBytes = budgetBytes;
     this.#limits = { ...defaultPortLinkLimits, ...limits };
@@ -161,7 +161,7 @@ class PeerPort {
 
   /** @returns false if the backlog is full: the frame is dropped. */
   send(frame: Uint8Array, budgetBytes: number): boolean {
-    const bytesMax = Math.max(budgetBytes, this.#acknowledgeEveryBytes);
+    const bytesMax = Math.max(budgetBytes, this.#limits.bulkBacklogBytesMax);
     return this.#sendWithin(Math.min(bytesMax, this.#limits.backlogBytesMax), frame);
   }
 

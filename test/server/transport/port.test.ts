@@ -12,9 +12,8 @@ const peer = MemberId(2n);
 function linkAndPort(
   t: TestContext,
   backlogBytesMax = 1_000_000,
-  budgetBytes?: () => number,
+  link = new PortLink({ backlogBytesMax }),
 ): [PortLink, MessagePort] {
-  const link = new PortLink({ backlogBytesMax }, budgetBytes);
   const { port1, port2 } = new MessageChannel();
   link.attach(peer, port1);
   t.after(() => {
@@ -30,9 +29,10 @@ test("the backlog limit applies to many small frames as well as to a few large o
   assert.ok(link.counters.droppedFrames > 890, `${link.counters.droppedFrames} dropped`);
 });
 
-test("the backlog follows the memory budget, and always reaches the next acknowledgement", (t) => {
+test("the backlog follows the memory budget, but is never below that of bulk frames", (t) => {
   let budgetBytes = 1;
-  const [link] = linkAndPort(t, 400 * frameOverheadBytes, () => budgetBytes);
+  const link = new PortLink({ bulkBacklogBytesMax: 100 * frameOverheadBytes }, () => budgetBytes);
+  linkAndPort(t, undefined, link);
   const fill = (): number => {
     let count = 0;
     while (link.send(peer, new Uint8Array(0))) count++;
