@@ -130,10 +130,12 @@ export class Admission {
     const { raft, turns, settings, rateLimitedLog } = this.#context;
     const reason = this.#entryObstacle;
     const ticks = turns.tickCount - (this.#droppingSinceTick ?? turns.tickCount);
+    const isLasting = ticks >= 2 * settings.timing.electionTicks;
     if (reason === undefined) {
       if (this.#hadObstacle || this.#droppingSinceTick !== undefined) raft.requestEntries();
+      if (isLasting) rateLimitedLog.forget("dropped entries");
       this.#droppingSinceTick = undefined;
-    } else if (ticks >= 2 * settings.timing.electionTicks) {
+    } else if (isLasting) {
       const message = "not accepting entries from the leader: this member is falling behind";
       rateLimitedLog.warn(`dropped entries: ${reason}`, message, {
         reason,
