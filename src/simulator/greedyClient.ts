@@ -6,7 +6,8 @@ import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
 const greedyClientId = -1;
-const bystanderId = -2;
+/** Its put is small, since larger ones wait by design while the store is behind. */
+export const bystanderId = -2;
 const burstPuts = 60;
 const burstsMax = 3;
 /** The largest window of the simulator and the commands that may pass the queue, for two attempts. */

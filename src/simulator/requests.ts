@@ -92,7 +92,6 @@ function rangeRequest(key: string, revision = 0): RangeRequest {
   return rangeOf(bytesOf(key), emptyBytes, revision);
 }
 
-/** Spelled out, here and below: an object with a spread in it has a shape of its own, which is slow. */
 export const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): RangeRequest => ({
   ...requestFor({ key, rangeEnd }),
   revision,

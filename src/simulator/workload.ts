@@ -4,7 +4,7 @@ import { type EtcdError, errNoLeader, errNoSpace } from "../base/errors.ts";
 import { ActionGenerator } from "./actionGenerator.ts";
 import { Call, type CallParts } from "./call.ts";
 import type { CheckerSet } from "./checkerSet.ts";
-import { GreedyClient } from "./greedyClient.ts";
+import { bystanderId, GreedyClient } from "./greedyClient.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
@@ -42,9 +42,10 @@ export class Workload {
     this.#checkers = checkers;
     this.#members = members;
     this.#actions = new ActionGenerator(world.random, world.config, checkers.history);
-    this.#greedy = new GreedyClient(world, members, (client, member, onEnd) =>
-      this.#issue({ client, action: this.#actions.smallPut(), member, onEnd }),
-    );
+    this.#greedy = new GreedyClient(world, members, (client, member, onEnd) => {
+      const action = client === bystanderId ? this.#actions.smallPut() : this.#actions.put();
+      this.#issue({ client, action, member, onEnd });
+    });
     this.#callParts = {
       checkers,
       requests: new Requests(world.config.features.clearPrevKv > 0),
