@@ -340,11 +340,10 @@ export class LmdbEngine implements Engine {
       this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
+      // A callback may start another batch; the remaining ones then wait for that, too.
       for (const run of this.#waiting.splice(0)) this.whenIdle(run);
     }
   }
-
-  // A callback may start another batch; the remaining ones then wait for that, too.
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
@@ -443,5 +442,3 @@ function makeDirectory(directory: string): void {
     throw faultOf(error, path.dirname(directory));
   }
 }
-
-// The first error is the one to report.

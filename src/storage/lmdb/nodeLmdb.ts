@@ -283,8 +283,6 @@ class NodeLmdbCursor implements LmdbCursor {
   }
 }
 
-// The environment may not be open; the first error is the one to report.
-
 // The addon caches open environments by path for the whole process, and returns one even if its
 // thread has ended without closing it. A new spelling of the same path avoids the cache.
 function uniquePathAlias(directory: string): string {

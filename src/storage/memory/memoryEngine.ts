@@ -78,6 +78,7 @@ export class MemoryEngine implements Engine {
       this.#apply(batch);
       this.#busy = false;
       done(undefined);
+      // A callback may start another batch; the remaining ones then wait for that, too.
       for (const run of this.#waiting.splice(0)) this.whenIdle(run);
     });
   }
@@ -126,8 +127,6 @@ export class MemoryEngine implements Engine {
       });
     });
   }
-
-  // A callback may start another batch; the remaining ones then wait for that, too.
 
   #rows(table: Table): SortedRows {
     assert(!this.#closed, "an open engine");
