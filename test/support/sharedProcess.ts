@@ -13,7 +13,7 @@ const sharingModule =
 /** A file whose text matches one of these gets its own process. */
 const ownProcessSigns = [
   // It changes the process.
-  /process\.(env\.\w+ =|chdir|on|exit)|globalThis|[^.]mock\.|mock\.timers|setFlagsFromString|findMutant|runPool/,
+  /process\.(env\.\w+ =|chdir|on|exit)|globalThis|[^.]mock\.|mock\.timers|setFlagsFromString|useNativeCrc|findMutant|runPool/,
   // It measures the process.
   /memoryUsage|HeapStatistics|cpuUsage|cpuTime|getActiveResourcesInfo/,
   // It determines when a module is loaded.
