@@ -17,7 +17,7 @@ const hashesMax = 64;
 /** All members finish a large deletion at the same time, perhaps on the same processors. */
 const settlePauseMs = 1;
 
-/** How long a client that does not read its response or its events may delay a compaction. */
+/** How long a client that reads its response or its events slowly may delay a compaction. */
 export const compactionDelayMsMax = 5_000;
 
 interface HashRequest {
