@@ -63,6 +63,8 @@ export const writers: readonly Disturbance[] = [
           const key = (i: number): string => `/batch/keys/${i}/`.padEnd(20_000 + 8 * round, "x");
           await fill(caller, { count: 1800, key });
           await callMethod(caller, paths.delete, under("/batch/keys/"));
+          // As in etcd, a compaction keeps the keys that were deleted in exactly its revision.
+          await root.put("/batch/start", "");
           const revision = await trial.untilBackedUp();
           await root.compact(revision, { physical: true }).catch(ignoreCompacted);
         }
