@@ -20,6 +20,12 @@ const exhaustedFactor = 8;
 /** The same holds if the process uses this share of its limit, since V8 does not see TLS, threads and malloc. */
 const exhaustedProcessShare = 0.8;
 
+/**
+ * Without the memory of the process, as in a program that embeds a cluster, nothing shows that a collection
+ * is urgent. The next one then waits this many times as long as the last one took.
+ */
+const pauseFactor = 3;
+
 type Memory = Pick<ThreadMemory, "usedBytes" | "processBytes" | "collectOnce" | "collectYoung">;
 
 interface Accounts {
@@ -73,6 +79,9 @@ export class GarbageLimit {
       // V8 counts buffers until a background task has freed them. This collection waits for that task.
       this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
+      const endMs = this.#clock.nowMs();
+      if (this.#memory.processBytes() === 0)
+        this.#checkedMs = endMs + pauseFactor * (endMs - nowMs);
     });
   };
 }

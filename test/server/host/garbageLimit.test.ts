@@ -3,7 +3,11 @@ import { test } from "node:test";
 import { GarbageLimit } from "../../../src/server/host/garbageLimit.ts";
 
 /** @returns the collection that a limit of 20 bytes causes at each amount of used memory. */
-function collectionsAt(amounts: readonly number[], reachable: number, processBytes = 0): string[] {
+function collectionsAt(
+  amounts: readonly number[],
+  reachable: number,
+  { processBytes = 0, collectionMs = 0 } = {},
+): string[] {
   const thread = { nowMs: 0, used: 0, collection: "" };
   const memory = {
     usedBytes: () => thread.used,
@@ -15,6 +19,7 @@ function collectionsAt(amounts: readonly number[], reachable: number, processByt
     },
     collectOnce: (onDone: () => void) => {
       thread.collection = "full";
+      thread.nowMs += collectionMs;
       onDone();
     },
   };
@@ -55,5 +60,12 @@ test("collections become rarer if what is reachable exceeds the budget", () => {
 });
 
 test("a process near its limit collects early, however little the thread uses", () => {
-  assert.deepEqual(collectionsAt([50, 59, 60], 50, 240), ["", "", "full"]);
+  assert.deepEqual(collectionsAt([50, 59, 60], 50, { processBytes: 240 }), ["", "", "full"]);
+});
+
+test("collections take at most a quarter of the time, unless the memory of the process is known", () => {
+  const amounts = [50, 170, 170, 170, 170, 170];
+  const [embedded, server] = [{ collectionMs: 10 }, { collectionMs: 10, processBytes: 100 }];
+  assert.deepEqual(collectionsAt(amounts, 150, embedded), ["", "full", "", "", "", "full"]);
+  assert.deepEqual(collectionsAt(amounts, 150, server), ["", ...Array(5).fill("full")]);
 });
