@@ -19,7 +19,10 @@ export const reducedWindowBytes = 2_048;
 
 export interface ClientMemoryOptions {
   /** They may change at any time. */
-  readonly accounts?: Pick<MemoryLimits, "unfinishedRequestBytes" | "callBytes" | "responseBytes">;
+  readonly accounts?: Pick<
+    MemoryLimits,
+    "unfinishedRequestBytes" | "callBytes" | "responseBytes" | "queuedWriteBytes"
+  >;
   /** The least limit of an account, so that messages of the largest size always fit. */
   readonly bytesMin?: number;
   readonly onTransfer?: () => void;
@@ -51,7 +54,10 @@ export class ClientMemory {
     this.responses = new ServerResponseCapacity(() =>
       Math.max(2 * bytesMin, accounts.responseBytes),
     );
-    this.credit = new CreditPool(() => flowControlShare * this.unfinishedRequests.usedMax);
+    // Queued writes keep their credit, so clients are slowed before the queue must reject them.
+    this.credit = new CreditPool(() =>
+      Math.min(this.#flowControlBytes, accounts.queuedWriteBytes / 2),
+    );
     this.divideAmong(1);
   }
 
@@ -64,7 +70,7 @@ export class ClientMemory {
   divideAmong(connections: number): void {
     const { limits } = this;
     // One connection alone must leave space for those that come later.
-    const share = Math.floor(this.credit.bytesMax() / Math.max(8, connections));
+    const share = Math.floor(this.#flowControlBytes / Math.max(8, connections));
     this.connectionWindowBytes = Math.min(limits.connectionWindowBytes, share);
     this.outputBytesHigh = Math.min(limits.outputBytesHigh, Math.max(framePayloadBytesMax, share));
     // Each change costs every connection a SETTINGS frame, so only powers of two are used.
@@ -78,6 +84,10 @@ export class ClientMemory {
     this.unfinishedRequests.reclaimExcess();
     this.openCalls.reclaimExcess();
     this.responses.sweep(nowMs);
+  }
+
+  get #flowControlBytes(): number {
+    return flowControlShare * this.unfinishedRequests.usedMax;
   }
 }
 

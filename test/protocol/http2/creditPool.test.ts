@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreditPool } from "../../../src/protocol/http2/creditPool.ts";
+import { clientMemory } from "./memoryHost.ts";
 
 function borrowers(limit: number) {
   const credit = new CreditPool(() => limit);
@@ -29,4 +30,11 @@ test("a client that does not finish its message delays the others for at most tw
   assert.deepEqual(granted, ["stalled"]);
   credit.sweep(2_000);
   assert.deepEqual(granted, ["stalled", "a"]);
+});
+
+test("the credit stays below what the write queue holds, however much memory requests may borrow", () => {
+  const { credit } = clientMemory({ unfinishedRequestBytes: 1 << 30, queuedWriteBytes: 1_000 });
+  let grantedBytes = 0;
+  for (let i = 0; i < 20; i++) credit.request(100, () => (grantedBytes += 100));
+  assert.equal(grantedBytes, 500);
 });
