@@ -10,8 +10,8 @@ import { ServerResponseCapacity } from "./responseCapacity.ts";
 export const bytesPerCall = 1_024;
 export const bytesPerStreamCall = 2_048;
 /**
- * The credit for long requests may use this part of the memory for unfinished requests. So may the
- * windows of all connections, and their output.
+ * The credit for long requests may use at most this part of the memory for unfinished requests. So may
+ * the windows of all connections, and their output.
  */
 const flowControlShare = 1 / 4;
 /** The least initial window of streams. It is enough for lease renewals, and most reads and watch requests. */
@@ -63,7 +63,9 @@ export class ClientMemory {
 
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
-    return exceedsShare(this.unfinishedRequests) || exceedsShare(this.openCalls);
+    const { unfinishedRequests, openCalls, credit } = this;
+    const callBytesMax = Math.min(credit.bytesMax(), flowControlShare * openCalls.usedMax);
+    return unfinishedRequests.used > credit.bytesMax() || openCalls.used > callBytesMax;
   }
 
   /** Call it when the number of HTTP/2 connections changes, and about once per second. */
@@ -90,6 +92,3 @@ export class ClientMemory {
     return flowControlShare * this.unfinishedRequests.usedMax;
   }
 }
-
-const exceedsShare = ({ used, usedMax }: SharedBudget): boolean =>
-  used > flowControlShare * usedMax;

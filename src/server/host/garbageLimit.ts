@@ -21,7 +21,7 @@ const exhaustedFactor = 8;
 const exhaustedProcessShare = 0.8;
 
 /**
- * Without the memory of the process, as in a program that embeds a cluster, nothing shows that a collection
+ * Without the memory of the process (see `ThreadMemory.processBytes`), nothing shows that a collection
  * is urgent. The next one then waits this many times as long as the last one took.
  */
 const pauseFactor = 3;

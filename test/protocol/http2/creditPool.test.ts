@@ -38,3 +38,12 @@ test("the credit stays below what the write queue holds, however much memory req
   for (let i = 0; i < 20; i++) credit.request(100, () => (grantedBytes += 100));
   assert.equal(grantedBytes, 500);
 });
+
+test("heavy clients are slowed before their complete requests fill the write queue", () => {
+  const memory = clientMemory({ callBytes: 1 << 30, queuedWriteBytes: 1_000 });
+  const calls = memory.openCalls.open({ group: "a", reclaim: () => assert.fail() });
+  calls.take(500);
+  assert.equal(memory.isShort, false);
+  calls.take(1);
+  assert.equal(memory.isShort, true);
+});
