@@ -25,7 +25,8 @@ const rows: Readonly<Record<string, (limits: MemoryLimits) => string>> = {
   Connections: (limits) => count(limits.connections),
   "Connections with TLS": (limits) => count(limits.tlsConnections),
   "Waiting logins": (limits) => count(limits.waitingLogins),
-  "Unanswered reads; queued writes; waiting lease requests": (limits) => count(limits.waitingRequests),
+  "Unanswered reads; queued writes; waiting lease requests": (limits) =>
+    count(limits.waitingRequests),
   "Headers of an HTTP/1.1 request": (limits) => size(limits.headerBytes),
 };
 
