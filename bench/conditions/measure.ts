@@ -1,4 +1,5 @@
 // Measures the cells of one condition, alternating between Quorlet and its peers.
+import { unreachable } from "../../src/base/assert.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { interrupted } from "../interrupt.ts";
 import { anonMiB } from "../measure/usage.ts";
@@ -86,14 +87,14 @@ class Runner implements AsyncDisposable {
 
   /** Does the slow steps for all servers first, so that none is idle for long between its rounds. */
   async prepare(cell: Cell, load: Load): Promise<void> {
-    await this.#forEach(cell, false, (server) => this.#warmTarget(server));
+    await this.#startClusters(cell);
     const options = this.#optionsOf(load);
     // Large values need little compilation, and would leave a backlog to the limited members.
     const compiles = options.cpuLimit !== undefined && options.valSize <= unbatchedWarmUp.valSize;
     if (!compiles && !needsKeys(load.verb, options)) return;
     const duration = this.#measurement.options.duration * (compiles ? 1 : loadWarmUpShare);
     await this.#forEach(cell, false, async (server) => {
-      const target = await this.#warmTarget(server);
+      const target = this.#targetOf(server);
       const plan = { verb: load.verb, options: { ...options, duration }, target, round: 0 };
       await withoutCpuLimit(target, () => this.#session.run(plan));
     });
@@ -155,7 +156,7 @@ class Runner implements AsyncDisposable {
       await using target = await server.open(this.#condition);
       return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
     }
-    const target = await this.#warmTarget(server);
+    const target = this.#targetOf(server);
     const needsWarmUp = isFirst && options.duration !== undefined;
     const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
     const others = [...this.#targets.values()];
@@ -167,23 +168,41 @@ class Runner implements AsyncDisposable {
     return { ...this.#measurement.options, ...optionsOf(load, this.#condition), warmup: 0 };
   }
 
-  async #warmTarget(server: Server): Promise<Target> {
-    const known = this.#targets.get(server);
-    if (known !== undefined) return known;
-    const target = await server.open(this.#condition);
-    this.#targets.set(server, target);
+  #targetOf(server: Server): Target {
+    return this.#targets.get(server) ?? unreachable("the cell was prepared");
+  }
+
+  /**
+   * Starts and warms up the missing clusters, one step at a time for all. A cluster that waited for another's
+   * whole warm-up would collect its garbage, and V8 would then discard much of its optimised code.
+   */
+  async #startClusters(cell: Cell): Promise<void> {
+    const running = new Set(this.#targets.keys());
+    const forEachNew = (step: (server: Server) => Promise<unknown>): Promise<void> =>
+      this.#forEach(cell, false, async (server) => running.has(server) || (await step(server)));
     const options = { ...this.#measurement.options, ...warmUp.options };
     // Errors are left to the measured runs, which attribute them to a load.
-    const run = (changes: Partial<BenchOptions> = {}): Promise<BenchResult> =>
+    const run = (target: Target, changes: Partial<BenchOptions> = {}): Promise<BenchResult> =>
       this.#session.run({ verb: "mixed", options: { ...options, ...changes }, target, round: 0 });
-    const { syncDelay, rtt } = this.#condition.options;
-    await withoutCpuLimit(target, async () => {
+    const warmUpEach = (step: (target: Target) => Promise<unknown>): Promise<void> =>
+      forEachNew((server) => {
+        const target = this.#targetOf(server);
+        return withoutCpuLimit(target, () => step(target));
+      });
+
+    await forEachNew(async (server) =>
+      this.#targets.set(server, await server.open(this.#condition)),
+    );
+    await warmUpEach(async (target) => {
       for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++)
-        done += (await run()).done;
-      // With these delays, a few clients complete too few requests to have an effect.
-      if (!syncDelay && !rtt) await run({ ...unbatchedWarmUp, duration: 2 * options.duration });
+        done += (await run(target)).done;
     });
-    return target;
+    const { syncDelay, rtt } = this.#condition.options;
+    // With these delays, a few clients complete too few requests to have an effect.
+    if (syncDelay || rtt) return;
+    await warmUpEach((target) =>
+      run(target, { ...unbatchedWarmUp, duration: 2 * options.duration }),
+    );
   }
 
   async #close(server: Server): Promise<void> {
