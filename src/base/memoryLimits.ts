@@ -178,7 +178,11 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
   );
   return {
     watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
-    callBytes: limitOf(use.callBytes, objectBytes),
+    // Queued writes are open calls. The queue must fill first, since an ended call has an unknown outcome.
+    callBytes: Math.max(
+      Math.min(objectBytes, 2 * limits.queuedWriteBytes),
+      limitOf(use.callBytes, objectBytes),
+    ),
     unfinishedRequestBytes: limitOf(use.unfinishedRequestBytes, accountBytesMax),
     responseBytes,
     storeBacklogBytes: Math.floor(

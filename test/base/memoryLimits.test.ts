@@ -77,6 +77,15 @@ test("watchers keep their memory when other clients use more, but not when the b
   assert.ok(accounts.limits.watcherBytes < use.watcherBytes);
 });
 
+test("open calls can hold a full write queue when the index and the connections leave nothing to borrow", () => {
+  const { accounts, use, fill } = accountsOf(256);
+  use.connectionBytes = 42 * mib;
+  fill("indexBytes");
+  const { callBytes, queuedWriteBytes, unfinishedRequestBytes, guaranteedBytes } = accounts.limits;
+  assert.equal(unfinishedRequestBytes, guaranteedBytes);
+  assert.equal(callBytes, 2 * queuedWriteBytes);
+});
+
 test("the limits follow the budget in both directions", () => {
   const { accounts } = accountsOf(4_096);
   const { limits } = accounts;
