@@ -41,6 +41,8 @@ export class ClientMemory {
   connectionWindowBytes = 0;
   outputBytesHigh = 0;
   streamWindowBytes = initialWindowBytes;
+  /** The open gRPC calls with streams. */
+  streamCallCount = 0;
 
   constructor(limits: Http2Limits, options: ClientMemoryOptions = {}) {
     const { accounts = fullMemoryLimits, bytesMin = 0 } = options;
@@ -64,8 +66,12 @@ export class ClientMemory {
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
     const { unfinishedRequests, openCalls, credit } = this;
-    const callBytesMax = Math.min(credit.bytesMax(), flowControlShare * openCalls.usedMax);
-    return unfinishedRequests.used > credit.bytesMax() || openCalls.used > callBytesMax;
+    // Streams stay open for long, and slowing a client does not reduce their memory.
+    const streamBytes = this.streamCallCount * (bytesPerCall + bytesPerStreamCall);
+    return (
+      Math.max(unfinishedRequests.used, openCalls.used - streamBytes) > credit.bytesMax() ||
+      openCalls.used > flowControlShare * openCalls.usedMax
+    );
   }
 
   /** Call it when the number of HTTP/2 connections changes, and about once per second. */

@@ -281,6 +281,12 @@ export class Requests implements StreamHost {
     return true;
   }
 
+  countStreamCall(stream: Http2Stream): boolean {
+    stream.isStreamCall = this.countCall(stream, bytesPerStreamCall);
+    if (stream.isStreamCall) this.#parts.memory.streamCallCount++;
+    return stream.isStreamCall;
+  }
+
   mustWait(stream: Http2Stream, bytes: number, waiter: CapacityWaiter): boolean {
     stream.waitsForCapacity = this.#parts.responses.mustWait(stream, bytes, waiter);
     return stream.waitsForCapacity;
@@ -455,7 +461,9 @@ export class Requests implements StreamHost {
     this.settle(stream);
     if (stream.headBytes > 0) this.#unfinished.release(stream.headBytes);
     if (stream.callBytes > 0) this.#calls.release(stream.callBytes);
+    if (stream.isStreamCall) this.#parts.memory.streamCallCount--;
     stream.headBytes = stream.callBytes = 0;
+    stream.isStreamCall = false;
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.

@@ -65,6 +65,7 @@ export interface StreamHost {
   countUnfinished(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
   countCall(stream: Http2Stream, bytes: number): boolean;
+  countStreamCall(stream: Http2Stream): boolean;
   withhold(stream: Http2Stream, bytes: number): void;
   mustWait(stream: Http2Stream, bytes: number, waiter: CapacityWaiter): boolean;
 }
@@ -112,6 +113,7 @@ export class Http2Stream {
   headBytes = 0;
   /** What it has taken from the memory for open calls. */
   callBytes = 0;
+  isStreamCall = false;
   reservedBytes = 0;
   waitsForWindow = false;
   waitsForCapacity = false;
@@ -263,6 +265,11 @@ export class Http2Stream {
    */
   countCall(bytes: number): boolean {
     return this.closed || this.#host.countCall(this, bytes);
+  }
+
+  /** Like `countCall`, for what a call with streams needs in addition. Call it at most once. */
+  countStreamCall(): boolean {
+    return this.closed || this.#host.countStreamCall(this);
   }
 
   /** Counts a complete request as credit until the stream closes, which delays further long ones. */

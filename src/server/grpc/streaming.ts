@@ -7,7 +7,6 @@ import {
   errResponseBacklog,
   StatusCode,
 } from "../../base/errors.ts";
-import { bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
@@ -42,7 +41,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   /** Runs the method; `halfClosed` if the client sends no messages. */
   start(method: StreamMethod, halfClosed: boolean): void {
     this.#guard(() => {
-      if (!this.#stream.countCall(bytesPerStreamCall)) throw errTooManyStreams;
+      if (!this.#stream.countStreamCall()) throw errTooManyStreams;
       this.#handler = method(this);
       if (halfClosed && !this.#ended) this.#handler.onHalfClose();
     });

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../src/protocol/http2/frames.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
+import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "../../protocol/http2/rawPeer.ts";
 import { openListener, pattern } from "../../protocol/http2/testListener.ts";
 
@@ -43,6 +44,34 @@ test("messages split at any byte are delivered one by one", async (t) => {
     assert.deepEqual([response.body, ended(response)], [bytes, "0"], `by ${step}`);
   }
   peer.destroy();
+});
+
+test("open streams do not slow other clients, unlike requests that need as much memory", async (t) => {
+  const memory = clientMemory({ queuedWriteBytes: 20_000 });
+  const listener = await openListener(t, { memory });
+  const peer = await RawPeer.start(listener.port);
+  t.after(() => peer.destroy());
+  let lastId = -1;
+  const open = (method: string): number => {
+    lastId += 2;
+    peer.headers(lastId, grpcHeaders(`/test.T/${method}`));
+    return lastId;
+  };
+  const send = (id: number, length: number): void =>
+    peer.data(id, grpcMessage(pattern(length)), Flag.endStream);
+  const call = (id: number): Promise<unknown> => {
+    send(id, 1);
+    return peer.response(id);
+  };
+
+  const streams = Array.from({ length: 5 }, () => open("Talk"));
+  await call(open("Echo"));
+  assert.deepEqual([memory.openCalls.used, memory.isShort], [15_360, false]);
+
+  for (const id of streams) await call(id);
+  for (let i = 0; i < 5; i++) send(open("Hang"), 2_048);
+  await call(open("Echo"));
+  assert.deepEqual([memory.openCalls.used, memory.isShort], [15_360, true]);
 });
 
 test("a long-running stream exhausts neither its flow-control window nor its buffer limit", async (t) => {
