@@ -169,7 +169,7 @@ class Runner implements AsyncDisposable {
   }
 
   #targetOf(server: Server): Target {
-    return this.#targets.get(server) ?? unreachable("the cell was prepared");
+    return this.#targets.get(server) ?? unreachable("the cluster was not started");
   }
 
   /**

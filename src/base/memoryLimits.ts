@@ -149,7 +149,8 @@ export function memoryLimitsOf(
 
 /**
  * Each account may borrow up to half of the spare memory that the index and the connections leave, as far
- * as it is free. So the sum stays within the budget, and no single account can take all of it.
+ * as it is free. So no single account can take all of it, and the sum stays within the budget, apart from
+ * the minimums below.
  */
 export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
   const { guaranteedBytes, objectBytes } = limits;
@@ -178,7 +179,8 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
   );
   return {
     watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
-    // Queued writes are open calls. The queue must fill first, since an ended call has an unknown outcome.
+    // Queued writes are open calls, and a call that is reset has an unknown outcome. So the queue should
+    // fill first, even if nothing is free. Other accounts then lose what they have borrowed.
     callBytes: Math.max(
       Math.min(objectBytes, 2 * limits.queuedWriteBytes),
       limitOf(use.callBytes, objectBytes),

@@ -77,9 +77,10 @@ test("watchers keep their memory when other clients use more, but not when the b
   assert.ok(accounts.limits.watcherBytes < use.watcherBytes);
 });
 
-test("open calls can hold a full write queue when the index and the connections leave nothing to borrow", () => {
+test("open calls may use twice the bytes of the write queue when nothing is left to borrow", () => {
   const { accounts, use, fill } = accountsOf(256);
-  use.connectionBytes = 42 * mib;
+  use.connectionBytes = 36 * mib;
+  use.eventBytes = 6 * mib;
   fill("indexBytes");
   const { callBytes, queuedWriteBytes, unfinishedRequestBytes, guaranteedBytes } = accounts.limits;
   assert.equal(unfinishedRequestBytes, guaranteedBytes);

@@ -41,7 +41,7 @@ export class ClientMemory {
   connectionWindowBytes = 0;
   outputBytesHigh = 0;
   streamWindowBytes = initialWindowBytes;
-  /** The open gRPC calls with streams. */
+  /** The number of open streaming calls, over gRPC and WebSockets. */
   streamCallCount = 0;
 
   constructor(limits: Http2Limits, options: ClientMemoryOptions = {}) {
@@ -66,7 +66,7 @@ export class ClientMemory {
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
     const { unfinishedRequests, openCalls, credit } = this;
-    // Streams stay open for long, and slowing a client does not reduce their memory.
+    // Streams never enter the write queue, so they count only towards the limit of open calls.
     const streamBytes = this.streamCallCount * (bytesPerCall + bytesPerStreamCall);
     return (
       Math.max(unfinishedRequests.used, openCalls.used - streamBytes) > credit.bytesMax() ||

@@ -65,6 +65,7 @@ export class SocketMemory {
   /** TLS keeps unsent data also in encrypted form. */
   readonly #copies: number;
   #reservedBytes = 0;
+  #streamCallCount = 0;
   #stalledMs = 0;
   #isClosed = false;
 
@@ -96,6 +97,13 @@ export class SocketMemory {
   /** Counts the memory of a call. @returns false if the limit is reached, and nobody has more. */
   countCall(bytes: number): boolean {
     return !this.#isClosed && this.#calls.take(bytes);
+  }
+
+  /** Changes this socket's part of `ClientMemory.streamCallCount`. */
+  addStreamCalls(count: number): void {
+    if (this.#isClosed) return;
+    this.#streamCallCount += count;
+    this.shared.streamCallCount += count;
   }
 
   release(bytes: number): void {
@@ -143,6 +151,7 @@ export class SocketMemory {
 
   close(): void {
     if (this.#isClosed) return;
+    this.addStreamCalls(-this.#streamCallCount);
     this.#isClosed = true;
     for (const call of this.#waiting) this.leave(call);
     this.#unfinished.close();

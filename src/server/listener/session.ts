@@ -20,7 +20,6 @@ import {
   type OpenHead,
   readCalls,
 } from "../../protocol/batch/callBatch.ts";
-import { bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import {
   type CapacityWaiter,
   fitsConnection,
@@ -204,10 +203,7 @@ export class Session implements CallVisitor, CallOwner {
       this.close();
     } else if (route.kind === "none") this.onFailed(head.id, route.rejection);
     else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
-    else if (
-      this.#streams.size >= streamsMax ||
-      this.memory?.open(head.id, bytesPerStreamCall) === false
-    )
+    else if (this.#streams.size >= streamsMax || this.memory?.openStream(head.id) === false)
       this.onFailed(head.id, errTooManyRequests);
     else {
       const stream = new SessionStream(this, head, this.#limits);

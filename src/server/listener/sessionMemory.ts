@@ -1,5 +1,5 @@
 // What the calls of one WebSocket client take from the memory that all clients share.
-import { bytesPerCall } from "../../protocol/http2/clientMemory.ts";
+import { bytesPerCall, bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import { initialWindowBytes } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { SocketMemory } from "../gateway/socketMemory.ts";
@@ -7,6 +7,7 @@ import type { SessionPort } from "./sessionPort.ts";
 
 interface OpenCall {
   readonly callBytes: number;
+  readonly isStream: boolean;
   queuedBytes: number;
 }
 
@@ -23,11 +24,16 @@ export class SessionMemory {
   }
 
   /** @returns false if there is no memory for a call with `bytes` of its own. */
-  open(id: number, bytes: number): boolean {
+  open(id: number, bytes: number, isStream = false): boolean {
     const callBytes = bytesPerCall + bytes;
     if (!this.#socket.countCall(callBytes)) return false;
-    this.#calls.set(id, { callBytes, queuedBytes: 0 });
+    this.#calls.set(id, { callBytes, isStream, queuedBytes: 0 });
+    if (isStream) this.#socket.addStreamCalls(1);
     return true;
+  }
+
+  openStream(id: number): boolean {
+    return this.open(id, bytesPerStreamCall, true);
   }
 
   /** Does nothing for a call that is not open. */
@@ -37,6 +43,7 @@ export class SessionMemory {
     this.#calls.delete(id);
     this.#socket.release(call.callBytes);
     this.#socket.leave(call);
+    if (call.isStream) this.#socket.addStreamCalls(-1);
     if (call.queuedBytes > 0) this.#addQueued(-call.queuedBytes);
   }
 
