@@ -49,6 +49,8 @@ export interface ReadCompletion extends Requester {
   readonly keysToVisit?: number | undefined;
   /** A scan holds little memory, so it runs beside the other long reads instead of delaying them. */
   readonly isScan?: boolean;
+  /** The next part of a streamed response. It holds memory and a revision, so it does not wait for new reads. */
+  readonly isPart?: boolean;
   /** Wait for a leader up to the usual timeout, even if none can be elected at the moment. */
   readonly waitsForLeader?: boolean;
   onRejected(error: EtcdError): void;

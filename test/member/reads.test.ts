@@ -236,6 +236,28 @@ test("long reads run one at a time without blocking short reads", () => {
   assert.equal(reads.hasLong, false);
 });
 
+test("the parts of a streamed response do not wait for reads that came earlier, nor stop them", () => {
+  const { reads } = setUp();
+  const lists = Array.from({ length: 3 }, () =>
+    Object.assign(new Reader(), { hasMore: true, keysToVisit: 400 }),
+  );
+  const parts = Array.from({ length: 3 }, () =>
+    Object.assign(new Reader(), { isPart: true, keysToVisit: 400 }),
+  );
+  for (const read of [...lists, ...parts]) reads.addLong(read);
+  const task = reads.serveLong();
+  for (let turn = 0; turn < 2; turn++) task.next();
+  assert.deepEqual(
+    [lists, parts].map((each) => each.map(({ served }) => served)),
+    [
+      [2, 0, 0],
+      [1, 1, 0],
+    ],
+  );
+  reads.rejectAll(errStopped);
+  assert.deepEqual([parts[2]?.error, reads.count, reads.hasLong], [errStopped, 0, false]);
+});
+
 const endlessScan = (address: string, user = ""): Reader =>
   Object.assign(new Reader(), {
     hasMore: true,

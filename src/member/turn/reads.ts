@@ -16,7 +16,7 @@ import { ReadyReads } from "./readyReads.ts";
 
 /** What each connection may add per tick beyond the limit of reads, up to half of the limit in all. */
 export const reservedReadsPerClient = 100;
-/** Steps of moderate reads per turn. With only one, the long turns of a flood would prolong them. */
+/** Steps of moderate reads per turn, and of streamed parts. With only one, the long turns of a flood would prolong them. */
 const moderateStepsMax = 4;
 
 /**
@@ -56,8 +56,10 @@ export class Reads {
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
   readonly #ready: ReadyReads;
+  readonly #parts = new LongReads();
   readonly #moderateReads = new LongReads();
   readonly #largeReads = new LongReads();
+  readonly #longQueues = [this.#parts, this.#moderateReads, this.#largeReads];
   /** Reads that wait for rows and are in no queue. */
   readonly #fetching = new Set<ReadCompletion>();
   /** Reads that wait for rows and keep their place, because they have partial results. */
@@ -108,14 +110,17 @@ export class Reads {
 
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
-    return !this.#moderateReads.isEmpty || !this.#largeReads.isEmpty || !this.#scans.isEmpty;
+    return !(
+      this.#parts.isEmpty &&
+      this.#moderateReads.isEmpty &&
+      this.#largeReads.isEmpty &&
+      this.#scans.isEmpty
+    );
   }
 
   /** The reads of each client that wait behind others. A client is listed once per queue. */
   backlogs(): readonly ClientBacklog[] {
-    return [this.#ready, this.#moderateReads, this.#largeReads].flatMap((queue) =>
-      queue.backlogs(),
-    );
+    return [this.#ready, ...this.#longQueues].flatMap((queue) => queue.backlogs());
   }
 
   add(completion: ReadCompletion): void {
@@ -187,9 +192,8 @@ export class Reads {
   /** Continues the reads that take several steps, one after the other. */
   *serveLong(hasTime: () => boolean = () => false): Task {
     while (this.hasLong) {
-      let steps = 0;
-      do this.#stepLong(this.#moderateReads);
-      while (this.#mayStep(this.#moderateReads) && ++steps < moderateStepsMax && hasTime());
+      this.#stepRepeatedly(this.#parts, hasTime);
+      this.#stepRepeatedly(this.#moderateReads, hasTime);
       this.#stepLong(this.#largeReads);
       this.#scans.step(this.#stepInPlace);
       if (this.hasLong) yield this.#mayStepAny;
@@ -246,8 +250,7 @@ export class Reads {
       ...[...this.#rounds.values()].map((round) => round.completions),
       ...this.#confirmed.map((read) => read.completions),
       this.#ready.removeAll(),
-      this.#moderateReads.removeAll(),
-      this.#largeReads.removeAll(),
+      ...this.#longQueues.map((reads) => reads.removeAll()),
       this.#scans.removeAll(),
     ];
     this.#fetching.clear();
@@ -269,6 +272,12 @@ export class Reads {
     if (this.#step(read)) this.#continue(read);
   };
 
+  #stepRepeatedly(reads: LongReads, hasTime: () => boolean): void {
+    let steps = 0;
+    do this.#stepLong(reads);
+    while (this.#mayStep(reads) && ++steps < moderateStepsMax && hasTime());
+  }
+
   #stepLong(reads: LongReads): void {
     if (this.#mayStep(reads)) reads.step(this.#stepInPlace);
   }
@@ -289,10 +298,7 @@ export class Reads {
   }
 
   readonly #mayStepAny = (): boolean =>
-    !this.hasLong ||
-    this.#scans.mayStep ||
-    this.#mayStep(this.#moderateReads) ||
-    this.#mayStep(this.#largeReads);
+    !this.hasLong || this.#scans.mayStep || this.#longQueues.some((reads) => this.#mayStep(reads));
 
   #onFetched(read: ReadCompletion): void {
     if (!this.#fetching.delete(read)) return;
@@ -302,9 +308,9 @@ export class Reads {
 
   #continue(read: ReadCompletion): void {
     if (this.#fetches.begin(read, () => this.#onFetched(read))) this.#fetching.add(read);
-    else if (read.isScan !== true)
-      (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
-    else this.#scans.add(read);
+    else if (read.isScan === true) this.#scans.add(read);
+    else if (read.isPart === true) this.#parts.add(read);
+    else (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
   }
 
   /** @returns whether the read has more to do. */

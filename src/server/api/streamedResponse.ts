@@ -45,6 +45,7 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
   readonly call: UnaryCall;
   readonly user: string;
   readonly keysToVisit = defaultReadBounds.step.keys;
+  readonly isPart = true;
   hasMore = false;
   waitsForClient = true;
   readonly #member: MemberService;
