@@ -81,6 +81,8 @@ test("a read of few keys that turns out to be streamed starts again among the la
     await server.settle(1);
   }
   assert.ok(reader.bytes > keyCount * valueBytes && reader.bytes === reader.later.length);
+  const queues = new Set(mock.calls.map((each) => each.this));
+  assert.equal(queues.size, 3, "the parts have a queue of their own");
   // Neither attempt still holds its revision.
   server.call("b", `${kv}/Put`, message("k9", ""));
   const compaction = server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
