@@ -173,8 +173,8 @@ class Runner implements AsyncDisposable {
   }
 
   /**
-   * Starts and warms up the missing clusters, one step at a time for all. A cluster that waited for another's
-   * whole warm-up would collect its garbage, and V8 would then discard much of its optimised code.
+   * Starts and warms up the missing clusters. All finish each step before the next begins, because a cluster
+   * that is idle for long would collect its garbage and lose much of its optimised code.
    */
   async #startClusters(cell: Cell): Promise<void> {
     const running = new Set(this.#targets.keys());

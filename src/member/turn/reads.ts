@@ -16,7 +16,10 @@ import { ReadyReads } from "./readyReads.ts";
 
 /** What each connection may add per tick beyond the limit of reads, up to half of the limit in all. */
 export const reservedReadsPerClient = 100;
-/** Steps of moderate reads per turn, and of streamed parts. With only one, the long turns of a flood would prolong them. */
+/**
+ * Steps per turn for moderate reads, and again for the parts of streamed responses. With only one
+ * step, both would be slow during a flood, when turns are long.
+ */
 const moderateStepsMax = 4;
 
 /**
