@@ -1,6 +1,5 @@
 // One watch: its reader receives events in the order of their revisions, without gaps or
-// repetitions,
-// even if members or connections fail.
+// repetitions, even if members or connections fail.
 //
 //   client.watch() ──► live ◄── read empty ── parked      a parked watch is cancelled at the member and
 //                       │  └──── buffer full ───▲         begins again, in the past, once it is read

@@ -1,13 +1,12 @@
 // Checks whether the writes of a transaction conflict. A key may be put only once, and not both put
-// and
-// deleted, unless only one of the two operations can run. As in etcd, one list is checked in this
-// order:
+// and deleted, unless only one of the two operations can run. As in etcd, one list is checked in
+// this order:
 //
 //   1. its own deletes   2. each nested txn in turn: then ∪ else   3. its own puts
 //
 // A put conflicts with each put and each delete that was checked before it. So a nested put
-// conflicts
-// with a delete in an earlier sibling, but a nested delete after a sibling's put is accepted.
+// conflicts with a delete in an earlier sibling, but a nested delete after a sibling's put is
+// accepted.
 import { toLatin1 } from "../../base/bytes.ts";
 import type { DeleteRangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
 

@@ -1,12 +1,11 @@
 // Checks linearizability exactly: each response matches the state at its header's revision, and
 // that revision was current between the call and its return.
 //
-// Revisions order all writes, and a read's header names the state that it saw. Put every operation
-// at its revision, reads behind the write of theirs in order of their calls. This order is legal
-// when each response fits the state at its place, and it respects real time when no operation has a
-// place before one that had returned when it was called. `floor` is stricter than that: it is the
-// highest revision that any member had applied at the call, whether or not a client had heard of
-// it.
+// Revisions order all writes, and a read's header names the state that it saw. Sort the operations
+// by revision, with the reads of a revision after its write, in the order of their calls. This order
+// is legal if each response matches the state at its position. It respects real time if no operation
+// precedes one that had returned before it was called. `floor` is stricter: it is the highest revision
+// that any member had applied at the call, even if no client had seen it.
 import type { RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
 import { describeOperation, type Guard, keysFrom, keysTo, type Operation } from "../operation.ts";
 import { check, Violation } from "../violation.ts";

@@ -36,21 +36,21 @@ export class StreamedRows {
   readonly source: RowSource;
   readonly #encode: (rows: readonly Uint8Array[]) => Uint8Array;
   #steps: RowSteps | undefined;
-  #unreadBytes: number;
+  #remainingBytes: number;
 
   constructor(
     source: RowSource,
     measured: MeasuredRows,
     encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows,
   ) {
-    this.length = this.#unreadBytes = measured.length;
+    this.length = this.#remainingBytes = measured.length;
     this.memoryBytes = measured.memoryBytes;
     this.source = source;
     this.#encode = encode;
   }
 
   get isRead(): boolean {
-    return this.#unreadBytes === 0;
+    return this.#remainingBytes === 0;
   }
 
   /**
@@ -64,9 +64,9 @@ export class StreamedRows {
     const bytes = Math.min(bounds.bytes, streamedPartBytesMin);
     const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
     const part = this.#encode(rows);
-    this.#unreadBytes -= part.length;
+    this.#remainingBytes -= part.length;
     assert(
-      this.#unreadBytes >= 0 && (hasMore || this.isRead),
+      this.#remainingBytes >= 0 && (hasMore || this.isRead),
       "a revision has the same rows twice",
     );
     if (this.isRead) this.#steps = undefined;

@@ -26,7 +26,7 @@ export class PreviousRows {
   source: RowSource | undefined;
   readonly #budget: ReadBudget | undefined;
   #deferred: { readonly steps: PreviousRowSteps; readonly release: () => void } | undefined;
-  /** The slots of `#unread`, if they are added one by one. */
+  /** The slots of `#deferred`, if they are added one by one. */
   #slots: number[] | undefined;
 
   constructor(budget?: ReadBudget) {
