@@ -1,6 +1,7 @@
 // Three teams with stock clients share a cluster. One floods its prefix, and the others do not notice.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MessageChannel } from "node:worker_threads";
 import { Etcd3 } from "etcd3";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { testCluster } from "../../../src/testing.ts";
@@ -8,6 +9,8 @@ import { retryTransient } from "../../support/turns.ts";
 
 const teams = ["a", "b", "c"];
 const writersPerMember = 8;
+/** If a renewal is answered after the lock's release, etcd3 leaves a timer that delays the exit this long. */
+const lockTtlSec = 30;
 
 test("a team that floods its prefix during failovers causes no error for the others", async (t) => {
   const kit = await testCluster(t, {
@@ -24,6 +27,10 @@ test("a team that floods its prefix during failovers causes no error for the oth
       "/c/": { bytes: "150kB" },
     },
   });
+  // Neither a test cluster nor every wait of etcd3 keeps the process running.
+  const { port1 } = new MessageChannel();
+  port1.ref();
+  t.after(() => port1.close());
   const { cluster } = kit;
   const root = kit.client();
   const login = (team: string, host: string): Etcd3 => {
@@ -48,7 +55,7 @@ test("a team that floods its prefix during failovers causes no error for the oth
         history.push({ team, revision: header.revision, value: text });
         await client
           .lock(`/${team}/lock`)
-          .ttl(600)
+          .ttl(lockTtlSec)
           .do(() => {});
       }
     };
