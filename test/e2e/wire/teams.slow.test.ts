@@ -27,7 +27,7 @@ test("a team that floods its prefix during failovers causes no error for the oth
       "/c/": { bytes: "150kB" },
     },
   });
-  // Neither a test cluster nor every wait of etcd3 keeps the process running.
+  // A test cluster does not keep the process running.
   const { port1 } = new MessageChannel();
   port1.ref();
   t.after(() => port1.close());
