@@ -1,33 +1,9 @@
 // The checkers follow the removal of a member that is committed in unusual circumstances.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/prng.ts";
 import { checkProgress } from "../../src/simulator/checkers/progress.ts";
-import { SimCluster } from "../../src/simulator/cluster.ts";
-import { type Focus, withFocus } from "../../src/simulator/focus.ts";
-import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import type { SimMember } from "../../src/simulator/simMember.ts";
-import { onlyScenario } from "./mutants/failover.ts";
-
-const seed = Number(process.env.QUORLET_SEED ?? 1);
-
-/** A cluster without faults or load, in which the first member leads. */
-function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: SimMember } {
-  const random = new Prng(seed);
-  const config = withFocus(drawConfig(random), {
-    ...onlyScenario("leaderExits"),
-    operator: { gapUs: 1, spares: 0, strict: 0 },
-    features: { preferredLeader: 1 },
-    load: { afterUs: 0, leaseClients: 0, lockClients: 0, watchClients: 0 },
-    ...focus,
-  });
-  const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
-  cluster.heal();
-  cluster.run(20_000_000);
-  const [leader] = cluster.members;
-  assert.equal(leader?.member?.service.status().role, "leader");
-  return { cluster, leader };
-}
+import { seed, startIdleCluster } from "./idleCluster.ts";
 
 function removeItself(member: SimMember): void {
   const ignored = { onResult: () => {}, onRejected: () => {} };
@@ -37,7 +13,7 @@ function removeItself(member: SimMember): void {
 }
 
 test(`a leader whose log has failed commits its own removal (seed ${seed})`, (t) => {
-  const { cluster, leader } = start({ members: 2, disk: { log: "pooled" } });
+  const { cluster, leader } = startIdleCluster({ members: 2, disk: { log: "pooled" } });
   // The operator stops a removed member after a random delay, possibly before it stops itself.
   t.mock.method(leader, "retire", () => {});
   // The leader does not learn of the failure while an earlier sync is in progress.
@@ -61,7 +37,7 @@ test(`a leader whose log has failed commits its own removal (seed ${seed})`, (t)
 });
 
 test(`the final checks wait for a removal that the next leader commits (seed ${seed})`, () => {
-  const { cluster, leader } = start({ members: 3 });
+  const { cluster, leader } = startIdleCluster({ members: 3 });
   const { network, members, checkers } = cluster;
   // The followers store the removal, but their acknowledgments are lost.
   for (const { id } of members) network.partition(id, leader.id);

@@ -130,6 +130,9 @@ function waitFor(
 function checkServes(cluster: SimCluster, member: SimMember): void {
   // An earlier fault may still crash the member.
   waitFor(cluster, serveUs, `m${member.id} is down`, () => member.isUp);
+  // Requests of the other clients may wait to be resent, and count against the member's limit.
+  const isIdle = (): boolean => member.member?.internals.isIdle === true;
+  waitFor(cluster, requestsEndUs, `requests at m${member.id} do not finish`, isIdle);
   let state = "open";
   cluster.workload.probe(member, (end) => {
     state = end;
