@@ -1,4 +1,4 @@
-// The final checks of a seed start only when the requests of all clients have ended.
+// The final puts of a seed are sent only when the requests of all clients have ended.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../src/base/brand.ts";
@@ -24,7 +24,7 @@ test(`the final checks wait for requests that a follower has yet to resend (seed
     openCount--;
     rejection = error;
   };
-  // The workload does not know of these requests, which reach the member's limit.
+  // These requests fill the member's limit, but the workload does not track them.
   follower.withService((service) => {
     while (rejection === undefined) {
       openCount++;

@@ -50,6 +50,11 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(cluster, serveUs, "an idle member does not catch up", () =>
     haveEqualAppliedIndex(members),
   );
+  // Requests from outside the workload may be waiting to be resent. They count against a member's
+  // limit, and may still set a quota or raise an alarm.
+  waitFor(cluster, requestsEndUs, "a member still has open requests", () =>
+    members.every(({ member }) => member?.internals.isIdle === true),
+  );
   checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
   if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
@@ -67,7 +72,7 @@ export function checkProgress(cluster: SimCluster): void {
   }
 }
 
-/** Runs until all requests have ended and all members have applied the same entries. */
+/** Runs until the workload's requests have ended and all members have applied the same entries. */
 export function checkConverges(cluster: SimCluster): void {
   const { workload, members } = cluster;
   waitFor(
@@ -130,9 +135,6 @@ function waitFor(
 function checkServes(cluster: SimCluster, member: SimMember): void {
   // An earlier fault may still crash the member.
   waitFor(cluster, serveUs, `m${member.id} is down`, () => member.isUp);
-  // Requests of the other clients may wait to be resent, and count against the member's limit.
-  const isIdle = (): boolean => member.member?.internals.isIdle === true;
-  waitFor(cluster, requestsEndUs, `requests at m${member.id} do not finish`, isIdle);
   let state = "open";
   cluster.workload.probe(member, (end) => {
     state = end;
