@@ -1,4 +1,4 @@
-// The final puts of a seed are sent only when the requests of all clients have ended.
+// The final puts of a seed are sent only after every member has finished its pending requests.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../src/base/brand.ts";

@@ -50,11 +50,7 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(cluster, serveUs, "an idle member does not catch up", () =>
     haveEqualAppliedIndex(members),
   );
-  // Requests from outside the workload may be waiting to be resent. They count against a member's
-  // limit, and may still set a quota or raise an alarm.
-  waitFor(cluster, requestsEndUs, "a member still has open requests", () =>
-    members.every(({ member }) => member?.internals.isIdle === true),
-  );
+  checkMembersBecomeIdle(cluster);
   checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
   if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
@@ -80,6 +76,21 @@ export function checkConverges(cluster: SimCluster): void {
     requestsEndUs,
     "the members do not converge",
     () => workload.openCount === 0 && haveEqualAppliedIndex(members),
+  );
+}
+
+/**
+ * Requests from outside the workload may be waiting to be resent. They count against a member's
+ * limit, and may still set a quota or raise an alarm.
+ */
+function checkMembersBecomeIdle(cluster: SimCluster): void {
+  const busy = (): readonly string[] =>
+    cluster.members.filter(({ member }) => !member?.internals.isIdle).map(({ id }) => `m${id}`);
+  waitFor(
+    cluster,
+    requestsEndUs,
+    () => `requests at ${busy().join(", ")} do not finish`,
+    () => busy().length === 0,
   );
 }
 
