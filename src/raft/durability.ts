@@ -26,7 +26,8 @@ export class Durability {
   #lastNumber = 0;
   /** Number of the newest completed write; 0 before the first. */
   completedNumber = 0;
-  #lastWriteTicks = 0;
+  /** Number of the first write that began after the last slow one had completed. */
+  #firstAfterSlow = 0;
   /** Last index of the present log up to which all entries are on disk. */
   index: LogIndex;
   #term: Term;
@@ -71,9 +72,12 @@ export class Durability {
     return now - (this.#outstanding[0]?.overtakenTick ?? now);
   }
 
-  /** Whether the current or the previous write has taken more than a whole tick. */
+  /**
+   * Whether a write has taken more than a whole tick, and none that began after its completion has
+   * been faster. Writes that began before may have completed with the same sync, and only seem fast.
+   */
   isSlow(now: number): boolean {
-    return this.#lastWriteTicks > 1 || this.waitedTicks(now) > 1;
+    return this.completedNumber < this.#firstAfterSlow || this.waitedTicks(now) > 1;
   }
 
   /** @returns the number of the write, to pass to `complete`. */
@@ -94,7 +98,7 @@ export class Durability {
   /** @returns false for a number that is unknown or already completed. */
   complete(number: number, now: number): boolean {
     if (!(number > this.completedNumber && number <= this.#lastNumber)) return false;
-    this.#lastWriteTicks = this.waitedTicks(now);
+    if (this.waitedTicks(now) > 1) this.#firstAfterSlow = this.#lastNumber + 1;
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.number > number) break;
