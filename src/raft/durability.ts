@@ -74,7 +74,7 @@ export class Durability {
 
   /**
    * Whether a write has taken more than a whole tick, and none that began after its completion has
-   * been faster. Writes that began before may have completed with the same sync, and only seem fast.
+   * finished within a tick. Writes that began earlier may have shared its sync, and only seem fast.
    */
   isSlow(now: number): boolean {
     return this.completedNumber < this.#firstAfterSlow || this.waitedTicks(now) > 1;

@@ -140,7 +140,7 @@ export class RaftNode {
     return this.#core.durability.index;
   }
 
-  /** Whether the current or the previous write of this member has taken more than a tick. */
+  /** See `Durability.isSlow`. */
   get isDiskSlow(): boolean {
     return this.#core.durability.isSlow(this.#core.now);
   }

@@ -1,4 +1,4 @@
-// When a member considers its disk slow, and so applies committed entries without waiting for it.
+// When a member considers its disk slow.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, noMember, Term } from "../../src/base/brand.ts";
