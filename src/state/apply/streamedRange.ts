@@ -52,6 +52,9 @@ export class StreamedRange {
     if (rejection !== undefined) throw rejection;
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
-    return { store, steps: store.read.steps(this.request, at), readRevision: at, revision };
+    const steps = store.read.steps(this.request, at);
+    // Kubernetes stops at the part that fills its page, and takes the revision and count from it.
+    steps.endWithRow();
+    return { store, steps, readRevision: at, revision };
   }
 }

@@ -34,6 +34,9 @@ export class RangeSteps {
   readonly #cursor: RowCursor;
   /** The next sorted results, whose rows were asked for; the first one is last. */
   readonly #wantedResults: Match[] = [];
+  #endsWithRow = false;
+  /** With `endWithRow`, the latest match. Its row is read at the next match, or in the last step. */
+  #unread: Pick<KeyVersion, "modified" | "sub"> | undefined;
 
   /**
    * @param revision must not be compacted or in the future.
@@ -84,6 +87,14 @@ export class RangeSteps {
   }
 
   /**
+   * Makes the last step return the last row, however many keys must be visited after it. Call it before
+   * the first step of a range in the order of keys.
+   */
+  endWithRow(): void {
+    this.#endsWithRow = true;
+  }
+
+  /**
    * @param rows receives the rows of this step.
    * @returns false if everything was read.
    */
@@ -93,7 +104,10 @@ export class RangeSteps {
     else if (!this.#cursor.beginStep(bounds)) return true;
     else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
     else if (best !== undefined) return this.#returnResults(best, rows);
-    return this.#nextKey !== undefined || best !== undefined;
+    if (this.#nextKey !== undefined || best !== undefined) return true;
+    if (this.#unread !== undefined && this.#cursor.isStepOver) return true;
+    this.#returnUnread(rows);
+    return false;
   }
 
   /** See `RowCursor.wantRows`. Call it before the first step. */
@@ -113,6 +127,7 @@ export class RangeSteps {
   }
 
   #listResults(list: ListRow): void {
+    if (this.#unread !== undefined) list(this.#unread);
     const wanted = this.#wantedResults;
     while (this.#returnedCount + wanted.length < this.#rowsMax) {
       const match = this.#topResults?.take();
@@ -155,8 +170,17 @@ export class RangeSteps {
     if (this.#hasFilter && !passes(this.#query, version)) return;
     this.#matched++;
     if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
-    else if (this.#matched <= this.#rowsMax)
-      rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+    else if (this.#matched > this.#rowsMax) return;
+    else if (this.#endsWithRow) {
+      this.#returnUnread(rows);
+      this.#unread = { modified: version.modified, sub: version.sub };
+    } else rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+  }
+
+  #returnUnread(rows: Uint8Array[]): void {
+    if (this.#unread === undefined) return;
+    rows.push(this.#responseRow(this.#cursor.read(this.#unread.modified, this.#unread.sub)));
+    this.#unread = undefined;
   }
 
   #matchOf(version: KeyVersion): Match {

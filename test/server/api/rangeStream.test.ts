@@ -122,6 +122,40 @@ test("a range stream's limit applies across all parts, and its count covers the 
   );
 });
 
+test("the last key of a range stream is in the message with the header, whatever ends a step", () => {
+  const { keys, rows, bytes } = defaultReadBounds.step;
+  const small = filled(3 * keys);
+  const large = new StoreHarness();
+  for (let i = 0; i < 5; i++) large.put(`k${i}`, "v".repeat(bytes));
+  const deleted = filled(3 * keys);
+  for (let i = 10; i < 3 * keys; i++) deleted.delete(`k${String(i).padStart(6, "0")}`);
+  const cases: readonly [StoreHarness, count: number, limits: readonly number[]][] = [
+    [small, 3 * keys, [0, 1, rows - 1, rows, rows + 1, 2 * rows, 3 * keys]],
+    [large, 5, [0, 1, 2, 5, 6]],
+    [deleted, 10, [0, 9, 10, 11]],
+  ];
+  for (const [harness, count, limits] of cases) {
+    // A range at an earlier revision counts the keys beyond its limit in further steps.
+    const earlier = harness.store.revision;
+    harness.put("other");
+    for (const request of limits.flatMap((limit) => [{ limit }, { limit, revision: earlier }])) {
+      const call = ask(harness, { ...all, ...request }).finish();
+      const expected = Math.min(request.limit || count, count);
+      const last = call.parts.at(-1);
+      assert.deepEqual(
+        [new Set(keysOf(call)).size, last?.header?.revision, last?.count, last?.more === true],
+        [expected, `${harness.store.revision}`, `${count}`, expected < count],
+      );
+      const sizes = call.parts.map(({ kvs = [] }) => kvs.length);
+      const sizeMax = harness === large ? 1 : rows;
+      assert.ok(
+        sizes.every((size) => size > 0 && size <= sizeMax),
+        `${JSON.stringify(request)} of ${count} keys: ${sizes}`,
+      );
+    }
+  }
+});
+
 test("a range stream pauses while the client is not reading", () => {
   const harness = filled(3_000);
   const { call, stream, turn, finish } = ask(harness, all);
