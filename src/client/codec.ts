@@ -2,7 +2,8 @@
 
 import { isDate, tagOf } from "../base/builtins.ts";
 import { utf8Text } from "../base/bytes.ts";
-import { attempt, checkEncoded, onDecoded } from "./conversions.ts";
+import { warnIfConvertedTwice } from "./conversions.ts";
+import { attempt, checkLoss, isObject } from "./jsonFields.ts";
 import { describe } from "./numbers.ts";
 import type { Bytes } from "./requests.ts";
 
@@ -35,10 +36,8 @@ interface SchemaInput<Input> {
 /**
  * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
  * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
- * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Convert such a
- * value back before you write it again. If `modify`, `transaction` or `update` replaces that value
- * with 5000, it throws a TypeError, and other writes to the key cause a warning. To store 5000 on
- * purpose, pass the encoded value as bytes, or give `modify` a `json()` without the schema.
+ * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Writing that
+ * 5000 again causes a warning. To write what you read, pass the inverse conversion as well.
  *
  * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
  * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a
@@ -49,57 +48,87 @@ interface SchemaInput<Input> {
  * await client.put("config", config.encode({ port: 80 }));
  */
 export function json<T, Input>(schema: StandardSchema<T> & SchemaInput<Input>): Codec<T, Input | T>;
+/**
+ * Creates a JSON codec that reads and writes the schema's output. It stores the result of `inverse`,
+ * which must be a valid input of the schema.
+ * @example
+ * const timeoutMs = json(z.number().transform((seconds) => seconds * 1000), (ms) => ms / 1000);
+ * await client.modify("timeout", (ms = 0) => ms + 500, { codec: timeoutMs });
+ */
+export function json<T, Input>(
+  schema: StandardSchema<T> & SchemaInput<Input>,
+  inverse: (value: T) => Input,
+): Codec<T>;
 export function json<T>(schema?: StandardSchema<T>): Codec<T>;
-export function json<T>(schema?: StandardSchema<T>): Codec<T, unknown> {
-  if (schema === undefined)
+export function json<T>(schema?: StandardSchema<T>, inverse?: (value: T) => unknown): Codec<T> {
+  const hasInverse = typeof inverse === "function";
+  // `schemas.map(json)` passes an index.
+  if (!hasInverse && isObject(inverse))
+    throw new TypeError(`inverse must be a function; received ${describe(inverse)}`);
+  if (schema === undefined && !hasInverse)
     return { encode: stringifyExactly, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
   if (typeof schema?.["~standard"]?.validate !== "function") {
     throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
   }
-  const decodeText = (text: string): T => validate(schema, JSON.parse(text));
+  return hasInverse ? codecOfOutputs(schema, inverse) : codecOfInputs(schema);
+}
+
+function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unknown): Codec<T> {
   return {
+    encode: (output) => {
+      const input = inverse(output);
+      const text = stringify(input);
+      if (tagOf(input) === "Promise")
+        throw new TypeError("json() does not support an asynchronous inverse");
+      const readBack = readAgain(schema, text);
+      // The derived fields of `output` may be outdated, so they are derived from the input.
+      checkLoss(input, text, () => ({
+        output: attempt(() => validate(schema, input)) ?? output,
+        readBack,
+      }));
+      return text;
+    },
+    decode: (bytes) => validate(schema, JSON.parse(utf8Text(bytes))),
+  };
+}
+
+function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
+  const decode = (text: string): T => validate(schema, JSON.parse(text));
+  let lastRead: string | undefined;
+  const codec: Codec<T, unknown> = {
     encode: (value) => {
-      checkEncoded(value, decodeText);
       // Serialize first, because a schema may modify its input in place.
       const input = attempt(() => stringify(value));
       const output = validate(schema, value);
       const normalized = stableJson(schema, output);
       if (normalized !== undefined) return normalized;
       const text = input ?? stringify(value);
-      const problem = "value would not match the schema when read back from JSON";
-      if (!isSameData(output, validate(schema, JSON.parse(text), problem))) checkLoss(value, text);
+      const readBack = readAgain(schema, text);
+      checkLoss(value, text, () => ({ output, readBack }));
+      if (lastRead !== undefined)
+        warnIfConvertedTwice(codec, {
+          before: lastRead,
+          after: text,
+          value: JSON.parse(text),
+          decode,
+        });
       return text;
     },
     decode: (bytes) => {
-      const text = utf8Text(bytes);
-      const stored: unknown = JSON.parse(text);
-      const value = validate(schema, stored);
-      // A schema that returns its input may have modified it.
-      onDecoded(bytes, value === stored ? JSON.parse(text) : stored, value, decodeText);
-      return value;
+      lastRead = utf8Text(bytes);
+      return decode(lastRead);
     },
   };
+  return codec;
 }
+
+const readAgain = <T>(schema: StandardSchema<T>, text: string): T =>
+  validate(schema, JSON.parse(text), "value would not match the schema when read back from JSON");
 
 function stringifyExactly(value: unknown): string {
   const text = stringify(value);
   checkLoss(value, text);
   return text;
-}
-
-/** JSON stores these as `{}`. A promise is the result of a forgotten `await`. */
-const lostTypes = ["Map", "Set", "Promise", "RegExp", "ArrayBuffer"];
-
-/** @throws {TypeError} if `text` has lost the contents of a field. */
-function checkLoss(value: unknown, text: string): void {
-  if (!text.includes("null") && !text.includes("{}")) return;
-  JSON.stringify(value, (name, field: unknown) => {
-    const type = typeof field === "object" ? tagOf(field) : "";
-    const isLost = typeof field === "number" ? !Number.isFinite(field) : lostTypes.includes(type);
-    if (!isLost) return field;
-    const place = name === "" ? "" : ` in the field ${describe(name)}`;
-    throw new TypeError(`value must be serializable as JSON; received ${type || field}${place}`);
-  });
 }
 
 function stringify(value: unknown): string {

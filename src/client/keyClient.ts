@@ -5,7 +5,6 @@ import type { Codec } from "./codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { withItemTimeout, withTimeout } from "./connection/retry.ts";
-import { checkWritten } from "./conversions.ts";
 import { type FollowBatch, type FollowOptions, followOptions, followRange } from "./follow.ts";
 import { requireFunction } from "./helpers/backgroundTask.ts";
 import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
@@ -167,7 +166,6 @@ export abstract class KeyClient {
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
     }
-    checkWritten(key, value);
     return this.#kv.putIf(
       compare(key).createRevision("=", 0),
       putRequest({ key, value }, options),
@@ -198,7 +196,6 @@ export abstract class KeyClient {
       "=",
       requiredInteger("options.revision", options?.revision),
     );
-    checkWritten(key, value, options.revision);
     return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
   }
 
@@ -282,7 +279,7 @@ export abstract class KeyClient {
   /**
    * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise it
    * calls `run` again, so `run` should have no other effects. If `run` throws, nothing is written.
-   * `run` must await all of its work, or the call rejects with a TypeError.
+   * `run` must await all work that writes. A late write causes a TypeError.
    * @returns the result of `run`.
    * @throws {CallError} with `maybeApplied` if the outcome of the commit is unknown.
    * @example

@@ -17,7 +17,6 @@ import {
 import type { CompactionRequest, Compare, PutRequest } from "../protocol/proto/kv.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
-import { checkWritten } from "./conversions.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { requiredInteger } from "./numbers.ts";
 import { onlyCallOptions } from "./options.ts";
@@ -68,7 +67,6 @@ export class KvCalls {
   }
 
   async put(key: Bytes, value: Bytes, options: WriteOptions & CallOptions): Promise<PutResult> {
-    checkWritten(key, value);
     const request = encodePutRequest(
       this.#writer,
       this.#scope.put(putRequest({ key, value }, options)),

@@ -15,7 +15,6 @@ import type {
   TxnResponse,
 } from "../protocol/proto/responses.ts";
 import type { Codec } from "./codec.ts";
-import { onRead } from "./conversions.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { quoteKey } from "./requests.ts";
 
@@ -63,9 +62,7 @@ export class KeyValue implements KeyValueMessage {
   /** Decodes the value with a codec: `pair.as(json<Config>())`. */
   as<T>(codec: Pick<Codec<T>, "decode"> & Partial<Codec<T, never>>): T {
     try {
-      const value = codec.decode(this.value);
-      onRead(this);
-      return value;
+      return codec.decode(this.value);
     } catch (error) {
       throw withKey(error, this.key);
     }

@@ -15,7 +15,6 @@ import {
   type RequestOp,
 } from "../protocol/proto/kv.ts";
 import type { CallOptions } from "./connection/channel.ts";
-import { checkWritten } from "./conversions.ts";
 import { describe, oneOf, requiredInteger } from "./numbers.ts";
 import {
   callOptions,
@@ -106,7 +105,6 @@ export const op = {
     if (!options.lease)
       rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
     checkWriteOptions("op.put", options, putOpOptions);
-    checkWritten(key, value);
     return { kind: "put", request: putRequest({ key, value }, options) };
   },
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {

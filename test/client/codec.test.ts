@@ -6,7 +6,6 @@ import { noLease } from "../../src/base/brand.ts";
 import { json } from "../../src/client/codec.ts";
 import { type Bytes, toBytes } from "../../src/client/requests.ts";
 import { KeyValue } from "../../src/client/results.ts";
-import { op } from "../../src/client/txn.ts";
 
 const stored = (value: Bytes): KeyValue =>
   new KeyValue({
@@ -61,21 +60,53 @@ test("a field whose contents JSON would lose is rejected", () => {
   assert.equal(limit.encode(1 / 0), "null");
 });
 
-test("a decoded object with a converted field is rejected wherever it has been moved", () => {
-  const codec = json(z.array(z.object({ price: z.number().transform((price) => price * 100) })));
-  const items = stored('[{"price":1},{"price":2}]').as(codec);
-  assert.throws(() => codec.encode(items.slice(1)), /value\.0\.price was read as 200, .* 20000;/);
-  assert.equal(codec.encode([{ price: 200 }]), '[{"price":200}]');
+test("a field that the schema derives again is accepted, but not a lost one beside it", () => {
+  const schema = z.looseObject({ users: z.array(z.string()) }).transform((flag) => ({
+    ...flag,
+    derived: [new Set(flag.users), new RegExp(flag.users.join("|")), Number.NaN],
+    generated: [Math.random(), new URL("http://a"), () => {}],
+  }));
+  for (const codec of [json(schema), json(schema, (flag) => flag)]) {
+    const flag = { ...stored('{"users":["ann"]}').as(codec), users: ["ann", "bob"] };
+    assert.deepEqual(stored(codec.encode(flag)).as(codec).derived[0], new Set(flag.users));
+    const damaged = { ...flag, other: new Set([1]) };
+    assert.throws(() => codec.encode(damaged), /Set in the field "other"/);
+  }
+  for (const move of [
+    (set: Set<number>) => ({ set }),
+    (set: Set<number>) => Array.from(set, (n) => n + 1),
+  ])
+    assert.throws(
+      () => json(z.any().transform<unknown>(move)).encode(new Set([1])),
+      /received Set/,
+    );
 });
 
-test("a converted field is found beside a field that has changed its type", (t) => {
-  const warn = t.mock.method(process, "emitWarning", () => {});
+test("only the first write of a converted field causes a warning", (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
   const tags = z.string().transform((text) => text.split(","));
-  const codec = json(z.object({ tags, hold: z.number().transform((seconds) => seconds * 1000) }));
-  const show = stored('{"tags":"a,b","hold":5}').as(codec);
-  const value = codec.encode({ ...show, tags: "a" });
-  op.put("config", value);
-  assert.match(`${warn.mock.calls[0]?.arguments[0]}`, /"config": value\.hold was read as 5000/);
+  const fields = z.object({ tags, delay: z.number().transform((seconds) => seconds * 1000) });
+  const codec = json(fields.transform((show) => ({ count: show.tags.length, ...show })));
+  const show = stored('{"tags":"a,b","delay":5}').as(codec);
+  for (const delay of [5, 6]) codec.encode({ ...show, tags: "a", delay });
+  assert.equal(mock.callCount(), 0);
+  for (const tags of ["a", "b"]) assert.match(`${codec.encode({ ...show, tags })}`, /:5000/);
+  assert.equal(mock.callCount(), 1);
+  assert.match(`${mock.calls[0]?.arguments[0]}`, /^value\.delay .*json\(schema, schema\.encode\)/);
+});
+
+test("with the inverse conversion, a codec writes the type that it reads", () => {
+  const at = z.codec(z.number(), z.date(), { decode: (ms) => new Date(ms), encode: Number });
+  const schema = z.object({ at });
+  const codec = json(schema, schema.encode);
+  assert.equal(codec.encode(stored('{"at":5}').as(codec)), '{"at":5}');
+  // @ts-expect-error This is the schema's input.
+  assert.throws(() => codec.encode({ at: 5 }));
+  assert.equal(json(z.coerce.date(), Number).encode(new Date(5)), "5");
+  assert.throws(() => json(z.int(), (n) => n / 2).encode(1), /would not match the schema/);
+  assert.throws(() => json(z.unknown(), async () => 1).encode(1), /asynchronous/);
+  assert.throws(() => json(schema, {} as never), /inverse must be a function/);
+  assert.equal([schema].map(json)[0]?.encode({ at: 5 } as never), '{"at":5}');
 });
 
 test("decoding errors name the key and the path", () => {

@@ -19,6 +19,8 @@ import { withEachServer } from "../support/clientServers.ts";
 const textOf = (pairs: readonly KeyValue[]): string =>
   pairs.map((pair) => `${pair.keyText()}=${pair.text()}`).join(" ");
 
+let fieldCount = 0;
+
 withEachServer(({ server, client: root }) => {
   let spaces = 0;
   /** A namespace with the keys, whose values are "0". */
@@ -112,11 +114,10 @@ withEachServer(({ server, client: root }) => {
     assert.throws(() => ended?.put("a", "2"), /the transaction has ended/);
   });
 
-  test("work that outlives the function never commits a part of a transaction", async () => {
+  test("a write that follows an unfinished read prevents the commit", async () => {
     const client = await spaceWith("a", "b");
-    const add = async (tx: Transaction, key: string, between?: () => Promise<unknown>) => {
+    const add = async (tx: Transaction, key: string) => {
       const text = (await tx.get(key))?.text();
-      await between?.();
       tx.put(key, `${text}+`);
     };
     // The test awaits this work, which must not reject: nothing would handle that in a program.
@@ -124,7 +125,6 @@ withEachServer(({ server, client: root }) => {
     const runs: ((tx: Transaction) => unknown)[] = [
       (tx) => add(tx, "a").then(() => late.push(add(tx, "b"))),
       (tx) => late.push(add(tx, "a"), add(tx, "b")),
-      (tx) => add(tx, "a").then(() => late.push(add(tx, "b", () => client.get("other")))),
       (tx) => late.push(tx.getAll({ all: true }).then(() => tx.delete("a"))),
       (tx) => late.push(tx.get("a").then(() => add(tx, "b"))),
       // No read is in progress, because the transaction has the value.
@@ -173,6 +173,29 @@ withEachServer(({ server, client: root }) => {
     assert.deepEqual([first?.keyText(), (await read)?.keyText()], ["a", "b"]);
   });
 
+  test("reads that the function leaves unused neither prevent a commit nor cause a conflict", async () => {
+    const client = await spaceWith("a", "b");
+    const readForever = async (tx: Transaction): Promise<void> => {
+      for (;;) await tx.get("b");
+    };
+    const reads: ((tx: Transaction) => Promise<unknown>)[] = [
+      (tx) => Promise.race([tx.get("a"), tx.get("b")]),
+      (tx) => Promise.any([tx.get("a"), tx.get("b").then(() => tx.getAll({ all: true }))]),
+      (tx) => Promise.all([Promise.reject(new Error("missing")), tx.get("b")]).catch(() => {}),
+      (tx) => Promise.race([Promise.resolve(), readForever(tx)]),
+    ];
+    for (const [index, read] of reads.entries()) {
+      let runs = 0;
+      await client.transaction(async (tx) => {
+        tx.put("a", `${index}`);
+        await tx.get("other");
+        if (++runs === 1) await client.put("b", "1");
+        await read(tx);
+      });
+      assert.deepEqual([await contentsOf(client), runs], [`a=${index} b=1`, 1], `${read}`);
+    }
+  });
+
   test("onCommit receives the revision for which a view can wait", async () => {
     const client = await spaceWith("a");
     await using view = await client.view("");
@@ -214,75 +237,43 @@ withEachServer(({ server, client: root }) => {
     }
   });
 
-  test("a write that depends on a read must convert its fields back", async () => {
+  test("a field that is written as it was read causes one warning, unless the codec has the inverse", async (t) => {
+    const { mock } = t.mock.method(process, "emitWarning", () => {});
     const client = await spaceWith();
-    const schema = z.object({ hold: z.number().transform((s) => s * 1000), sold: z.number() });
-    const codec = json(schema);
-    type Show = z.output<typeof schema>;
-    type Sell = (show: Show | undefined) => Show;
-    const read = async (from: Client | Transaction) => (await from.get("show"))?.as(codec);
-    const next = async (sell: Sell, from: Client | Transaction = client) =>
-      codec.encode(sell(await read(from)));
+    const toFraction = { decode: (n: number) => n / 100, encode: (n: number) => n * 100 };
+    const schema = z.record(z.string(), z.codec(z.number(), z.number(), toFraction));
+    const [first, second] = [json(schema), json(schema)];
     const custom = {
-      encode: (show: Show) => JSON.stringify(show),
+      encode: (value: unknown) => JSON.stringify(value),
       decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
     };
-    const writes: ((sell: Sell, revision: number) => Promise<unknown>)[] = [
-      (sell) => client.modify("show", sell, { codec }),
-      (sell) => client.modify("show", sell, { codec: custom }),
-      (sell) => client.transaction(async (tx) => tx.put("show", await next(sell, tx))),
-      (sell) =>
-        client.transaction(async (tx) => {
-          tx.put("show", codec.encode({ hold: 5, sold: 0 }));
-          tx.put("show", JSON.stringify(sell(await read(tx))));
-        }),
-      async (sell, revision) => client.update("show", await next(sell), { revision }),
+    const copy = async (from: Client | Transaction, codec: typeof first) =>
+      from.put("a", codec.encode({ ...(await from.get("a"))?.as(codec) }));
+    const withInverse = { codec: json(schema, schema.encode) };
+    const writes: [(field: string) => Promise<unknown>, stored: number, warnings: number][] = [
+      [() => client.modify("a", (old) => old, { codec: json(schema) }), 1, 1],
+      [() => client.modify("a", (old) => ({ ...old }), { codec: custom }), 1, 1],
+      [() => client.transaction((tx) => copy(tx, first)), 1, 1],
+      [() => copy(client, second), 1, 1],
+      [() => client.modify("a", (old) => old, withInverse), 100, 0],
+      [(field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse), 1, 0],
     ];
-    const copied: Sell = (show = assert.fail()) => ({ ...show, sold: 1 });
-    const changed: Sell = (show = assert.fail()) => Object.assign(show, { sold: 1 });
-    const convertedBack: Sell = (show = assert.fail()) => ({ hold: show.hold / 1000, sold: 1 });
-    for (const write of writes) {
-      const { revision } = (await client.put("show", codec.encode({ hold: 5, sold: 0 }))).header;
-      for (const sell of [copied, changed])
-        await assert.rejects(
-          write(sell, revision),
-          /^TypeError: .*hold was read as 5000, /,
-          `${write}`,
-        );
-      assert.equal(await contentsOf(client), 'show={"hold":5,"sold":0}');
-      await write(convertedBack, revision);
-      assert.equal(await contentsOf(client), 'show={"hold":5,"sold":1}');
+    for (const [write, stored, warnings] of writes) {
+      // A process reports each field once.
+      const field = `rollout${++fieldCount}`;
+      mock.resetCalls();
+      for (let i = 0; i < 2; i++) {
+        await client.put("a", `{"${field}":100}`);
+        await write(field);
+        assert.deepEqual((await client.get("a"))?.json(), { [field]: stored });
+        const named = mock.calls.filter((call) => `${call.arguments[0]}`.includes(field));
+        assert.equal(named.length, warnings, `${write}`);
+      }
     }
   });
 
-  test("an input that equals the output of another read is written", async (t) => {
+  test("modify accepts a value that was converted back and resembles the output", async (t) => {
     t.mock.method(process, "emitWarning", () => {});
-    const codec = json(z.number().transform((minutes) => minutes * 60));
-    const [short, long] = [await spaceWith(), await spaceWith()];
-    const readShort = async () => (await short.get("hold"))?.as(codec);
-    await short.put("hold", "1");
-    const { revision } = (await long.put("hold", "60")).header;
-    const writes: (() => Promise<unknown>)[] = [
-      () => long.update("hold", codec.encode(60), { revision }),
-      () => long.put("hold", codec.encode(60)),
-      () => long.transaction((tx) => tx.put("hold", codec.encode(60))),
-      () => long.modify("hold", (seconds = 0) => readShort().then(() => seconds / 60), { codec }),
-      () => short.put("hold", codec.encode(60)),
-      () => short.modify("hold", () => 60, { codec: json<number>() }),
-      () =>
-        short.transaction(async (tx) => {
-          tx.put("hold", Buffer.from(`${(await tx.get("hold"))?.as(codec)}`));
-        }),
-    ];
-    for (const write of writes) {
-      await short.put("hold", "1");
-      assert.equal(await readShort(), 60);
-      await assert.doesNotReject(write, `${write}`);
-    }
-    assert.deepEqual([await contentsOf(short), await contentsOf(long)], ["hold=60", "hold=60"]);
-  });
-
-  test("modify accepts a value that was converted back and resembles the output", async () => {
     const client = await spaceWith();
     await client.put("holds", "[1,60]");
     await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {

@@ -6,7 +6,6 @@ import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { isLeaseGone, reasonOf } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
-import { checkWritten } from "../conversions.ts";
 import { ttlSecOf } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
@@ -84,7 +83,6 @@ export class Registration implements AsyncDisposable {
     options: RegisterOptions,
   ): Promise<Registration> {
     checkWriteOptions("client.register", options, registerOptions);
-    checkWritten(key, value);
     const registration = new Registration(store, key, value, options);
     await registration.#task.untilStarted(() => registration.#stored !== undefined, options);
     return registration;
@@ -113,7 +111,6 @@ export class Registration implements AsyncDisposable {
    */
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
     checkWriteOptions("registration.update", options, waitOptions);
-    checkWritten(this.#key, value);
     const bytes = copyBytes(toBytes(value, "value"));
     const sequence = ++this.#updates;
     this.#wanted = { bytes, sequence };

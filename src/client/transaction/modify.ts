@@ -2,8 +2,9 @@
 import { noLease } from "../../base/brand.ts";
 import { toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Codec } from "../codec.ts";
-import { checkerOfModified } from "../conversions.ts";
+import { warnIfConvertedTwice } from "../conversions.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
+import { checkRounding } from "../jsonFields.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { checkTtl } from "../ttl.ts";
@@ -61,8 +62,7 @@ export function modification(
     await turn.started;
     const pair = await transaction.get(key);
     const current = pair?.as(codec);
-    const check =
-      pair && (codec === text ? checkerOfText(pair) : checkerOfModified(pair, current, codec));
+    const check = pair && (codec === text ? checkerOfText(pair) : checkerOfJson(pair, codec));
     const changed = change(current as never);
     // An asynchronous function may be slow, or wait for another call with this key.
     if (typeof Object(changed).then === "function") turn.end();
@@ -76,6 +76,16 @@ export function modification(
     return value;
   };
 }
+
+/** Applies to any codec that stores JSON. */
+const checkerOfJson =
+  (pair: KeyValue, codec: Codec<unknown, never>) =>
+  (value: unknown, encoded: Uint8Array): void => {
+    const [before, after] = [pair.text(), utf8Text(encoded)];
+    checkRounding(pair.key, before, after);
+    const decode = (json: string): unknown => codec.decode(utf8Bytes(json));
+    warnIfConvertedTwice(codec, { before, after, value, decode });
+  };
 
 /** Reading a binary value as text replaces some bytes with U+FFFD, which must not be written back. */
 const checkerOfText =

@@ -100,17 +100,18 @@ async function runOnce<T>(
     const result = await within(Promise.resolve(run(transaction)), { signal });
     if (transaction.staleError !== undefined) return undefined;
     await within(transaction.settle(), { signal });
-    return transaction.isIncomplete ? undefined : { result };
+    // A late read that failed may have prevented a write.
+    return transaction.isIncomplete || transaction.staleError ? undefined : { result };
   } catch (error) {
     if (transaction.staleError === undefined && !signal.aborted) throw error;
     return undefined;
   }
 }
 
-/** @param isCommitted whether the late call came after the commit had been sent. */
+/** @param isCommitted whether the late write came after the commit had been sent. */
 function notAwaited(isCommitted: boolean): Error {
   const problem = "the function of a transaction must await all of its work";
-  const message = `${problem}; it was still using the transaction after it had returned`;
+  const message = `${problem}; it wrote to the transaction after it had returned`;
   return isCommitted
     ? failure(StatusCode.aborted, `${message}, and only its earlier writes were committed`, true)
     : new TypeError(`${message}, so nothing was written`);
@@ -187,7 +188,7 @@ class Commit {
 
   async #commit(): Promise<TxnResult | undefined> {
     const { writes, signal, isIncomplete } = this.#transaction;
-    // A late call may have come while the leases were granted.
+    // A late write may have come while the leases were granted.
     if (isIncomplete) throw notAwaited(false);
     const conditions = writes.isEmpty ? [] : this.#transaction.conditions();
     const operations = writes.operations(this.#leases);

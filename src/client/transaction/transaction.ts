@@ -6,7 +6,6 @@ import { contains } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
-import { checkReplaced } from "../conversions.ts";
 import { boundOf, integerOf } from "../numbers.ts";
 import { checkDeleteOptions, filterOptions } from "../options.ts";
 import { pageSizeDefault, pagesOf } from "../pages.ts";
@@ -21,6 +20,8 @@ import { after, intervalOf, isSingleKey, rangeOfInterval, WriteSet } from "./wri
 const pastOptions = ["revision", "at"];
 const pastAdvice = "a transaction reads the current revision";
 const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
+/** Consecutive late reads for which a commit waits: as many as it may depend on by default. */
+const lateReadRoundsMax = 128;
 
 /** One run of a transaction's function. It cannot be used after the function has ended. */
 export class Transaction {
@@ -38,15 +39,12 @@ export class Transaction {
   /** The modification revision of each key that was read; 0 if it did not exist. */
   readonly #readKeys = new Map<string, number>();
   readonly #readRanges = new Map<string, Interval>();
-  /** The pair that the last read of each key returned. */
-  readonly #lastPairs = new Map<string, KeyValue>();
   /** 0 until the first read has chosen it. */
   #revision = 0;
   #firstRead: Promise<unknown> | undefined;
   readonly #pendingReads = new Set<Promise<unknown>>();
   #state: "running" | "returned" | "ended" = "running";
-  /** Whether a call was in progress when the function returned, or was made afterwards. */
-  #hasLateCalls = false;
+  #hasLateWrites = false;
 
   /** @internal */
   constructor(store: Pick<KeyStore, "getAll">, signal: AbortSignal) {
@@ -79,7 +77,7 @@ export class Transaction {
     const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
     const interval = intervalOf(range);
     const own = this.writes.within(interval);
-    if (isSingleKey(interval) && own.hides(interval.from)) return this.#remember([...own.pairs]);
+    if (isSingleKey(interval) && own.hides(interval.from)) return [...own.pairs];
 
     const reading = this.#readStored(interval, limit, own.hides);
     this.#pendingReads.add(reading);
@@ -92,7 +90,7 @@ export class Transaction {
     const read = last ? { from: interval.from, to: after(last.key) } : interval;
     // A limit can reduce the interval to a key that this transaction has put, and so has not read.
     if (!(isSingleKey(read) && own.hides(read.from))) this.#recordRead(read, stored);
-    return this.#remember(pairs.map(({ pair }) => pair));
+    return pairs.map(({ pair }) => pair);
   }
 
   /** Writes a key at the commit. Keys with the same `ttl` share a new lease. */
@@ -101,7 +99,7 @@ export class Transaction {
     value: Bytes,
     options: { readonly lease?: bigint; readonly ttl?: number } = {},
   ): void {
-    this.#checkOpen();
+    this.#beginWrite();
     rejectOptions(
       "transaction.put",
       options,
@@ -110,7 +108,6 @@ export class Transaction {
     );
     checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
-    checkReplaced(this.#lastPairs.get(toLatin1(toBytes(key))), value);
     const pair = new KeyValue({
       key: copyBytes(toBytes(key)),
       value: copyBytes(toBytes(value, "value")),
@@ -125,7 +122,7 @@ export class Transaction {
   /** Deletes a key or a range at the commit. */
   delete(range: KeyRange): void;
   delete(range: KeyRange, options?: unknown): void {
-    this.#checkOpen();
+    this.#beginWrite();
     checkDeleteOptions("transaction.delete", range, options, {});
     this.writes.delete(intervalOf(range));
   }
@@ -138,20 +135,20 @@ export class Transaction {
    */
   async settle(): Promise<void> {
     this.#state = "returned";
-    this.#hasLateCalls = this.#pendingReads.size > 0;
+    let rounds = 0;
     do {
       await Promise.allSettled(this.#pendingReads);
       await new Promise<void>(afterTurn);
-    } while (this.#pendingReads.size > 0);
+    } while (this.#pendingReads.size > 0 && ++rounds < lateReadRoundsMax);
   }
 
   /**
-   * Whether the writes may be only some of those intended. Without writes, a late read is harmless,
-   * such as the loser of a `Promise.race`.
+   * Whether the function returned before one of its writes. A late read is harmless, such as the
+   * loser of a `Promise.race`.
    * @internal
    */
   get isIncomplete(): boolean {
-    return this.#hasLateCalls && !this.writes.isEmpty;
+    return this.#hasLateWrites;
   }
 
   /**
@@ -202,7 +199,11 @@ export class Transaction {
   #checkOpen(): void {
     if (this.#state === "ended")
       throw new TypeError("the transaction has ended; its function must await all of its work");
-    if (this.#state === "returned") this.#hasLateCalls = true;
+  }
+
+  #beginWrite(): void {
+    this.#checkOpen();
+    if (this.#state === "returned") this.#hasLateWrites = true;
   }
 
   /** @returns 0 if the key did not exist, and undefined if it was not read. */
@@ -211,12 +212,9 @@ export class Transaction {
     return this.#readKeys.get(key) ?? (isInRange() ? 0 : undefined);
   }
 
-  #remember(pairs: KeyValue[]): KeyValue[] {
-    for (const pair of pairs) this.#lastPairs.set(toLatin1(pair.key), pair);
-    return pairs;
-  }
-
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
+    // The writes cannot depend on a read that ends after the function.
+    if (this.#state !== "running") return;
     if (isSingleKey(interval)) this.#readKeys.set(interval.from, 0);
     else this.#readRanges.set(JSON.stringify(interval), interval);
     for (const pair of stored) {
