@@ -207,10 +207,7 @@ export class Http1Server {
       run();
       return;
     }
-    const onDrain = (): void => void last.emit("drain");
-    socket.on("drain", onDrain);
     last.once("close", () => {
-      socket.off("drain", onDrain);
       if (!socket.destroyed) run();
     });
   }
@@ -350,7 +347,7 @@ class Http1Reply extends SocketReply implements HttpReply {
   readonly #socket: Duplex;
   readonly #commonHeaders: Fields;
   readonly #backlogBytesMax: number;
-  /** Whether the last `write` returned false. */
+  /** Whether `write` has returned false, and `onDrain` is still to come. */
   #isFull = false;
   #events: ReplyEvents | undefined;
 
@@ -396,10 +393,19 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   write(part: string): boolean {
     if (this.isOver) return false;
-    this.#response.write(forSocket(part), this.countOutput);
+    this.#response.write(forSocket(part), () => this.#onSent());
     this.countOutput();
-    this.#isFull = this.backlogBytes > this.#backlogBytesMax;
+    this.#isFull ||= this.backlogBytes > this.#backlogBytesMax;
     return !this.#isFull;
+  }
+
+  // Node emits `drain` only after its own threshold was exceeded, which can be higher than ours.
+  #onSent(): void {
+    this.countOutput();
+    if (!this.#isFull || this.isOver || this.#socket.destroyed) return;
+    if (this.backlogBytes > this.#backlogBytesMax / 2) return;
+    this.#isFull = false;
+    this.#events?.onDrain();
   }
 
   get backlogBytes(): number {
@@ -418,12 +424,6 @@ class Http1Reply extends SocketReply implements HttpReply {
     const isListening = this.#events !== undefined;
     this.#events = events;
     if (isListening) return;
-    // Node has a lower threshold of its own, and also emits `drain` after that was exceeded.
-    this.#response.on("drain", () => {
-      if (!this.#isFull) return;
-      this.#isFull = false;
-      this.#events?.onDrain();
-    });
     const socket = this.#socket;
     const onEnd = (): void => this.#events?.onIdleTimeout();
     if (socket.readableEnded) queueMicrotask(onEnd);

@@ -122,7 +122,7 @@ class SocketExchange extends SocketReply implements HttpReply {
     if (this.#isOver) return false;
     const isLast = part.endsWith("\n");
     this.#send(isLast ? part.slice(0, -1) : part, isLast);
-    this.#isFull = this.backlogBytes > this.#backlogBytesMax;
+    this.#isFull ||= this.backlogBytes > this.#backlogBytesMax;
     return !this.#isFull;
   }
 

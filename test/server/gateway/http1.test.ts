@@ -400,6 +400,18 @@ test("a stream's backlog is bounded, and drains", async (t) => {
   await settled(() => events.includes("drain"));
 });
 
+test("a stream continues if its limit is below the threshold of Node's drain event", async (t) => {
+  const limits = { streamBacklogBytesMax: 1_000 };
+  const { port, streams, events } = await openListener(t, { limits });
+  new Raw(port).send(request("POST /v3/watch", "{}"));
+  await settled(() => streams.length === 1);
+  const message = encodeMessage("WatchResponse", { cancel_reason: "x".repeat(2_000) });
+  for (const count of [1, 2]) {
+    assert.equal(streams[0]?.write(message), false);
+    await settled(() => events.filter((event) => event === "drain").length === count);
+  }
+});
+
 test("pipelined requests run once and in order, however many wait", async (t) => {
   const { port, hung, events } = await openListener(t);
   const count = 3_000;
