@@ -31,14 +31,27 @@ export async function copyAccess(reference: string, file: fs.FileHandle): Promis
     );
   }
   if (mayHaveAcl(wanted)) {
-    const flags = process.platform === "linux" ? ["--attributes-only", "--preserve=all"] : ["-p"];
-    // Unlike its path, nobody can replace the descriptor with a link.
-    if ((await run("cp", [...flags, reference, "/dev/fd/3"], file.fd)) === undefined)
-      throw new AclError(`cp cannot copy the ACL of ${reference}`);
+    if (!(await copyAcl(reference, file.fd)))
+      throw new AclError(`neither cp nor setfacl can copy the ACL of ${reference}`);
     // Except on Linux, this has also copied the contents, and moved the descriptor's offset.
     await file.truncate();
   }
   await file.chmod(wanted.mode & 0o777).catch(unlessForbidden);
+}
+
+/** @returns false if no program can do it. */
+async function copyAcl(reference: string, fd: number): Promise<boolean> {
+  // Unlike its path, nobody can replace the descriptor with a link.
+  const succeeds = async (program: string, ...args: readonly string[]): Promise<boolean> =>
+    (await run(program, [...args, "/dev/fd/3"], fd)) !== undefined;
+  if (process.platform !== "linux") return succeeds("cp", "-p", reference);
+  // The cp of uutils reports success without copying the ACL. Ubuntu installs GNU's beside it.
+  for (const cp of ["cp", "gnucp"]) {
+    if ((await run(cp, ["--version"]))?.includes("(GNU coreutils)"))
+      return succeeds(cp, "--attributes-only", "--preserve=all", reference);
+  }
+  const acl = await run("getfacl", ["--omit-header", "--numeric", "--no-effective", reference]);
+  return acl !== undefined && succeeds("setfacl", "--set", acl.trim().replaceAll("\n", ","));
 }
 
 /** Removes the ACL that a new directory has inherited, which could keep readers out of it. */

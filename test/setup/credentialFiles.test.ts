@@ -86,13 +86,17 @@ test("renewed files are ordinary files, also after concurrent renewals", needsLi
     assert.ok(lstatSync(files.file(part)).isFile());
 });
 
-/** Replaces `cp` with a shell script until the test ends. */
-function replaceCp(t: TestContext, script: string): void {
+/** Replaces programs with shell scripts until the test ends. */
+function replacePrograms(t: TestContext, scripts: Readonly<Record<string, string>>): void {
   const [{ PATH }, directory] = [process.env, tempDir()];
   t.after(() => Object.assign(process.env, { PATH }));
-  writeFileSync(join(directory, "cp"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  for (const [name, script] of Object.entries(scripts))
+    writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   process.env.PATH = `${directory}:${PATH}`;
 }
+
+const replaceCp = (t: TestContext, script: string): void =>
+  replacePrograms(t, { cp: `[ "$1" != --version ] || exec echo "cp (GNU coreutils)"\n${script}` });
 
 test("the files are intact where cp shares the descriptor, as on macOS", needsLinks, async (t) => {
   const files = await written();
@@ -143,6 +147,22 @@ test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t
     assert.deepEqual([files.read(), readersOf(files.file("key"))], [version(n), [true, false]]);
   }
 });
+
+for (const hasGetfacl of [true, false])
+  test(
+    `a renewal keeps an ACL that cp silently drops, ${hasGetfacl ? "with" : "without"} getfacl`,
+    needsAcls,
+    async (t) => {
+      const files = await shared();
+      const key = files.file("key");
+      setfacl("-m", `u:${app}:r`, key);
+      const cp = 'echo "cp (uutils coreutils)"';
+      replacePrograms(t, { cp, gnucp: "exit 1", ...(!hasGetfacl && { getfacl: "exit 1" }) });
+      await files.replace(version(2));
+      assert.deepEqual([files.read(), readersOf(key)], [version(2), [true, false]]);
+      assert.equal(files.wasRenewed, hasGetfacl, "whether the files were replaced in one step");
+    },
+  );
 
 test("the directory's default ACL neither adds a reader nor keeps one out", needsAcls, async () => {
   const files = await shared();
