@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { EngineFault } from "../engineFault.ts";
+import { spaceOf } from "../fileSystemSpace.ts";
 
 /** If LMDB cannot write and less than this is free, the disk counts as full. */
 export const fullBelowBytes = 1024 * 1024;
@@ -16,6 +17,5 @@ export function faultOf(error: unknown, directory: string): EngineFault {
 }
 
 export function freeBytes(directory: string): number {
-  const { bavail, bsize } = fs.statfsSync(directory);
-  return bavail * bsize;
+  return spaceOf(directory, fs.statfsSync(directory)).availableBytes;
 }

@@ -12,6 +12,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
+import { spaceOf } from "../fileSystemSpace.ts";
 import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
 import { DiskQueue } from "./diskQueue.ts";
 import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile.ts";
@@ -118,7 +119,7 @@ export class FsLogDisk implements LogDisk {
     this.#spare = undefined;
     // A file that grows until the disk is full would make other writers fail too.
     fs.statfs(this.#directory, (failed, space) => {
-      if (failed === null && space.bavail * space.bsize < bytes) {
+      if (failed === null && spaceOf(this.#directory, space).availableBytes < bytes) {
         const error = Object.assign(new Error("ENOSPC: not enough space for a log segment"), {
           code: "ENOSPC",
         });

@@ -1,0 +1,34 @@
+// Converts the result of statfs to bytes. It counts in fragments (`frsize`). `bsize` is the preferred
+// size of a transfer, which is 256 times as large on the mounts of Docker Desktop.
+import { spawnSync } from "node:child_process";
+import type { StatsFs } from "node:fs";
+
+type Counts = Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail"> & { readonly frsize?: number };
+
+const usualBlockBytes = 4_096;
+const statMsMax = 1_000;
+
+/** By the type and transfer size of a file system, so that `stat` runs once. */
+const fragmentSizes = new Map<string, number>();
+
+export function spaceOf(
+  directory: string,
+  counts: Counts,
+): { readonly sizeBytes: number; readonly availableBytes: number } {
+  const unitBytes = counts.frsize || fragmentBytesOf(directory, counts);
+  return { sizeBytes: counts.blocks * unitBytes, availableBytes: counts.bavail * unitBytes };
+}
+
+/** Node 20 omits `frsize`. A large `bsize` can also be the real unit, as with NFS and ZFS. */
+function fragmentBytesOf(directory: string, { type, bsize }: Counts): number {
+  if (process.platform !== "linux" || bsize <= usualBlockBytes) return bsize;
+  const id = `${type} ${bsize}`;
+  let bytes = fragmentSizes.get(id);
+  if (bytes === undefined) {
+    const args = ["-f", "-c", "%S", "--", directory];
+    bytes =
+      Number(spawnSync("stat", args, { encoding: "utf8", timeout: statMsMax }).stdout) || bsize;
+    fragmentSizes.set(id, bytes);
+  }
+  return bytes;
+}
