@@ -1,36 +1,37 @@
-// Submits one operation to a member and passes the response to the checkers.
+// Sends one operation to a member's KV service, and passes the response to the checkers.
 
-import { unreachable } from "../base/assert.ts";
 import {
-  EtcdError,
+  type EtcdError,
   errCompacted,
   errFutureRevision,
   errLeaderChanged,
-  errNoLeader,
   errNoSpace,
   errUserEmpty,
   isOutcomeUnknown,
 } from "../base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../member/events.ts";
-import type { MemberService, ProposalCompletion } from "../member/service.ts";
-import { decodeTxnRequest } from "../protocol/proto/decodeRequests.ts";
-import { Malformed } from "../protocol/proto/reader.ts";
-import { Writer } from "../protocol/proto/writer.ts";
-import { CheckedTxn, wantComparedRows } from "../server/api/checkedTxn.ts";
+import type { MemberService, StateReader } from "../member/service.ts";
+import {
+  decodeCompactionResponse,
+  decodeDeleteRangeResponse,
+  decodePutResponse,
+  decodeTxnResponse,
+} from "../protocol/proto/decodeResponses.ts";
+import { SortOrder } from "../protocol/proto/kv.ts";
+import type { Writer } from "../protocol/proto/writer.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
-import { CommandKind } from "../state/apply/command.ts";
-import {
-  closeDeferred,
-  firstDeferredOf,
-  type Outcome,
-  type RangeOutcome,
-} from "../state/apply/outcome.ts";
+import type { Outcome } from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { override } from "./doubles.ts";
-import type { Features } from "./features.ts";
 import { mayRunOutOfSpace } from "./features.ts";
-import { callHandler, rejectRead } from "./handlerCall.ts";
+import {
+  callHandler,
+  callStreamHandler,
+  isUnavailable,
+  rejectRead,
+  type Wait,
+} from "./handlerCall.ts";
 import {
   describeOperation,
   isOldList,
@@ -39,23 +40,26 @@ import {
   type OperationState,
 } from "./operation.ts";
 import { checkRangeGuard, guardedRead } from "./rangeGuard.ts";
-import { listRequest, type Requests } from "./requests.ts";
+import { decodeRead, drawReadForm, encodeRead, type ReadForm, wellFormed } from "./readForms.ts";
+import { type KvRequest, kvPaths, listRequest, type Requests } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
-import type { Sites } from "./sites.ts";
-import { readForms, readRest, StepwiseRead } from "./stepwiseRead.ts";
-import { check, Violation } from "./violation.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
 
 const name = "call";
 /** Ticks of its member that a request may take: the time it has, and a tick at either end. */
 const responseTicksMax = requestTicksMax(defaultTiming) + 2;
+/** Clients wait or cancel after up to 2^17 µs. All orders of magnitude are equally likely. */
+const delayBitsMax = 17;
 
 export interface CallParts {
+  readonly world: World;
   readonly checkers: CheckerSet;
   readonly requests: Requests;
+  /** Shared by all calls, like that of a server. */
+  readonly writer: Writer;
   /** Highest revision that any client requested to compact. */
   readonly compacted: () => number;
-  readonly features: Features;
-  readonly sites: Sites;
   /** Called once, in the member's thread. `error` is set for a rejection. */
   readonly onEnd: (call: Call, state: OperationState, error: EtcdError | undefined) => void;
 }
@@ -64,121 +68,162 @@ export class Call {
   readonly op: Operation;
   readonly at: SimMember;
   readonly #parts: CallParts;
-  #hasResponded = false;
+  readonly #world: World;
+  readonly #isSlow: boolean;
+  readonly #willCancel: boolean;
+  /** Undefined for a write. */
+  #form: ReadForm | undefined;
+  #cancelHandler = (): void => {};
+  #isApplied = false;
+  #hasSteps = false;
+  #hasWaited = false;
+  #hasEnded = false;
   #beginTick = 0;
   /** See `Serializable.lastRevisionOf`. */
   #revisionMin = 0;
   /** The state at the start of the call, which a snapshot replaces. */
   #applier: SimMember["applier"];
 
-  constructor(op: Operation, at: SimMember, parts: CallParts) {
+  /** @param isPrompt whether the client reads its response at once, and never cancels. */
+  constructor(op: Operation, at: SimMember, parts: CallParts, isPrompt: boolean) {
+    const { random, config } = parts.world;
     this.op = op;
     this.at = at;
     this.#parts = parts;
+    this.#world = parts.world;
+    this.#isSlow = !isPrompt && random.oneIn(config.features.slowCalls);
+    this.#willCancel = !isPrompt && random.oneIn(config.features.cancelledCalls);
   }
 
   begin(service: MemberService): void {
     this.#beginTick = this.at.ticks;
     this.#applier = this.at.applier;
     this.#revisionMin = this.#parts.checkers.serializable.lastRevisionOf(this.at.id);
-    const { action, client } = this.op;
-    const call = { cancelled: false, address: `client ${client}` };
+    const { method, message } = this.#encodeRequest();
+    const member = this.#observed(service);
+    const kv = new KvService(member, new Headers(service), this.#parts.writer);
+    const request = {
+      path: kvPaths[method],
+      message,
+      address: `client ${this.op.client}`,
+      delays: (wait: Wait, resume: () => void) => this.#delays(wait, resume),
+      onEnd: (error: EtcdError | undefined, bytes: Uint8Array) => this.#onResponse(error, bytes),
+    };
+    this.#cancelHandler =
+      method === "rangeStream"
+        ? callStreamHandler(member, { ...request, handler: kv.rangeStream })
+        : callHandler(member, { ...request, handler: kv[method] });
+    if (this.#willCancel && this.#world.random.oneIn(2)) this.#afterDelay(() => this.#cancel());
+  }
+
+  #encodeRequest(): KvRequest {
+    const { op } = this;
     const more = this.#hasRangeGuard
-      ? [{ kind: "txn", request: guardedRead(this.op, listRequest()) } as const]
+      ? [{ kind: "txn", request: guardedRead(op, listRequest()) } as const]
       : [];
-    const write = this.#parts.requests.write(action, more);
-    if (write !== undefined && this.#usesHandler) {
-      this.#callHandler(service, write.body);
-      return;
-    }
-    if (write !== undefined) {
-      const completion: ProposalCompletion = {
-        call,
-        onOutcome: (outcome) => this.#onOutcome(service, outcome),
-        onRejected: (error) => this.#onRejected(error),
-      };
-      if (this.#hasRangeGuard) {
-        this.#parts.sites.count("read.compares");
-        const message = Buffer.from(write.body);
-        service.readIndex(new CheckedTxn({ member: service, call, message, completion }));
-      } else if (wantsComparedRows(service, write)) {
-        this.#parts.sites.count("read.fetchedCompares");
-        const parts = { member: service, call, message: Buffer.from(write.body), completion };
-        service.continueRead(new CheckedTxn({ ...parts, hasWantedRows: true }));
-      } else service.propose(write.kind, write.body, completion);
-      return;
-    }
-    const form = this.#readForm;
-    if (form !== "range") this.#parts.sites.count(`read.${form}`);
-    const read = new StepwiseRead(
-      readForms[form](service, this.op, this.#parts.sites),
-      this.at.coverage,
-      {
-        onResult: (result) => this.#onRead(result),
-        onRejected: (error) => this.#onRejected(error),
+    const write = this.#parts.requests.write(op.action, more);
+    if (write !== undefined) return write;
+    this.#form = drawReadForm(this.#world, op);
+    return { method: this.#form.method, message: encodeRead(this.#parts.writer, op, this.#form) };
+  }
+
+  /** The member as the handler sees it. */
+  #observed(service: MemberService): MemberService {
+    const { sites } = this.#world;
+    const step: StateReader["step"] = (read) => {
+      this.#onStep();
+      return service.state.step(read);
+    };
+    return override(service, {
+      // Every learner serves the workload, as a read replica does.
+      rejectsClients: false,
+      get state() {
+        return override(service.state, { step });
       },
-    );
-    read.call = call;
-    // A third of the long reads use the queue of moderate ones.
-    if (this.op.id % 6 < 2) read.keysToVisit = 1;
-    const isStale = "serializable" in action && action.serializable;
-    if (!isStale) service.readIndex(read);
-    else {
-      read.onReady();
-      if (read.hasMore) service.continueRead(read);
-    }
-  }
-
-  /** Half of these go through the KV service. The others read a long response in smaller steps. */
-  get #usesHandler(): boolean {
-    const { id, action } = this.op;
-    return id % 2 === 1 && (action.kind === "clear" || action.kind === "pair");
-  }
-
-  #callHandler(service: MemberService, message: Uint8Array): void {
-    const { id, client } = this.op;
-    let outcome: Outcome | undefined;
-    const member = override(service, {
       propose: (kind, body, completion) => {
-        const onOutcome = (applied: Outcome): void => {
-          outcome = applied;
-          completion.onOutcome(applied);
+        const onOutcome = (outcome: Outcome): void => {
+          this.#onOutcome(outcome);
+          completion.onOutcome(outcome);
         };
         service.propose(kind, body, override(completion, { onOutcome }));
       },
+      readIndex: (read) => {
+        if (this.#form === undefined) sites.count("read.compares");
+        service.readIndex(read);
+      },
       continueRead: (read) => {
-        if (id % 3 > 0) return service.continueRead(read);
-        this.#parts.sites.count("write.responseLost");
-        rejectRead(read, id >> 1);
+        const { id, action } = this.op;
+        if (this.#isApplied) this.#onStep();
+        else if (this.#form === undefined) sites.count("read.fetchedCompares");
+        if (action.kind === "clear") sites.count("read.prevKv");
+        if (action.kind !== "clear" || id % 5 > 0) return service.continueRead(read);
+        sites.count("write.responseLost");
+        rejectRead(read, id);
       },
     });
-    callHandler(member, {
-      path: "/etcdserverpb.KV/Txn",
-      handler: new KvService(member, new Headers(member), new Writer()).txn,
-      message,
-      address: `client ${client}`,
-      onEnd: (error) => {
-        if (outcome !== undefined && (error === undefined || outcome.kind === "rejected"))
-          this.#onOutcome(service, outcome);
-        else this.#onRejected(error ?? unreachable("a response needs an outcome"));
-      },
-    });
-  }
-
-  get #readForm(): keyof typeof readForms {
-    if (this.#parts.features.readForms === 0 || this.op.id % 3 === 0) return "range";
-    return this.op.id % 3 === 1 ? "txn" : "stream";
   }
 
   /** Such a call is a read and then a write, each with its own time limit. */
   get #hasRangeGuard(): boolean {
-    return this.#parts.features.rangeGuards > 0 && this.op.action.kind === "swap";
+    return this.#world.config.features.rangeGuards > 0 && this.op.action.kind === "swap";
   }
 
-  /** A member must respond to each call exactly once, and in time. */
-  #recordResponse(): void {
-    check(!this.#hasResponded, name, () => `${describeOperation(this.op)} receives two responses`);
-    this.#hasResponded = true;
+  #onStep(): void {
+    if (this.#hasEnded) return;
+    if (!this.#hasSteps) this.at.coverage.open.read++;
+    this.#hasSteps = true;
+    if (this.#willCancel && this.#world.random.oneIn(4)) this.at.later(0, () => this.#cancel());
+  }
+
+  #delays(wait: Wait, resume: () => void): boolean {
+    const { random, sites } = this.#world;
+    if (wait === "part") sites.count("read.twice");
+    if (!this.#isSlow || !random.oneIn(3)) return false;
+    sites.count(`call.awaited.${wait}`);
+    this.#hasWaited = true;
+    this.#afterDelay(resume);
+    return true;
+  }
+
+  #afterDelay(run: () => void): void {
+    const { random } = this.#world;
+    this.at.later(random.integer(2 << random.integer(delayBitsMax)), run);
+  }
+
+  #cancel(): void {
+    if (this.#hasEnded) return;
+    this.#world.sites.count(this.#hasSteps ? "call.cancelledInSteps" : "call.cancelled");
+    this.#end("unknown");
+    this.#cancelHandler();
+  }
+
+  #end(state: OperationState, error?: EtcdError): void {
+    this.#hasEnded = true;
+    if (this.#hasSteps) this.at.coverage.open.read--;
+    this.#parts.onEnd(this, state, error);
+  }
+
+  #onOutcome(outcome: Outcome): void {
+    check(!this.#isApplied, name, () => `${describeOperation(this.op)} has two outcomes`);
+    this.#isApplied = true;
+    this.#checkInTime();
+    if (outcome.kind === "rejected") this.#checkRejectedWrite(outcome.error);
+  }
+
+  #onResponse(error: EtcdError | undefined, bytes: Uint8Array): void {
+    // The client has cancelled the call.
+    if (this.#hasEnded) return;
+    if (!this.#isApplied && !this.#hasWaited) this.#checkInTime();
+    if (error === undefined) {
+      this.op.revision = this.#form ? this.#checkRead(this.#form, bytes) : this.#checkWrite(bytes);
+      this.#end("done");
+    } else {
+      if (this.#form) this.#checkRejectedRead(this.#form, error);
+      this.#end(isOutcomeUnknown(error) ? "unknown" : "failed", error);
+    }
+  }
+
+  #checkInTime(): void {
     const ticks = this.at.ticks - this.#beginTick;
     check(
       ticks <= (this.#hasRangeGuard ? 2 : 1) * responseTicksMax,
@@ -187,147 +232,81 @@ export class Call {
     );
   }
 
-  #onRejected(error: EtcdError): void {
-    this.#recordResponse();
-    this.#parts.onEnd(this, isOutcomeUnknown(error) ? "unknown" : "failed", error);
-  }
-
-  #onRead(result: RangeOutcome | EtcdError): void {
-    this.#recordResponse();
-    if (result instanceof EtcdError) {
-      this.#checkRejectedRead(result);
-      this.#parts.onEnd(this, "failed", result);
-      return;
-    }
-    // A member must not serve reads during log repair.
-    const isIntact = this.at.member?.service.status().isRepairing !== true;
-    check(
-      isIntact,
-      name,
-      () => `m${this.at.id} serves ${describeOperation(this.op)} during log repair`,
-    );
-    this.#checkRead(result);
-    this.op.revision = result.revision;
-    this.#parts.onEnd(this, "done", undefined);
-  }
-
-  #checkRead(result: RangeOutcome): void {
+  /** @returns the revision of the response. */
+  #checkRead(form: ReadForm, bytes: Uint8Array): number {
     const { op } = this;
-    const { responses, serializable } = this.#parts.checkers;
     const { action } = op;
+    const { responses, serializable } = this.#parts.checkers;
+    check(
+      this.#hasWaited || this.at.member?.service.status().isRepairing !== true,
+      name,
+      () => `m${this.at.id} serves ${describeOperation(op)} during log repair`,
+    );
+    const response = decodeRead(op, form, bytes);
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
-    const at = action.kind === "old" ? action.revision : 0;
-    if ("serializable" in action && action.serializable) {
-      serializable.read(this.at.id, op, result, { revisionMin: this.#revisionMin, key });
-    } else op.seen = responses.read(op, result, { key, at, stale: false });
+    if (form.request.serializable)
+      serializable.read(this.at.id, op, response, { revisionMin: this.#revisionMin, key });
+    else op.seen = responses.read(op, response, { key, at: form.request.revision, stale: false });
+    if (form.method !== "range") this.#world.sites.count(`read.${form.method}`);
+    if (form.request.sortOrder !== SortOrder.none && response.kvs.length > 1)
+      this.#world.sites.count("read.sorted");
+    return response.header.revision;
   }
 
-  /** A read may fail only if its revision was compacted, or for the reasons below. */
-  #checkRejectedRead(error: EtcdError): void {
-    const { action } = this.op;
-    const isCompacted =
-      error === errCompacted && action.kind === "old" && action.revision < this.#parts.compacted();
-    // A stream holds no revision.
-    const isStreamEnded =
-      this.#readForm === "stream" &&
-      ((error === errCompacted && this.#revisionMin < this.#parts.compacted()) ||
-        (error === errLeaderChanged && this.at.applier !== this.#applier));
-    // Rows that are read a second time must come from the same store.
-    const isReplaced =
-      this.#parts.features.memoryBytes > 0 &&
-      error === errLeaderChanged &&
-      this.at.applier !== this.#applier;
-    // During log repair, historical reads are rejected too.
-    const isRepairing =
-      error === errNoLeader && this.at.member?.service.status().isRepairing === true;
+  #checkRejectedRead({ method, request }: ReadForm, error: EtcdError): void {
+    const isStream = method === "rangeStream";
+    // A compaction can also end a stream of the current revision.
+    const oldestRevision = request.revision || (isStream ? this.#revisionMin : Infinity);
+    const isCompacted = error === errCompacted && oldestRevision < this.#parts.compacted();
+    // All parts of a response must come from the same store.
+    const hasParts = isStream || this.#world.config.features.memoryBytes > 0;
+    const isReplaced = error === errLeaderChanged && hasParts && this.at.applier !== this.#applier;
     check(
-      isCompacted || isStreamEnded || isReplaced || isRepairing,
+      isCompacted || isReplaced || isUnavailable(error),
       name,
       () => `${describeOperation(this.op)} is rejected: ${error.message}`,
     );
   }
 
-  #onOutcome(service: MemberService, outcome: Outcome): void {
-    this.#recordResponse();
-    if (outcome.kind === "rejected") {
-      this.#checkRejectedWrite(outcome.error);
-      this.#parts.onEnd(this, "failed", outcome.error);
-      return;
-    }
-    if (firstDeferredOf(outcome) === undefined) {
-      this.#onWritten(outcome);
-      return;
-    }
-    if (this.op.action.kind === "clear") this.#parts.sites.count("read.prevKv");
-    const onRejected = (error: EtcdError): void => {
-      // The task has not closed them if it was rejected before its first step.
-      closeDeferred(outcome);
-      this.#parts.onEnd(this, "unknown", error);
-    };
-    service.continueRead(
-      new StepwiseRead(readRest(outcome), this.at.coverage, {
-        onResult: (result) =>
-          result instanceof EtcdError ? onRejected(result) : this.#onWritten(result),
-        onRejected,
-      }),
-    );
-  }
-
-  #onWritten(outcome: Exclude<Outcome, { kind: "rejected" }>): void {
-    this.#checkWrite(outcome);
-    this.op.revision = outcome.revision;
-    this.#parts.onEnd(this, "done", undefined);
-  }
-
   #checkRejectedWrite(error: EtcdError): void {
+    const { sites, config } = this.#world;
     const isOverQuota = error.message.includes("quota exceeded for prefix");
-    if (isOverQuota) this.#parts.sites.count("prefixQuota.rejected");
+    if (isOverQuota) sites.count("prefixQuota.rejected");
     const isExpected =
       (isOverQuota && this.op.action.kind !== "delete") ||
       (this.op.action.kind === "compact" &&
         (error === errCompacted || error === errFutureRevision)) ||
       // It was proposed before authentication was enabled, and applied afterwards.
-      (error === errUserEmpty && this.#parts.features.userClients > 0) ||
-      (error === errNoSpace && mayRunOutOfSpace(this.#parts.features));
+      (error === errUserEmpty && config.features.userClients > 0) ||
+      (error === errNoSpace && mayRunOutOfSpace(config.features));
     check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);
   }
 
-  #checkWrite(outcome: Exclude<Outcome, { kind: "rejected" }>): void {
+  /** @returns the revision of the response. */
+  #checkWrite(bytes: Uint8Array): number {
     const { op } = this;
     const { action } = op;
     const { responses } = this.#parts.checkers;
-    const { revision } = outcome;
-    if (action.kind === "put" && outcome.kind === "put") {
+    const { revision } = wellFormed(decodeCompactionResponse(bytes)).header;
+    if (action.kind === "put") {
       responses.put(op, action.key, action.value, revision);
-      responses.previous(op, action.key, outcome.prevRow ?? outcome.deferred?.rows[0], revision);
-    } else if (action.kind === "delete" && outcome.kind === "deleteRange") {
-      responses.deleted(op, action.key, { count: outcome.deleted, revision });
-      if (outcome.deleted > 0) responses.previous(op, action.key, outcome.prevRows[0], revision);
-    } else if (action.kind === "clear" && outcome.kind === "txn") {
-      responses.cleared(op, markerKey, action.value, outcome);
-      // The handler has taken the rows for its response.
-      if (this.#parts.features.clearPrevKv > 0 && !this.#usesHandler)
-        responses.clearedRows(op, outcome);
-    } else if (action.kind === "pair" && outcome.kind === "txn") {
+      responses.previous(op, action.key, wellFormed(decodePutResponse(bytes)).prevKv, revision);
+    } else if (action.kind === "delete") {
+      const { deleted, prevKvs } = wellFormed(decodeDeleteRangeResponse(bytes));
+      responses.deleted(op, action.key, { count: deleted, revision });
+      if (deleted > 0) responses.previous(op, action.key, prevKvs[0], revision);
+    } else if (action.kind === "clear") {
+      const response = wellFormed(decodeTxnResponse(bytes));
+      responses.cleared(op, markerKey, action.value, response);
+      if (this.#world.config.features.clearPrevKv > 0) responses.clearedRows(op, response);
+    } else if (action.kind === "pair") {
       for (const key of action.keys) responses.put(op, key, action.value, revision);
-    } else if (action.kind === "swap" && outcome.kind === "txn") {
-      if (this.#hasRangeGuard) checkRangeGuard(op, outcome);
-      op.swapped = outcome.succeeded;
-      op.seen = responses.swap(op, action, outcome);
-    } else if (action.kind !== "compact" || outcome.kind !== "compact") {
-      throw new Violation(
-        name,
-        `${describeOperation(op)} receives a response of type ${outcome.kind}`,
-      );
+    } else if (action.kind === "swap") {
+      const response = wellFormed(decodeTxnResponse(bytes));
+      if (this.#hasRangeGuard) checkRangeGuard(op, response);
+      op.swapped = response.succeeded;
+      op.seen = responses.swap(op, action, response);
     }
+    return revision;
   }
-}
-
-function wantsComparedRows(
-  { state }: MemberService,
-  { kind, body }: { readonly kind: CommandKind; readonly body: Uint8Array },
-): boolean {
-  if (kind !== CommandKind.txn) return false;
-  const request = decodeTxnRequest(body);
-  return !(request instanceof Malformed) && wantComparedRows(state, request);
 }

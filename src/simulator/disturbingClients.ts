@@ -5,14 +5,13 @@ import type { EtcdError } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest, encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import type { StreamedParts } from "../server/api/call.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
 import { copiedKey, copiedValue } from "./checkers/copies.ts";
 import { callHandler } from "./handlerCall.ts";
-import { putRequest, rangeOf } from "./requests.ts";
+import { kvPaths, putRequest, rangeOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
@@ -34,7 +33,7 @@ export class DisturbingClients {
   readonly #world: World;
   /** Incremented to end the repeating puts. */
   #generation = 0;
-  #paused: { readonly member: SimMember; readonly rest: StreamedParts } | undefined;
+  #paused: { readonly member: SimMember; readonly cancel: () => void } | undefined;
 
   constructor(world: World) {
     this.#world = world;
@@ -83,31 +82,33 @@ export class DisturbingClients {
         const onEnd = (error: EtcdError | undefined): void => {
           if (error === undefined && message === copy) sites.count("write.ignoreValue");
         };
-        const path = "/etcdserverpb.KV/Put";
+        const path = kvPaths.put;
         callHandler(service, { path, handler, message, address: "flooding client", onEnd });
       }
     });
   }
 
   pauseReader(member: SimMember): void {
-    this.#withKv(member, (service, { range: handler }) =>
-      callHandler(service, {
-        path: "/etcdserverpb.KV/Range",
+    this.#withKv(member, (service, { range: handler }) => {
+      const cancel = callHandler(service, {
+        path: kvPaths.range,
         handler,
         message: range,
         address: "paused reader",
-        onEnd: () => this.#world.sites.count("service.pausedReader"),
-        onRest: (rest) => {
-          this.#paused = { member, rest };
+        onEnd: () => {},
+        delays: (wait) => {
+          if (wait === "part") this.#world.sites.count("service.pausedReader");
+          return wait === "part";
         },
-      }),
-    );
+      });
+      this.#paused = { member, cancel };
+    });
   }
 
   #closeReader(): void {
     const paused = this.#paused;
     this.#paused = undefined;
-    paused?.member.later(0, () => paused.rest.close());
+    paused?.member.later(0, paused.cancel);
   }
 
   /** A member of an earlier release may put any number of copies into one batch. */

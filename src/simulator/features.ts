@@ -25,8 +25,12 @@ const choices = {
   userClients: [0, 0, 1],
   /** Swaps also compare all keys, in steps before they are proposed. */
   rangeGuards: [1],
-  /** Reads also use read-only transactions and RangeStream. */
+  /** Reads also use read-only transactions, RangeStream and sorting. */
   readForms: [1],
+  /** One call in so many waits for memory for its response, and for its client to read it. */
+  slowCalls: [2, 8],
+  /** One call in so many may be cancelled. */
+  cancelledCalls: [4, 16],
   /** One more request in so many deletes all keys. */
   clear: [8, 20],
   clearPrevKv: [1],

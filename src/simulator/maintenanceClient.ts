@@ -2,24 +2,16 @@
 // checks the results.
 
 import type { MemberId } from "../base/brand.ts";
-import {
-  EtcdError,
-  errDownloadInterrupted,
-  errStopped,
-  errTooManyRequests,
-} from "../base/errors.ts";
+import { errDownloadInterrupted, errStopped, errTooManyRequests } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { usageDefaults } from "../protocol/usage/report.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { ReadTask } from "../state/apply/readTask.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkDownload } from "./checkers/downloads.ts";
-import { checkUsage, type ScanResult } from "./checkers/usage.ts";
-import { mayRunOutOfSpace, readStep } from "./features.ts";
+import { mayRunOutOfSpace } from "./features.ts";
 import type { SimMember } from "./simMember.ts";
-import { finish, StepwiseRead } from "./stepwiseRead.ts";
+import { requestUsage } from "./usageCall.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
@@ -27,7 +19,6 @@ const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one chunk of a download. */
 const readUsMax = 100_000;
-const usageBounds = { ...readStep, batchRows: 16 };
 /** With the simulator's tiny steps, more scans of a long history would miss the deadline for progress. */
 const openScansMax = 3;
 
@@ -165,44 +156,9 @@ export class MaintenanceClient {
   }
 
   #scanUsage(member: SimMember, service: MemberService): void {
-    const { random, sites } = this.#world;
-    const { history } = this.#checkers;
     if (this.open.filter((kind) => kind === "usage").length >= openScansMax) return;
-    const end = this.#track("usage", member);
-    const serializable = random.oneIn(2);
-    const revisionMin = serializable ? service.state.revision : history.latest;
-    const request = { ...usageDefaults, prefix: "", serializable };
-    const task = new ReadTask<ScanResult>(
-      function* (store) {
-        const compacted = store.compactedRevision;
-        const allKeys = { from: Uint8Array.of(0), to: undefined };
-        const lists = yield* store.read.usage(request, usageBounds).run([allKeys]);
-        if (store.compactedRevision > compacted) sites.count("usage.overtakenByCompaction");
-        return { ...lists, compacted };
-      },
-      () => undefined,
-    );
-    const read = new StepwiseRead(finish(service, task), member.coverage, {
-      onResult: (result) => {
-        end();
-        // A member serves no reads during log repair.
-        if (result instanceof EtcdError) {
-          const { isRepairing } = service.status();
-          return check(isRepairing, name, () => `m${member.id} fails to scan: ${result.message}`);
-        }
-        check(
-          result.revision >= revisionMin,
-          name,
-          () => `m${member.id} scans revision ${result.revision}, requested at ${revisionMin}`,
-        );
-        checkUsage(result, history);
-        sites.count("usage.verified");
-      },
-      onRejected: end,
-    });
-    read.isScan = true;
-    if (serializable) service.continueRead(read);
-    else service.readIndex(read);
+    const onEnd = this.#track("usage", member);
+    requestUsage(this.#world, { member, service, history: this.#checkers.history, onEnd });
   }
 
   #compact(member: SimMember, service: MemberService): void {

@@ -4,11 +4,11 @@
 import {
   CompareResult,
   CompareTarget,
+  type KeyValue,
   type RangeRequest,
   type TxnRequest,
 } from "../protocol/proto/kv.ts";
-import { rowModRevision } from "../protocol/proto/row.ts";
-import type { TxnOutcome } from "../state/apply/outcome.ts";
+import type { TxnResponse } from "../protocol/proto/responses.ts";
 import { describeOperation, type Operation } from "./operation.ts";
 import { check, Violation } from "./violation.ts";
 
@@ -29,16 +29,16 @@ export function guardedRead(op: Operation, list: RangeRequest): TxnRequest {
   return { compare, success: read, failure: read };
 }
 
-export function checkRangeGuard(op: Operation, { results }: TxnOutcome): void {
-  const nested = results.find((result) => result.kind === "txn");
-  const list = nested?.results[0];
+export function checkRangeGuard(op: Operation, { responses }: TxnResponse): void {
+  const nested = responses.find((each) => each.kind === "txn")?.response;
+  const list = nested?.responses[0];
   if (list?.kind !== "range") throw new Violation(name, `${describeOperation(op)} reads no list`);
-  checkCompare(op, list.rows, nested?.succeeded === true);
+  checkCompare(op, list.response.kvs, nested?.succeeded === true);
 }
 
-export function checkCompare(op: Operation, rows: readonly Uint8Array[], succeeded: boolean): void {
+export function checkCompare(op: Operation, kvs: readonly KeyValue[], succeeded: boolean): void {
   const { result, value } = guardOf(op);
-  const revisions = rows.length === 0 ? [0] : rows.map(rowModRevision);
+  const revisions = kvs.length === 0 ? [0] : kvs.map((kv) => kv.modRevision);
   const holds = revisions.every((at) => (result === CompareResult.less ? at < value : at > value));
   check(holds === succeeded, name, () => `${describeOperation(op)}: wrong for ${revisions}`);
 }

@@ -17,14 +17,23 @@ import {
   type RequestOp,
 } from "../protocol/proto/kv.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { CommandKind } from "../state/apply/command.ts";
 import { requestFor } from "../state/apply/range.ts";
 import { type Action, type Guard, isOldList, keysFrom, keysTo, markerKey } from "./operation.ts";
 
-export interface WriteRequest {
-  readonly kind: CommandKind;
+/** By the name of the handler in `KvService`. */
+export const kvPaths = {
+  range: "/etcdserverpb.KV/Range",
+  rangeStream: "/etcdserverpb.KV/RangeStream",
+  put: "/etcdserverpb.KV/Put",
+  deleteRange: "/etcdserverpb.KV/DeleteRange",
+  txn: "/etcdserverpb.KV/Txn",
+  compact: "/etcdserverpb.KV/Compact",
+} as const;
+
+export interface KvRequest {
+  readonly method: keyof typeof kvPaths;
   /** Valid until the next request is made. */
-  readonly body: Uint8Array;
+  readonly message: Uint8Array;
 }
 
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, "latin1");
@@ -38,17 +47,17 @@ export class Requests {
   }
 
   /** @returns undefined for an action that only reads. A swap gets the operations in `more`. */
-  write(action: Action, more: readonly RequestOp[] = []): WriteRequest | undefined {
+  write(action: Action, more: readonly RequestOp[] = []): KvRequest | undefined {
     const writer = this.#writer;
     switch (action.kind) {
       case "put":
         return {
-          kind: CommandKind.put,
-          body: encodePutRequest(writer, putRequest(action.key, action.value)),
+          method: "put",
+          message: encodePutRequest(writer, putRequest(action.key, action.value)),
         };
       case "delete": {
         const request = { key: bytesOf(action.key), rangeEnd: emptyBytes, prevKv: true };
-        return { kind: CommandKind.deleteRange, body: encodeDeleteRangeRequest(writer, request) };
+        return { method: "deleteRange", message: encodeDeleteRangeRequest(writer, request) };
       }
       case "clear":
         return this.#txn([], [clearOp(this.#clearPrevKv), putOp(markerKey, action.value)], []);
@@ -69,7 +78,7 @@ export class Requests {
       }
       case "compact": {
         const request = { revision: action.revision, physical: false };
-        return { kind: CommandKind.compact, body: encodeCompactionRequest(writer, request) };
+        return { method: "compact", message: encodeCompactionRequest(writer, request) };
       }
       case "get":
       case "list":
@@ -82,9 +91,9 @@ export class Requests {
     compare: readonly Compare[],
     success: readonly RequestOp[],
     failure: readonly RequestOp[],
-  ): WriteRequest {
-    const body = encodeTxnRequest(this.#writer, { compare, success, failure });
-    return { kind: CommandKind.txn, body };
+  ): KvRequest {
+    const message = encodeTxnRequest(this.#writer, { compare, success, failure });
+    return { method: "txn", message };
   }
 }
 
@@ -105,13 +114,13 @@ export const listRequest = (revision = 0): RangeRequest =>
 export function rangeRequestOf(action: Action): RangeRequest {
   switch (action.kind) {
     case "get":
-      return rangeRequest(action.key);
+      return { ...rangeRequest(action.key), serializable: action.serializable };
     case "old":
       return isOldList(action)
         ? listRequest(action.revision)
         : rangeRequest(action.key, action.revision);
     default:
-      return listRequest();
+      return { ...listRequest(), serializable: action.kind === "list" && action.serializable };
   }
 }
 

@@ -1,6 +1,8 @@
 // Clients: each has one request at a time, at any member, and tries the next member when that fails.
+
 import type { MemberId } from "../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace } from "../base/errors.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 import { ActionGenerator } from "./actionGenerator.ts";
 import { Call, type CallParts } from "./call.ts";
 import type { CheckerSet } from "./checkerSet.ts";
@@ -47,10 +49,10 @@ export class Workload {
       this.#issue({ client, action, member, onEnd });
     });
     this.#callParts = {
+      world,
       checkers,
       requests: new Requests(world.config.features.clearPrevKv > 0),
-      features: world.config.features,
-      sites: world.sites,
+      writer: new Writer(),
       compacted: () => Math.max(this.#actions.compacted, this.#checkers.watches.compacted),
       onEnd: (call, state, error) => this.#onEnd(call, state, error),
     };
@@ -157,7 +159,7 @@ export class Workload {
     if (action.kind === "compact") this.#checkers.watches.onCompact(action.revision);
     if (trace.on)
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
-    const call = new Call(op, member, this.#callParts);
+    const call = new Call(op, member, this.#callParts, client <= prober);
     this.#open.set(call, (state, error) => onEnd(state, op, error));
     member.request((service) => call.begin(service));
     if (client > prober && random.oneIn(config.load.giveUp)) {

@@ -4,6 +4,7 @@
 import { type MemberId, Revision } from "../../base/brand.ts";
 import { equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
+import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Change } from "../../state/mvcc/state.ts";
 import { check, Violation } from "../violation.ts";
@@ -174,6 +175,10 @@ export function decodeRow(row: Uint8Array): { readonly key: string; readonly sta
   const kv = decodeKeyValue(row);
   if (kv instanceof Malformed)
     throw new Violation(name, `a row is not a valid key-value: ${kv.reason}`);
+  return keyAndStateOf(kv);
+}
+
+export function keyAndStateOf(kv: KeyValue): { readonly key: string; readonly state: KeyState } {
   const { createRevision: created, modRevision: modified, version } = kv;
   const value = toLatin1(kv.value);
   return { key: toLatin1(kv.key), state: { value, created, modified, version } };

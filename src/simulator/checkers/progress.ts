@@ -1,4 +1,7 @@
 // Liveness: once everything is healed, every request ends, every member serves, and all states agree.
+import { encodeCompactionRequest } from "../../protocol/proto/encodeRequests.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
 import type { SimCluster } from "../cluster.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
@@ -66,6 +69,28 @@ export function checkProgress(cluster: SimCluster): void {
       () => client.isComplete,
     );
   }
+  checkNothingIsHeld(cluster);
+}
+
+/** All requests have ended or were cancelled, so none may keep a revision from being compacted. */
+function checkNothingIsHeld(cluster: SimCluster): void {
+  const { members, checkers } = cluster;
+  const revision = checkers.history.latest;
+  const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
+  const ignored = { onOutcome: () => {}, onRejected: () => {} };
+  checkers.watches.onCompact(revision);
+  for (const member of members)
+    member.withService((service) => service.propose(CommandKind.compact, body, ignored));
+  waitFor(cluster, serveUs, "a compaction is not applied", () =>
+    members.every(({ applier }) => applier?.store.compactedRevision === revision),
+  );
+  for (const member of members) {
+    const describe = (): string => `a request that has ended holds a revision at m${member.id}`;
+    // The hold of a response would expire during the wait. That of a corruption check ends by itself.
+    check(member.applier?.store.expireHolds(0) === 0, name, describe);
+    waitFor(cluster, serveUs, describe, () => member.applier?.store.isCompactionHeld === false);
+  }
+  checkMembersBecomeIdle(cluster);
 }
 
 /** Runs until the workload's requests have ended and all members have applied the same entries. */

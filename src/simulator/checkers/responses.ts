@@ -6,10 +6,11 @@
 // is legal if each response matches the state at its position. It respects real time if no operation
 // precedes one that had returned before it was called. `floor` is stricter: it is the highest revision
 // that any member had applied at the call, even if no client had seen it.
-import type { RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
+import type { KeyValue } from "../../protocol/proto/kv.ts";
+import type { RangeResponse, TxnResponse } from "../../protocol/proto/responses.ts";
 import { describeOperation, type Guard, keysFrom, keysTo, type Operation } from "../operation.ts";
 import { check, Violation } from "../violation.ts";
-import { decodeRow, type History, type KeyState } from "./history.ts";
+import { type History, type KeyState, keyAndStateOf } from "./history.ts";
 import type { Writes } from "./writes.ts";
 
 const name = "responses";
@@ -35,7 +36,7 @@ export class ResponseChecker {
   }
 
   /** `row` is the key-value before a put or delete at `revision`. */
-  previous(op: Operation, key: string, row: Uint8Array | undefined, revision: number): void {
+  previous(op: Operation, key: string, row: KeyValue | undefined, revision: number): void {
     this.#checkRow(op, key, row, revision - 1);
   }
 
@@ -58,22 +59,24 @@ export class ResponseChecker {
   }
 
   /** The txn of a clear: a deletion of all keys, then the marker. */
-  cleared(op: Operation, markerKey: string, value: string, result: TxnOutcome): void {
-    this.put(op, markerKey, value, result.revision);
-    const [first] = result.results;
-    const count = first?.kind === "deleteRange" ? first.deleted : -1;
-    const before = this.#liveKeys(result.revision - 1).length;
+  cleared(op: Operation, markerKey: string, value: string, result: TxnResponse): void {
+    this.put(op, markerKey, value, result.header.revision);
+    const [first] = result.responses;
+    const count = first?.kind === "deleteRange" ? first.response.deleted : -1;
+    const before = this.#liveKeys(result.header.revision - 1).length;
     check(
-      count === before && this.#liveKeys(result.revision).length === 0,
+      count === before && this.#liveKeys(result.header.revision).length === 0,
       name,
-      () => `${describeOperation(op)} says it deleted ${count} of ${before} at ${result.revision}`,
+      () =>
+        `${describeOperation(op)} says it deleted ${count} of ${before} at ${result.header.revision}`,
     );
   }
 
   /** The previous key-values of a clear. */
-  clearedRows(op: Operation, { results: [first], revision }: TxnOutcome): void {
-    const rows = first?.kind === "deleteRange" ? first.prevRows : [];
-    const range = { kind: "range", revision, rows, count: rows.length, more: false } as const;
+  clearedRows(op: Operation, { responses: [first], header }: TxnResponse): void {
+    const { revision } = header;
+    const kvs = first?.kind === "deleteRange" ? first.response.prevKvs : [];
+    const range = { header, kvs, count: kvs.length, more: false };
     this.#rows(op, this.#liveKeys(revision - 1).sort(), range, revision - 1);
   }
 
@@ -81,9 +84,10 @@ export class ResponseChecker {
   swap(
     op: Operation,
     { key, guard, value }: { key: string; guard: Guard; value: string },
-    result: TxnOutcome,
+    result: TxnResponse,
   ): ReadonlyMap<string, string> | undefined {
-    const { revision, succeeded } = result;
+    const { succeeded } = result;
+    const { revision } = result.header;
     const before = this.#history.at(key, succeeded ? revision - 1 : revision);
     check(
       holds(guard, before) === succeeded,
@@ -94,27 +98,27 @@ export class ResponseChecker {
       this.put(op, key, value, revision);
       return undefined;
     }
-    const [first] = result.results;
+    const [first] = result.responses;
     if (first?.kind !== "range")
       throw new Violation(name, `${describeOperation(op)} reads nothing`);
     this.#checkFresh(op, revision);
-    return this.#rows(op, [key], first, revision);
+    return this.#rows(op, [key], first.response, revision);
   }
 
   /** A read of one key, or of all, linearizable unless `stale`. @returns values by key. */
   read(
     op: Operation,
-    result: RangeOutcome,
+    result: RangeResponse,
     options: { key: string | undefined; at: number; stale: boolean },
   ): ReadonlyMap<string, string> {
     const { key, at, stale } = options;
-    if (!stale) this.#checkFresh(op, result.revision);
+    if (!stale) this.#checkFresh(op, result.header.revision);
     check(
-      result.revision <= this.#history.latest,
+      result.header.revision <= this.#history.latest,
       name,
-      () => `${describeOperation(op)} returns a future revision, ${result.revision}`,
+      () => `${describeOperation(op)} returns a future revision, ${result.header.revision}`,
     );
-    const revision = at > 0 ? at : result.revision;
+    const revision = at > 0 ? at : result.header.revision;
     const keys = key === undefined ? this.#liveKeys(revision).sort() : [key];
     return this.#rows(op, keys, result, revision);
   }
@@ -135,19 +139,19 @@ export class ResponseChecker {
   #rows(
     op: Operation,
     keys: readonly string[],
-    result: RangeOutcome,
+    result: RangeResponse,
     revision: number,
   ): ReadonlyMap<string, string> {
     const liveKeys = keys.filter((key) => this.#history.at(key, revision) !== undefined);
     const seen = new Map<string, string>();
     check(
-      result.rows.length === liveKeys.length && result.count === liveKeys.length && !result.more,
+      result.kvs.length === liveKeys.length && result.count === liveKeys.length && !result.more,
       name,
       () =>
-        `${describeOperation(op)} finds ${result.rows.length} of ${liveKeys.length} at ${revision}`,
+        `${describeOperation(op)} finds ${result.kvs.length} of ${liveKeys.length} at ${revision}`,
     );
     for (const [i, key] of liveKeys.entries()) {
-      const value = this.#checkRow(op, key, result.rows[i], revision);
+      const value = this.#checkRow(op, key, result.kvs[i], revision);
       if (value !== undefined) seen.set(key, value);
     }
     return seen;
@@ -156,11 +160,11 @@ export class ResponseChecker {
   #checkRow(
     op: Operation,
     key: string,
-    row: Uint8Array | undefined,
+    row: KeyValue | undefined,
     revision: number,
   ): string | undefined {
     const want = this.#history.at(key, revision);
-    const found = row === undefined ? undefined : decodeRow(row);
+    const found = row === undefined ? undefined : keyAndStateOf(row);
     check(
       found === undefined
         ? want === undefined

@@ -1,7 +1,7 @@
 // A serializable read returns a consistent past state, and never goes back within an incarnation.
 
 import type { MemberId } from "../../base/brand.ts";
-import type { RangeOutcome } from "../../state/apply/outcome.ts";
+import type { RangeResponse } from "../../protocol/proto/responses.ts";
 import { describeOperation, type Operation } from "../operation.ts";
 import { check } from "../violation.ts";
 import type { ResponseChecker } from "./responses.ts";
@@ -34,15 +34,16 @@ export class Serializable {
   read(
     id: MemberId,
     op: Operation,
-    result: RangeOutcome,
+    result: RangeResponse,
     { revisionMin, key }: { readonly revisionMin: number; readonly key: string | undefined },
   ): void {
+    const { revision } = result.header;
     check(
-      result.revision >= revisionMin,
+      revision >= revisionMin,
       name,
-      () => `${describeOperation(op)}: m${id} goes back from ${revisionMin} to ${result.revision}`,
+      () => `${describeOperation(op)}: m${id} goes back from ${revisionMin} to ${revision}`,
     );
-    this.#revisionMin.set(id, Math.max(this.lastRevisionOf(id), result.revision));
+    this.#revisionMin.set(id, Math.max(this.lastRevisionOf(id), revision));
     this.#responses.read(op, result, { key, at: 0, stale: true });
   }
 }

@@ -33,6 +33,13 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: ``,
   },
   {
+    name: "a cancelled read keeps its revision",
+    trap,
+    file: "src/server/api/read.ts",
+    find: `      this.#longRead?.end();\n      this.call.fail(errCanceled)`,
+    replace: `      this.call.fail(errCanceled)`,
+  },
+  {
     name: "a read is forgotten when its rows have been fetched",
     trap,
     file: "src/member/turn/reads.ts",
