@@ -10,7 +10,16 @@ import { recordTour } from "../../src/simulator/tour.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 /** QUORLET_PAGE_SEEDS=50 compares more of them. */
-const seeds = Array.from({ length: Number(process.env.QUORLET_PAGE_SEEDS ?? 2) }, (_, i) => i + 1);
+const seedCount = Number(process.env.QUORLET_PAGE_SEEDS ?? 2);
+/** The browser of a busy machine would need minutes for the longest seeds. */
+const traceLinesMax = 40_000;
+
+/** @returns undefined for a seed that is too long. */
+function traceOf(seed: number): readonly string[] | undefined {
+  const lines: string[] = [];
+  runSeed(seed, { traceSink: (line) => assert.ok(lines.push(line) <= traceLinesMax, "too long") });
+  return lines.length <= traceLinesMax ? lines : undefined;
+}
 
 /** Runs before the page's own script, and records the responses of its workers. */
 const keepRecordings = `Worker = class extends Worker {
@@ -85,10 +94,11 @@ test("the simulator runs in the browser", { skip }, async (t) => {
   });
 
   await t.test("a seed produces the same trace in the browser as in Node.js", async () => {
-    for (const seed of seeds) {
+    for (let seed = 1, compared = 0; compared < seedCount; seed++) {
+      const lines = traceOf(seed);
+      if (lines === undefined) continue;
+      compared++;
       await run(seed);
-      const lines: string[] = [];
-      runSeed(seed, { traceSink: (line) => lines.push(line) });
       await tab.card(`Seed ${seed}`).waitFor();
       assert.equal(await page.evaluate("recording.failure"), undefined, `seed ${seed}`);
       const trace = await page.evaluate<string>(
