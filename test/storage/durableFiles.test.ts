@@ -1,0 +1,178 @@
+// Every file that Quorlet promises to keep has a durable name and durable contents before anything
+// depends on it.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { DirectoryDestination } from "../../src/backup/destination/directory.ts";
+import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { Cluster } from "../../src/quorlet.ts";
+import { defragmentDataDir } from "../../src/restore/defragment.ts";
+import { hashOf, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
+import { appendRenewals, writeTrust } from "../../src/server/enrollment/trustFiles.ts";
+import { type CertificateRecord, emptyTrust } from "../../src/server/enrollment/trustState.ts";
+import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
+import { claimDataDir } from "../../src/storage/directory/claim.ts";
+import { recordForced } from "../../src/storage/directory/forcedFile.ts";
+import { LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
+import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
+import { syncFile } from "../../src/storage/syncDirectory.ts";
+import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
+import { quorlet, TestBackup } from "../backup/support.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { etcdFileOf, writeWithSum } from "../restore/etcdFileOf.ts";
+import { trackUnsynced } from "../support/unsynced.ts";
+import { backendOptions, finished, numbered, onEachEngine, submit } from "./storeFixture.ts";
+
+const id = MemberId(1n);
+const marker = { clusterId: 0xabcn, members: [{ name: "m1", id }] };
+
+test("the model reports unsynced names and contents, and a rename before the sync", (t) => {
+  const root = tempDir();
+  const unsynced = trackUnsynced(t, root);
+  fs.writeFileSync(join(root, "a"), "first");
+  syncFile(join(root, "a"));
+  assert.deepEqual(unsynced(), ["name of a"]);
+  fs.appendFileSync(join(root, "a"), "second");
+  assert.deepEqual(unsynced(), ["name of a", "contents of a"]);
+  fs.renameSync(join(root, "a"), join(root, "b"));
+  syncFile(join(root, "b"));
+  assert.deepEqual(unsynced(), ["name of b", "contents of a when b appeared"]);
+});
+
+for (const layout of ["flat", "nested"] as const) {
+  test(`a ${layout} data directory is durable with its parents, members and log directories`, async (t) => {
+    const root = tempDir();
+    // The marker must never list a member whose directory could be lost.
+    const unsynced = trackUnsynced(t, root, (published) => {
+      if (published.endsWith("quorlet.json")) assert.doesNotMatch(unsynced().join(), /member-/);
+    });
+    fs.mkdirSync(join(root, "existing"));
+    assert.deepEqual(unsynced(), ["name of existing"]);
+    const claimed = await claimDataDir(join(root, "existing/new/data"), marker, { layout });
+    t.after(() => claimed.release());
+    assert.deepEqual(unsynced(), []);
+    await claimed.addToMarker({ name: "m2", id: MemberId(2n) });
+    assert.deepEqual(unsynced(), []);
+    const boot = await claimed.boot(id, { logDirectory: join(root, "disk1/wal") });
+    assert.deepEqual(unsynced(), []);
+    fs.writeFileSync(join(boot.logDirectory, "segment"), "renamed by a killed process");
+    syncFile(join(boot.logDirectory, "segment"));
+    new FsLogDisk(boot.logDirectory);
+    assert.deepEqual(unsynced(), []);
+    await boot.markStarted();
+    await claimed.boot(id, { logDirectory: join(root, "disk2/wal") });
+    assert.deepEqual(unsynced(), []);
+  });
+}
+
+onEachEngine(
+  "a store, a received snapshot and a defragmented store are durable",
+  async (engine, t) => {
+    const root = tempDir();
+    const unsynced = trackUnsynced(t, root);
+    const backend = openLmdbBackend(backendOptions(join(root, "store"), { engine }));
+    t.after(() => backend.close());
+    await submit(backend.engine, { puts: numbered(0, 10, 100) });
+    assert.deepEqual(unsynced(), []);
+    for (const swap of ["commit", "replace"] as const) {
+      const incoming = backend.begin();
+      await finished((done) => incoming.add(numbered(0, 20, 100), done));
+      await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(2) }, done));
+      assert.deepEqual(unsynced(), []);
+      await finished((done) => incoming[swap](done));
+      assert.deepEqual(unsynced(), []);
+      await submit(backend.engine, { puts: numbered(20, 30, 100) });
+      assert.deepEqual(unsynced(), []);
+    }
+  },
+);
+
+test("a restored and a defragmented data directory are durable", async (t) => {
+  const [root, file] = [tempDir(), join(tempDir(), "backup")];
+  writeWithSum(file, etcdFileOf({ key: [] }));
+  const unsynced = trackUnsynced(t, root);
+  const dataDir = join(root, "a/b/data");
+  const args = ["snapshot", "restore", file, "--data-dir", dataDir, "--wal-dir", `${root}/c/wal`];
+  await ownCtl({ tool: "etcdctl", args });
+  assert.deepEqual(unsynced(), []);
+  assert.equal((await defragmentDataDir(dataDir, () => {})).length, 1);
+  assert.deepEqual(unsynced(), []);
+});
+
+const credentials = (n: number): Credentials => ({ ca: `a${n}`, cert: `c${n}`, key: `k${n}` });
+const renewal = { serial: "01" } as CertificateRecord;
+const token = { hash: hashOf("secret"), expiresMs: Number.MAX_SAFE_INTEGER, revoked: false };
+
+/** Each step must be durable when it returns. */
+const writers: Readonly<Record<string, readonly ((directory: string) => unknown)[]>> = {
+  "the log IDs of peers": [1, 2].map((n) => (at) => new LogIdsFile(at).set(id, n)),
+  "the record of a forced start": [(at) => recordForced(at, true)],
+  "the trust state and its journal": [
+    (at) => writeTrust(join(at, "trust.json"), emptyTrust),
+    (at) => appendRenewals(join(at, "trust.json"), [renewal]),
+    (at) => appendRenewals(join(at, "trust.json"), [renewal]),
+    (at) => writeTrust(join(at, "trust.json"), emptyTrust),
+  ],
+  "join tokens and their revocations": [false, true].map(
+    (revoked) => (at) => new TokenStore(join(at, "tokens.json")).merge([{ ...token, revoked }]),
+  ),
+  "new and renewed credentials": [
+    (at) => new CredentialFiles(join(at, "app")).write(credentials(1)),
+    (at) => new CredentialFiles(join(at, "app")).replace(credentials(2)),
+    (at) => new CredentialFiles(join(at, "app")).replace(credentials(3)),
+  ],
+};
+
+for (const [name, steps] of Object.entries(writers)) {
+  test(`a power cut cannot lose ${name}`, async (t) => {
+    const root = tempDir();
+    const unsynced = trackUnsynced(t, root);
+    for (const step of steps) {
+      await step(root);
+      assert.notDeepEqual(fs.readdirSync(root), []);
+      assert.deepEqual(unsynced(), []);
+    }
+  });
+}
+
+test("credentials that are overwritten in place, as on Windows, are durable", async (t) => {
+  const files = new CredentialFiles(tempDir());
+  const unsynced = trackUnsynced(t, files.path);
+  await files.write(credentials(1));
+  const { platform } = process;
+  Object.defineProperty(process, "platform", { value: "win32" });
+  const replaced = files.replace(credentials(2));
+  Object.defineProperty(process, "platform", { value: platform });
+  await replaced;
+  assert.deepEqual([files.wasRenewed, files.read(), unsynced()], [false, credentials(2), []]);
+});
+
+test("the objects of a backup directory are durable", async (t) => {
+  const root = tempDir();
+  const unsynced = trackUnsynced(t, root);
+  const destination = await DirectoryDestination.open(join(root, "new/backup"), true);
+  assert.ok(await destination.create("object", [Buffer.from("first"), Buffer.from("second")]));
+  assert.deepEqual(unsynced(), []);
+});
+
+test("the files of snapshot save and backup restore are durable", async (t) => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const backup = new TestBackup();
+  await using running = backup.start(cluster.endpoints);
+  await backup.caughtUp();
+  await running.stop();
+  const root = dirname(backup.out);
+  const unsynced = trackUnsynced(t, root);
+  await backup.restoredKeys();
+  assert.deepEqual(unsynced(), []);
+  const saved = await quorlet(
+    "snapshot",
+    "save",
+    join(root, "saved.db"),
+    `--endpoints=${cluster.endpoints}`,
+  );
+  assert.equal(saved.code, 0, saved.stderr);
+  assert.deepEqual(unsynced(), []);
+});
