@@ -178,3 +178,13 @@ test("an oversized precomputed compare result is omitted", () => {
   assert.ok(cut.body.length < 100);
   assert.match(show(machine.do(cut)), /else/);
 });
+
+test("a change in the revision after the compare results counts, however many changes follow", () => {
+  const machine = fill(new Machine(), "k", 3);
+  const compares = [{ failed: [], isComplete: true }];
+  const proposed = checked(guardedPut, { revision: machine.applier.revision, compares });
+  machine.do(command.put("k1", "2"));
+  assert.match(show(machine.do(proposed)), /else/, "found in the history");
+  fill(machine, "x", changedRowsMax + 1);
+  assert.match(show(machine.do(proposed)), /else/, "found in the index");
+});
