@@ -43,7 +43,7 @@ export class Index {
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
-  readonly #runs = new NumberRuns();
+  readonly #runs = new NumberRuns((slot, address) => this.#table.setHistory(slot, address));
   /**
    * Long deletions that are not entered completely. The table still contains the previous state of
    * their slots.
@@ -105,7 +105,7 @@ export class Index {
     const isNew = table.main(slot) === 0;
     if (!isNew) {
       this.#settle(slot);
-      this.#histories.beforePut(slot, sub);
+      this.#histories.beforePut(slot);
       if (table.version(slot) === 0) {
         this.#sorted.noteDead(slot, -1);
         this.deletedKeyBytes -= this.#bytesOf(slot);
@@ -329,7 +329,7 @@ export class Index {
   restorePut(slot: number, { main, sub, created, version }: Put): void {
     const table = this.#table;
     if (table.main(slot) > 0) {
-      this.#histories.beforePut(slot, sub);
+      this.#histories.beforePut(slot);
       if (table.version(slot) === 0) this.deletedKeyBytes -= this.#bytesOf(slot);
     }
     table.setChange(slot, main, sub);

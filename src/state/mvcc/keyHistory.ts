@@ -7,15 +7,16 @@
 // The last change is in the key's record; most keys have no other. The earlier ones are a run of
 // plain numbers, so millions of deleted keys give the garbage collector nothing to do:
 //
-//   run:        | count | shape | change | change | ...  free  ... | generation | generation |
-//   change:     | main | sub |                                 without `sub` while all are 0
+//   run:        | head | change | change | ...  free  ... | generation | generation |
+//   head:       | slot | count | shape | last sub |            32 bits each
+//   change:     | main | sub |                                 without `sub` while all but the last are 0
 //   generation: | position of its tombstone | created | last version |      the oldest is last
 //
 // The record describes the last generation, also after its tombstone. Deleting keys is the remedy for
 // a full index, so a long run always has space for the change that a deletion moves into it.
 import { Revision } from "../../base/brand.ts";
 import type { KeyTable } from "./keyTable.ts";
-import { type NumberRuns, placeOf, runBitsMin } from "./numberRuns.ts";
+import { loopPlacesMax, type NumberRuns, placeOf, runPlacesMin } from "./numberRuns.ts";
 
 /** The version of a key that is visible at some revision. */
 export interface KeyVersion {
@@ -36,15 +37,13 @@ export type VisitChange = (main: number, sub: number, version: number) => boolea
 /** The numbers of each change. */
 const Width = { mains: 1, subs: 2 } as const;
 /** `shape` is twice the number of generations, plus 1 if the changes have subs. */
-const Head = { count: 0, shape: 1 } as const;
+const Head = { count: 1, shape: 2, lastSub: 3 } as const;
 const headPlaces = 2;
 const Generation = { tombstone: 0, created: 1, lastVersion: 2 } as const;
 const generationPlaces = 3;
 /** From this many changes on, a run is long. */
 const longCountMin = 8;
 const noRun = 0;
-/** Below this length, a loop is faster than creating a view and calling the runtime. */
-const loopPlacesMax = 64;
 
 export class KeyHistories {
   readonly #table: KeyTable;
@@ -55,7 +54,11 @@ export class KeyHistories {
   #width: number = Width.mains;
   #generationCount = 0;
   #page: Float64Array = new Float64Array(0);
+  #words: Int32Array = new Int32Array(0);
+  /** The places of the first change, and after the run. */
   #from = 0;
+  #end = 0;
+  #lastSub = 0;
 
   constructor(table: KeyTable, runs: NumberRuns) {
     this.#runs = runs;
@@ -63,10 +66,10 @@ export class KeyHistories {
   }
 
   /** Keeps the last change of a key. Call it before a put overwrites the record. */
-  beforePut(slot: number, sub: number): void {
+  beforePut(slot: number): void {
     this.#open(slot);
     const isLong = this.#count + 1 >= longCountMin;
-    this.#remember(isLong ? 1 : 0, isLong && sub > 0);
+    this.#remember(isLong ? 1 : 0, this.#table.sub(slot) > 0);
   }
 
   beforeTombstone(slot: number): void {
@@ -145,49 +148,51 @@ export class KeyHistories {
 
   /**
    * Moves the record's change to the run.
-   * @param spareCount further changes for which the run must have space, and whether they need subs.
+   * @param spareCount further changes for which the run must have space.
+   * @param needsSubs widens the run now, so that a deletion does not have to.
    */
   #remember(spareCount: number, needsSubs: boolean): void {
     const [table, slot, count] = [this.#table, this.#slot, this.#count];
-    const width = needsSubs || table.sub(slot) > 0 ? Width.subs : this.#width;
+    const width = needsSubs || this.#lastSub > 0 ? Width.subs : this.#width;
     const isTombstone = table.version(slot) === 0;
     const places = (count + 1 + spareCount) * width + (isTombstone ? generationPlaces : 0);
-    const usedPlaces = headPlaces + places + generationPlaces * this.#generationCount;
-    if (
-      count === 0 ||
-      width > this.#width ||
-      usedPlaces > this.#runs.placesOf(table.history(slot))
-    ) {
+    const usedEnd = this.#from + places + generationPlaces * this.#generationCount;
+    if (count === 0 || width > this.#width || usedEnd > this.#end) {
       this.#move(0, width, places);
       this.#open(slot);
     }
     const page = this.#page;
-    const head = this.#from - headPlaces;
+    const head = 2 * (this.#from - headPlaces);
     this.#copy(count, page, this.#from + count * width, width);
-    page[head + Head.count] = count + 1;
+    this.#words[head + Head.count] = count + 1;
+    this.#words[head + Head.lastSub] = table.sub(slot);
     if (!isTombstone) return;
     const at = this.#generationAt(this.#generationCount);
     page[at + Generation.tombstone] = count;
     page[at + Generation.created] = table.created(slot);
     page[at + Generation.lastVersion] = table.lastVersion(slot);
-    page[head + Head.shape] = shapeOf(this.#generationCount + 1, width);
+    this.#words[head + Head.shape] = shapeOf(this.#generationCount + 1, width);
   }
 
   #open(slot: number): void {
     const address = this.#table.history(slot);
     this.#slot = slot;
     if (address === noRun) {
-      this.#count = this.#generationCount = 0;
+      this.#count = this.#generationCount = this.#lastSub = 0;
       this.#width = Width.mains;
       return;
     }
-    const place = placeOf(address);
-    this.#page = this.#runs.page(address);
-    this.#count = (this.#page[place + Head.count] ?? 0) | 0;
-    const shape = (this.#page[place + Head.shape] ?? 0) | 0;
+    const page = this.#runs.page(address);
+    const place = placeOf(page, address);
+    this.#page = page.numbers;
+    this.#words = page.words;
+    this.#count = page.words[2 * place + Head.count] ?? 0;
+    this.#lastSub = (page.words[2 * place + Head.lastSub] ?? 0) >>> 0;
+    const shape = page.words[2 * place + Head.shape] ?? 0;
     this.#width = 1 + (shape & 1);
     this.#generationCount = shape >>> 1;
     this.#from = place + headPlaces;
+    this.#end = place + page.runPlaces;
   }
 
   /**
@@ -197,20 +202,22 @@ export class KeyHistories {
   #move(from: number, width: number, places: number): void {
     const firstGeneration = this.#generationOf(from);
     const generationCount = this.#generationCount - firstGeneration;
-    const bits = bitsOf(headPlaces + places + generationPlaces * generationCount);
-    const address = this.#runs.take(bits);
-    const page = this.#runs.page(address);
-    const place = placeOf(address);
+    const runPlaces = runPlacesOf(headPlaces + places + generationPlaces * generationCount);
+    const address = this.#runs.take(runPlaces, this.#slot);
+    const target = this.#runs.page(address);
+    const { numbers: page, words } = target;
+    const place = placeOf(target, address);
     const count = this.#count - from;
-    page[place + Head.count] = count;
-    page[place + Head.shape] = shapeOf(generationCount, width);
+    words[2 * place + Head.count] = count;
+    words[2 * place + Head.shape] = shapeOf(generationCount, width);
+    words[2 * place + Head.lastSub] = this.#lastSub;
     const start = place + headPlaces;
     if (width === this.#width && count * width > loopPlacesMax) {
       const first = this.#from + from * width;
       page.set(this.#page.subarray(first, first + count * width), start);
     } else for (let i = 0; i < count; i++) this.#copy(from + i, page, start + i * width, width);
     for (let i = 0; i < generationCount; i++) {
-      const at = place + (1 << bits) - generationPlaces * (i + 1);
+      const at = place + runPlaces - generationPlaces * (i + 1);
       const field = (offset: number): number => this.#generationField(firstGeneration + i, offset);
       page[at + Generation.tombstone] = field(Generation.tombstone) - from;
       page[at + Generation.created] = field(Generation.created);
@@ -220,8 +227,10 @@ export class KeyHistories {
   }
 
   #replaceRun(address: number): void {
-    if (this.#count > 0) this.#runs.free(this.#table.history(this.#slot));
+    const oldAddress = this.#table.history(this.#slot);
+    // In this order, because freeing the old run may move the new one.
     this.#table.setHistory(this.#slot, address);
+    if (oldAddress !== noRun) this.#runs.free(oldAddress);
   }
 
   #copy(position: number, target: Float64Array, at: number, width: number): void {
@@ -259,6 +268,7 @@ export class KeyHistories {
 
   #sub(position: number): number {
     if (position === this.#count) return this.#table.sub(this.#slot);
+    if (position === this.#count - 1) return this.#lastSub;
     return this.#width === Width.mains ? 0 : (this.#page[this.#from + 2 * position + 1] ?? 0);
   }
 
@@ -299,12 +309,18 @@ export class KeyHistories {
   }
 
   #generationAt(generation: number): number {
-    const end = this.#from - headPlaces + this.#runs.placesOf(this.#table.history(this.#slot));
-    return end - generationPlaces * (generation + 1);
+    return this.#end - generationPlaces * (generation + 1);
   }
 }
 
 const shapeOf = (generationCount: number, width: number): number => 2 * generationCount + width - 1;
 
-/** Size of the run for this many numbers. */
-const bitsOf = (places: number): number => Math.max(runBitsMin, 32 - Math.clz32(places - 1));
+/**
+ * Size of the run for this many numbers: a power of two, or one change more, so that the space for a
+ * deletion never doubles a long run.
+ */
+function runPlacesOf(places: number): number {
+  const power = Math.max(runPlacesMin, 1 << (32 - Math.clz32(places - 1)));
+  const extended = power / 2 + Width.subs;
+  return power / 2 > longCountMin && places <= extended ? extended : power;
+}

@@ -1,110 +1,133 @@
-// Storage for growing lists of numbers, in pages of plain numbers. The garbage collector need not
-// visit them, and a growing list leaves no garbage. A run has space for a power of two of numbers.
-// All runs of a page have the same size, and a page is released with its last run.
+// Storage for growing lists of numbers, in pages of plain numbers that the garbage collector need not
+// visit. All runs of a page have the same size. The last run of a size moves into the place of one that
+// is freed, so only the last pages of each size have free space, in whatever order the lists grow.
 //
-//   address, 31 bits, never 0: | number of the page | place in it, in units of the shortest run |
+//   address, 31 bits, never 0: | number of the page | number of the run in it |
+//
+// The first 32-bit word of a run holds the number of its owner.
 
 import { assert, unreachable } from "../../base/assert.ts";
 
 /** Runs have space for at least 4 numbers. */
-export const runBitsMin = 2;
-/** A page has 16 KiB; a longer run has a page of its own. */
-const pageBits = 11;
-const unitBits = pageBits - runBitsMin;
-const pagesMax = 2 ** (31 - unitBits);
-const noPlace = -1;
-const none = new Float64Array(0);
+export const runPlacesMin = 4;
+const runBits = 9;
+const runMask = (1 << runBits) - 1;
+/** A page has up to 16 KiB; a longer run has a page of its own. */
+const pagePlaces = runPlacesMin << runBits;
+const pagesMax = 2 ** (31 - runBits);
+/** A size keeps this much free space, so that lists that come and go allocate nothing. */
+const freePagesMax = 1.5;
+/** Below this length, a loop is faster than creating a view and calling the runtime. */
+export const loopPlacesMax = 64;
 
-interface PageUse {
-  readonly number: number;
-  readonly bits: number;
-  /** Number of runs in use. */
-  usedRunCount: number;
-  /** Place of the first free run; each free run starts with the place of the next. */
-  firstFreeRun: number;
-  /** Position among the open pages of its size, while it has a free run. */
-  openListIndex: number;
+export interface RunPage {
+  readonly numbers: Float64Array;
+  /** The same memory, with two words for each place. */
+  readonly words: Int32Array;
+  readonly runPlaces: number;
 }
+
+/** The runs of one size. They fill its pages in order. */
+interface SizeClass {
+  readonly runsPerPage: number;
+  readonly pageNumbers: number[];
+  runCount: number;
+}
+
+/** Receives the new address of a run. */
+type OnMoved = (owner: number, address: number) => void;
 
 export class NumberRuns {
   /** The size of all pages, and of the runs in use. */
   allocatedBytes = 0;
   usedBytes = 0;
-  readonly #pages: Float64Array[] = [none];
-  readonly #pageUsage: (PageUse | undefined)[] = [undefined];
-  /** Pages with a free run, by the size of their runs. */
-  readonly #pagesWithFreeRuns: PageUse[][] = [];
+  readonly #onMoved: OnMoved;
+  readonly #pages: (RunPage | undefined)[] = [undefined];
+  readonly #sizeClasses = new Map<number, SizeClass>();
   readonly #freedPages: number[] = [];
 
-  /** @returns the address of 2^bits places with undefined content. */
-  take(bits: number): number {
-    const use = this.#openOf(bits).at(-1) ?? this.#addPage(bits);
-    const address = (use.number << unitBits) | (use.firstFreeRun >>> runBitsMin);
-    use.firstFreeRun = (this.page(address)[use.firstFreeRun] ?? noPlace) | 0;
-    use.usedRunCount++;
-    this.usedBytes += runBytes(bits);
-    if (use.firstFreeRun === noPlace) this.#close(use);
+  constructor(onMoved: OnMoved) {
+    this.#onMoved = onMoved;
+  }
+
+  /**
+   * @param places each distinct size needs its own pages, so use few.
+   * @returns the address of a run with undefined content.
+   */
+  take(places: number, owner: number): number {
+    const address =
+      places > pagePlaces ? this.#addPage(places, 1) << runBits : this.#append(places);
+    const page = this.page(address);
+    page.words[2 * placeOf(page, address)] = owner;
+    this.usedBytes += Float64Array.BYTES_PER_ELEMENT * places;
     return address;
   }
 
-  /** Frees a run that is no longer read. */
+  /** Frees a run that is no longer read. Any other run may move. */
   free(address: number): void {
-    const use = this.#pageUsage[address >>> unitBits] ?? unreachable("a run is freed once");
-    const open = this.#openOf(use.bits);
-    if (use.firstFreeRun === noPlace) use.openListIndex = open.push(use) - 1;
-    this.page(address)[placeOf(address)] = use.firstFreeRun;
-    use.firstFreeRun = placeOf(address);
-    use.usedRunCount--;
-    this.usedBytes -= runBytes(use.bits);
-    // One empty page stays, so that a list that comes and goes allocates nothing.
-    if (use.usedRunCount > 0 || (open.length === 1 && use.bits <= pageBits)) return;
-    this.#close(use);
-    this.allocatedBytes -= this.page(address).byteLength;
-    this.#pages[use.number] = none;
-    this.#pageUsage[use.number] = undefined;
-    this.#freedPages.push(use.number);
+    const { runPlaces } = this.page(address);
+    this.usedBytes -= Float64Array.BYTES_PER_ELEMENT * runPlaces;
+    if (runPlaces > pagePlaces) {
+      this.#releasePage(address >>> runBits);
+      return;
+    }
+    const size = this.#sizeClassOf(runPlaces);
+    const last = addressAt(size, --size.runCount);
+    if (last !== address) this.#move(last, address);
+    if (size.pageNumbers.length - size.runCount / size.runsPerPage > freePagesMax)
+      this.#releasePage(size.pageNumbers.pop() ?? 0);
   }
 
-  /** The page that contains a run, starting at `placeOf`; valid until the run is freed. */
-  page(address: number): Float64Array {
-    return this.#pages[address >>> unitBits] ?? none;
+  /** The page that contains a run, starting at `placeOf`; valid until any run is freed. */
+  page(address: number): RunPage {
+    return this.#pages[address >>> runBits] ?? unreachable("a run has a page");
   }
 
-  /** The number of places in a run. */
-  placesOf(address: number): number {
-    return 1 << (this.#pageUsage[address >>> unitBits]?.bits ?? 0);
+  #append(places: number): number {
+    const size = this.#sizeClassOf(places);
+    if (size.runCount === size.pageNumbers.length * size.runsPerPage)
+      size.pageNumbers.push(this.#addPage(places, size.runsPerPage));
+    return addressAt(size, size.runCount++);
   }
 
-  #openOf(bits: number): PageUse[] {
-    this.#pagesWithFreeRuns[bits] ??= [];
-    return this.#pagesWithFreeRuns[bits];
+  #move(address: number, newAddress: number): void {
+    const source = this.page(address);
+    const target = this.page(newAddress);
+    const from = 2 * placeOf(source, address);
+    const to = 2 * placeOf(target, newAddress);
+    const length = 2 * source.runPlaces;
+    if (length > loopPlacesMax) target.words.set(source.words.subarray(from, from + length), to);
+    else for (let i = 0; i < length; i++) target.words[to + i] = source.words[from + i] ?? 0;
+    this.#onMoved(target.words[to] ?? 0, newAddress);
   }
 
-  #close(use: PageUse): void {
-    const open = this.#openOf(use.bits);
-    const last = open.pop();
-    if (last === undefined || last === use) return;
-    open[use.openListIndex] = last;
-    last.openListIndex = use.openListIndex;
+  #sizeClassOf(places: number): SizeClass {
+    let size = this.#sizeClasses.get(places);
+    if (size === undefined) {
+      size = { runsPerPage: Math.floor(pagePlaces / places), pageNumbers: [], runCount: 0 };
+      this.#sizeClasses.set(places, size);
+    }
+    return size;
   }
 
-  #addPage(bits: number): PageUse {
+  #addPage(runPlaces: number, runCount: number): number {
     const number = this.#freedPages.pop() ?? this.#pages.length;
     assert(number < pagesMax, "the histories fit into memory");
-    const page = new Float64Array(2 ** Math.max(bits, pageBits));
-    const places = 2 ** bits;
-    for (let place = 0; place < page.length; place += places) page[place] = place + places;
-    page[page.length - places] = noPlace;
-    const open = this.#openOf(bits);
-    const use = { number, bits, usedRunCount: 0, firstFreeRun: 0, openListIndex: open.length };
-    open.push(use);
-    this.allocatedBytes += page.byteLength;
-    this.#pages[number] = page;
-    this.#pageUsage[number] = use;
-    return use;
+    const numbers = new Float64Array(runPlaces * runCount);
+    this.#pages[number] = { numbers, words: new Int32Array(numbers.buffer), runPlaces };
+    this.allocatedBytes += numbers.byteLength;
+    return number;
+  }
+
+  #releasePage(number: number): void {
+    this.allocatedBytes -= this.page(number << runBits).numbers.byteLength;
+    this.#pages[number] = undefined;
+    this.#freedPages.push(number);
   }
 }
 
-const runBytes = (bits: number): number => Float64Array.BYTES_PER_ELEMENT << bits;
+const addressAt = ({ pageNumbers, runsPerPage }: SizeClass, position: number): number =>
+  ((pageNumbers[Math.floor(position / runsPerPage)] ?? 0) << runBits) | (position % runsPerPage);
 
-export const placeOf = (address: number): number => (address & ((1 << unitBits) - 1)) << runBitsMin;
+export const placeOf = (page: RunPage, address: number): number =>
+  (address & runMask) * page.runPlaces;

@@ -202,3 +202,25 @@ test("a long history keeps its versions through sub revisions, deletion and comp
   index.compact(first + 20_001);
   assert.deepEqual(seen(index, first + 20_500), [first + 20_001, first + 20_500, 0, 500]);
 });
+
+test("the space for a deletion adds at most 16 bytes to a history", () => {
+  for (const [sub, lastSub] of [
+    [0, 0],
+    [0, 1],
+    [1, 1],
+  ] as const) {
+    for (let count = 2; count < 140; count++) {
+      const index = keyIndexOf(put(1, sub));
+      const keyBytes = index.bytes;
+      for (let main = 2; main <= count; main++) index.put(main, main === count ? lastSub : sub);
+      const neededBytes = 16 + 8 * (1 + sub) * (count - 1);
+      assert.ok(
+        index.bytes - keyBytes <= 2 ** Math.ceil(Math.log2(neededBytes)) + 16,
+        `${count} puts`,
+      );
+      index.tombstone(count + 1, 0);
+      index.put(count + 2, 0);
+      assert.deepEqual(seen(index, count), [1, count, lastSub, count]);
+    }
+  }
+});
