@@ -51,6 +51,8 @@ export interface ReadCompletion extends Requester {
   readonly isScan?: boolean;
   /** The next part of a streamed response. It holds memory and a revision, so it does not wait for new reads. */
   readonly isPart?: boolean;
+  /** It reads the compares or the response of a write, so it does not wait for the queued lists. */
+  readonly isWrite?: boolean;
   /** Wait for a leader up to the usual timeout, even if none can be elected at the moment. */
   readonly waitsForLeader?: boolean;
   onRejected(error: EtcdError): void;

@@ -1,6 +1,8 @@
 // A queue of reads that take several steps. They run one after the other, so that at most one holds
-// partial results, and clients take turns by the number of keys that their reads visit.
+// partial results, and clients take turns by the number of keys that their reads visit. Those that belong
+// to writes alternate with the others.
 import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
+import { defaultReadBounds } from "../../state/apply/readBounds.ts";
 import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 
@@ -15,12 +17,18 @@ const costOf = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
 
 export const isModerate = (read: ReadCompletion): boolean => costOf(read) <= moderateKeysMax;
 
+/** Whether a write has few enough keys to be answered at once, and only its bytes or the disk prevented that. */
+export const isShortWrite = (read: ReadCompletion): boolean =>
+  read.isWrite === true && costOf(read) <= defaultReadBounds.singleStepKeysMax;
+
 export class LongReads {
   readonly #waiting = new FairQueue<ReadCompletion>(quantumKeys, costOf);
+  readonly #waitingWrites = new FairQueue<ReadCompletion>(quantumKeys, costOf);
+  #wasWrite = false;
   #running: ReadCompletion | undefined;
 
   get isEmpty(): boolean {
-    return this.#running === undefined && this.#waiting.length === 0;
+    return this.#running === undefined && this.#waiting.length + this.#waitingWrites.length === 0;
   }
 
   /** The read that has started and not finished. */
@@ -29,11 +37,11 @@ export class LongReads {
   }
 
   backlogs(): readonly ClientBacklog[] {
-    return this.#waiting.backlogs();
+    return [...this.#waiting.backlogs(), ...this.#waitingWrites.backlogs()];
   }
 
   add(read: ReadCompletion): void {
-    this.#waiting.push(clientOf(read), read);
+    (read.isWrite === true ? this.#waitingWrites : this.#waiting).push(clientOf(read), read);
   }
 
   /**
@@ -42,7 +50,7 @@ export class LongReads {
    */
   step(step: (read: ReadCompletion) => boolean): void {
     for (;;) {
-      const read = this.#running ?? this.#waiting.shift();
+      const read = this.#running ?? this.#next();
       if (read === undefined) return;
       const isAbandoned = read.call?.cancelled === true;
       this.#running = step(read) ? read : undefined;
@@ -53,6 +61,17 @@ export class LongReads {
   removeAll(): readonly ReadCompletion[] {
     const running = this.#running === undefined ? [] : [this.#running];
     this.#running = undefined;
-    return running.concat(this.#waiting.removeWhile(() => true));
+    return running.concat(
+      this.#waiting.removeWhile(() => true),
+      this.#waitingWrites.removeWhile(() => true),
+    );
+  }
+
+  #next(): ReadCompletion | undefined {
+    const read = this.#wasWrite
+      ? (this.#waiting.shift() ?? this.#waitingWrites.shift())
+      : (this.#waitingWrites.shift() ?? this.#waiting.shift());
+    this.#wasWrite = read?.isWrite === true;
+    return read;
   }
 }

@@ -11,7 +11,7 @@ import { clientOf } from "../requester.ts";
 import type { RowFetches } from "../rowFetches.ts";
 import { Scans } from "../scans.ts";
 import type { ReadCompletion } from "../service.ts";
-import { isModerate, LongReads } from "./longReads.ts";
+import { isModerate, isShortWrite, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
 
 /** What each connection may add per tick beyond the limit of reads, up to half of the limit in all. */
@@ -59,10 +59,11 @@ export class Reads {
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
   readonly #ready: ReadyReads;
+  readonly #shortWrites = new LongReads();
   readonly #parts = new LongReads();
   readonly #moderateReads = new LongReads();
   readonly #largeReads = new LongReads();
-  readonly #longQueues = [this.#parts, this.#moderateReads, this.#largeReads];
+  readonly #longQueues = [this.#shortWrites, this.#parts, this.#moderateReads, this.#largeReads];
   /** Reads that wait for rows and are in no queue. */
   readonly #fetching = new Set<ReadCompletion>();
   /** Reads that wait for rows and keep their place, because they have partial results. */
@@ -114,6 +115,7 @@ export class Reads {
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
     return !(
+      this.#shortWrites.isEmpty &&
       this.#parts.isEmpty &&
       this.#moderateReads.isEmpty &&
       this.#largeReads.isEmpty &&
@@ -195,6 +197,7 @@ export class Reads {
   /** Continues the reads that take several steps, one after the other. */
   *serveLong(hasTime: () => boolean = () => false): Task {
     while (this.hasLong) {
+      this.#stepShortWrites(hasTime);
       this.#stepRepeatedly(this.#parts, hasTime);
       this.#stepRepeatedly(this.#moderateReads, hasTime);
       this.#stepLong(this.#largeReads);
@@ -281,6 +284,16 @@ export class Reads {
     while (this.#mayStep(reads) && ++steps < moderateStepsMax && hasTime());
   }
 
+  /** A batch can have hundreds that need one step each, so a step that finishes one is not counted. */
+  #stepShortWrites(hasTime: () => boolean): void {
+    const writes = this.#shortWrites;
+    let steps = 0;
+    do {
+      this.#stepLong(writes);
+      if (writes.running !== undefined) steps++;
+    } while (this.#mayStep(writes) && steps < moderateStepsMax && hasTime());
+  }
+
   #stepLong(reads: LongReads): void {
     if (this.#mayStep(reads)) reads.step(this.#stepInPlace);
   }
@@ -313,6 +326,7 @@ export class Reads {
     if (this.#fetches.begin(read, () => this.#onFetched(read))) this.#fetching.add(read);
     else if (read.isScan === true) this.#scans.add(read);
     else if (read.isPart === true) this.#parts.add(read);
+    else if (isShortWrite(read)) this.#shortWrites.add(read);
     else (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
   }
 

@@ -37,6 +37,7 @@ export class ServerResponseCapacity {
     const freeBytes = usedMax - ownBytes - otherBytes;
     // If necessary, a small response takes its memory from a heavier client.
     if (bytes <= smallResponseBytes) return ownBytes <= Math.max(smallResponseBytes, freeBytes);
+    if (waiter.isWrite === true && freeBytes - bytes >= usedMax / 2) return true;
     const reserveBytes = (waiter.isStreamed ? 2 : 1) * reserveShare * usedMax;
     const neededBytes = ownBytes + (1 + headroomShare) * bytes + reserveBytes;
     return neededBytes <= freeBytes || ownBytes + otherBytes <= smallResponseBytes;
@@ -102,7 +103,7 @@ export class ResponseCapacity {
     });
     this.#queue = new ResponseQueue(
       (bytes, waiter) =>
-        (waiter.hasOwnLimit === true || fitsConnection(bytes, this.bytes, bytesMax)) &&
+        (waiter.hasOwnLimit === true || fitsConnection(bytes, waiter, this.bytes, bytesMax)) &&
         server.fits(bytes, waiter, this.bytes, server.budget.used - this.bytes),
     );
   }

@@ -5,7 +5,7 @@
 export const smallResponseBytes = 16_384;
 /** Responses that cannot wait, such as those to writes, may exceed a connection's limit by this factor. */
 export const inFlightFactor = 2;
-/** A connection starts only small responses above this share of its limit. */
+/** A connection starts no large read above this share of its limit. */
 const largeResponseShare = 1 / 4;
 
 export interface CapacityWaiter {
@@ -13,6 +13,8 @@ export interface CapacityWaiter {
   readonly isStreamed?: boolean;
   /** Whether it is a stream that limits its own backlog, and so waits only for the server's memory. */
   readonly hasOwnLimit?: boolean;
+  /** Whether it is the response to a write, which may use the memory that large reads leave free. */
+  readonly isWrite?: boolean;
   /** It may ask for capacity again. */
   onCapacity(): void;
 }
@@ -20,8 +22,14 @@ export interface CapacityWaiter {
 export type Fits = (bytes: number, waiter: CapacityWaiter) => boolean;
 
 /** Whether a connection with `unreadBytes` may start a response within its own limit. */
-export const fitsConnection = (bytes: number, unreadBytes: number, bytesMax: number): boolean =>
-  unreadBytes < (bytes > smallResponseBytes ? largeResponseShare : 1) * bytesMax;
+export const fitsConnection = (
+  bytes: number,
+  waiter: CapacityWaiter,
+  unreadBytes: number,
+  bytesMax: number,
+): boolean =>
+  unreadBytes <
+  (bytes > smallResponseBytes && waiter.isWrite !== true ? largeResponseShare : 1) * bytesMax;
 
 interface Waiting {
   readonly bytes: number;

@@ -33,6 +33,7 @@ interface CheckedTxnParts {
 export class CheckedTxn implements ReadCompletion {
   readonly #parts: CheckedTxnParts;
   #compares: LongCompares | undefined;
+  readonly isWrite = true;
   hasMore = false;
 
   constructor(parts: CheckedTxnParts) {

@@ -32,6 +32,7 @@ export class DeferredResponse implements ReadCompletion, HoldingResponse {
   readonly call: UnaryCall;
   readonly user: string;
   readonly keysToVisit: number;
+  readonly isWrite = true;
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
   readonly #limits: Limits;

@@ -126,8 +126,8 @@ export class Session implements CallVisitor, CallOwner {
     this.memory = port.memory && new SessionMemory(port.memory, port);
     this.#host = host;
     this.#limits = limits;
-    this.#waitingReads = new ResponseQueue((bytes) =>
-      fitsConnection(bytes, this.#waitingBytes, limits.responseBytesMax),
+    this.#waitingReads = new ResponseQueue((bytes, waiter) =>
+      fitsConnection(bytes, waiter, this.#waitingBytes, limits.responseBytesMax),
     );
     port.onClose(() => this.#onClose());
     port.onCapacity(() => {

@@ -19,3 +19,12 @@ test("the unread responses of its connection delay a watch only if the server's 
   limitBytes = 200 * mib;
   assert.equal(connection.mustWait(watch, mib, watch), true);
 });
+
+test("the unread lists of its connection delay a write's response only from half of the account", () => {
+  const server = new ServerResponseCapacity(() => 200 * mib);
+  const connection = new ResponseCapacity(server, { group: "", bytesMax: 256 * mib, drop() {} });
+  const write = { isWrite: true, onCapacity() {} };
+  assert.ok(connection.take(99 * mib));
+  assert.equal(connection.mustWait(write, mib, write), false);
+  assert.equal(connection.mustWait(write, 2 * mib, write), true);
+});
