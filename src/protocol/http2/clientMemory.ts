@@ -5,6 +5,7 @@ import { CreditPool } from "./creditPool.ts";
 import { framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
 import type { Http2Limits } from "./limits.ts";
 import { ServerResponseCapacity } from "./responseCapacity.ts";
+import { WindowShares } from "./windowShares.ts";
 
 /** The memory of an open call without its request, and what a call with streams needs in addition. */
 export const bytesPerCall = 1_024;
@@ -16,6 +17,13 @@ export const bytesPerStreamCall = 2_048;
 const flowControlShare = 1 / 4;
 /** The least initial window of streams. It is enough for lease renewals, and most reads and watch requests. */
 export const reducedWindowBytes = 2_048;
+
+/** The initial window of streams for a share. Each change costs a SETTINGS frame, so it is a power of two. */
+export const streamWindowOf = (shareBytes: number): number =>
+  Math.min(
+    initialWindowBytes,
+    Math.max(reducedWindowBytes, 2 ** Math.floor(Math.log2(shareBytes))),
+  );
 
 export interface ClientMemoryOptions {
   /** They may change at any time. */
@@ -34,13 +42,16 @@ export class ClientMemory {
   readonly openCalls: SharedBudget;
   readonly responses: ServerResponseCapacity;
   readonly credit: CreditPool;
+  readonly windows = new WindowShares(() => this.#flowControlBytes);
   readonly limits: Http2Limits;
   /** Call it when a socket is read or written, which leaves garbage outside the member's turns. */
   readonly onTransfer: (() => void) | undefined;
-  /** The present limits of one connection; see `Http2Limits`. */
+  /** What each connection may use even if all do so at once; see `Http2Limits`. */
   connectionWindowBytes = 0;
   outputBytesHigh = 0;
   streamWindowBytes = initialWindowBytes;
+  /** The output that the sockets of all HTTP/2 connections have not accepted yet. */
+  unsentBytes = 0;
   /** The number of open streaming calls, over gRPC and WebSockets. */
   streamCallCount = 0;
 
@@ -66,29 +77,40 @@ export class ClientMemory {
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
     const { unfinishedRequests, openCalls, credit } = this;
-    // Streams never enter the write queue, so they count only towards the limit of open calls.
+    // Streams never enter the write queue, and a smaller window frees none of their memory.
     const streamBytes = this.streamCallCount * (bytesPerCall + bytesPerStreamCall);
+    const requestBytes = openCalls.used - streamBytes;
     return (
-      Math.max(unfinishedRequests.used, openCalls.used - streamBytes) > credit.bytesMax() ||
-      openCalls.used > flowControlShare * openCalls.usedMax
+      Math.max(unfinishedRequests.used, requestBytes) > credit.bytesMax() ||
+      requestBytes > flowControlShare * (openCalls.usedMax - streamBytes)
     );
+  }
+
+  /** Whether a sender may have a larger connection window than the others. */
+  get hasSpareWindow(): boolean {
+    return this.unfinishedRequests.used <= this.#flowControlBytes;
+  }
+
+  /** Replaces `outputBytesHigh` for output that is written at once, and so counted before the next. */
+  get writeBytesHigh(): number {
+    const spareBytes = this.#flowControlBytes / 2 - this.unsentBytes;
+    return Math.max(this.outputBytesHigh, Math.min(this.limits.outputBytesHigh, spareBytes));
   }
 
   /** Call it when the number of HTTP/2 connections changes, and about once per second. */
   divideAmong(connections: number): void {
     const { limits } = this;
-    // One connection alone must leave space for those that come later.
-    const share = Math.floor(this.#flowControlBytes / Math.max(8, connections));
+    this.windows.divideAmong(connections);
+    const share = this.windows.equalBytes;
     this.connectionWindowBytes = Math.min(limits.connectionWindowBytes, share);
     this.outputBytesHigh = Math.min(limits.outputBytesHigh, Math.max(framePayloadBytesMax, share));
-    // Each change costs every connection a SETTINGS frame, so only powers of two are used.
-    const rounded = Math.max(reducedWindowBytes, 2 ** Math.floor(Math.log2(share)));
-    this.streamWindowBytes = Math.min(initialWindowBytes, rounded);
+    this.streamWindowBytes = streamWindowOf(share);
   }
 
   /** Call it about once per second. It also reclaims memory after a limit has fallen. */
   sweep(nowMs: number): void {
     this.credit.sweep(nowMs);
+    this.windows.sweep(nowMs);
     this.unfinishedRequests.reclaimExcess();
     this.openCalls.reclaimExcess();
     this.responses.sweep(nowMs);

@@ -182,7 +182,7 @@ export class Connection {
 
   #flushOutput(): void {
     if (this.#phase === "closed" || this.#blocked) return;
-    if (this.#window.isLow) this.#replenishWindow();
+    if (this.#window.isLow) this.#requests.replenishWindow();
     if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
     this.#resets.flushedId = this.#streams.lastId;
@@ -260,12 +260,7 @@ export class Connection {
       settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
     this.#out.settings(settings);
     this.#requests.start();
-    this.#replenishWindow();
     this.#markDirty();
-  }
-
-  #replenishWindow(): void {
-    this.#out.windowUpdate(0, this.#window.replenish(this.#host.memory.connectionWindowBytes));
   }
 
   /** `chunk[0, length)` is valid only during the call. */
@@ -464,7 +459,7 @@ export class Connection {
     }
     if (this.#socketCopiesWrites) this.#unsent = chunks;
     this.#blocked = true;
-    this.#sender.unsentBytes = socket.writableLength;
+    this.#sender.setUnsentBytes(socket.writableLength);
     if (this.#phase === "open") this.#sinceMs = this.#host.timers.nowMs();
   }
 
@@ -472,7 +467,7 @@ export class Connection {
     if (!this.#blocked || this.#socket.writableLength > 0) return;
     if (!this.#socket.destroyed) this.#out.giveBack(this.#unsent.splice(0));
     this.#blocked = false;
-    this.#sender.unsentBytes = 0;
+    this.#sender.setUnsentBytes(0);
     this.#updateReading();
     this.#markDirty();
   };
@@ -499,6 +494,7 @@ export class Connection {
     this.#ping.isDelayed = false;
     this.#requests.abortAll();
     this.#responses.close();
+    this.#sender.setUnsentBytes(0);
     this.#out.giveBack(this.#out.take());
     this.#host.onClosed(this);
     if (!this.#socket.destroyed) this.#socket.destroy();

@@ -5,13 +5,27 @@ import { initialWindowBytes } from "./frames.ts";
 export class ConnectionWindow {
   #sizeBytes = initialWindowBytes;
   #leftBytes = initialWindowBytes;
-  /** Whether half is used, so that the window should be replenished. */
+  /** Whether the window should be replenished, usually because half is used. */
   isLow = false;
+  /** What the peer has sent or announced since the owner last reset this number. */
+  demandBytes = 0;
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  /** The peer is about to send this much, and should not have to wait for the window halfway. */
+  expect(bytes: number): void {
+    if (bytes <= this.#leftBytes) return;
+    this.demandBytes += bytes;
+    this.isLow = true;
+  }
 
   /** @returns false if the peer exceeded the window. */
   take(bytes: number): boolean {
     this.#leftBytes -= bytes;
-    this.isLow = this.#leftBytes * 2 <= this.#sizeBytes;
+    this.demandBytes += bytes;
+    this.isLow ||= this.#leftBytes * 2 <= this.#sizeBytes;
     return this.#leftBytes >= 0;
   }
 

@@ -35,7 +35,6 @@ import { StreamWindows, type StreamWindowsParts } from "./streamWindows.ts";
 
 export interface RequestsParts extends StreamWindowsParts {
   readonly sender: Sender;
-  readonly window: ConnectionWindow;
   readonly handler: RequestHandler;
   readonly isSecure: boolean;
   readonly caller: ConnectionCaller;
@@ -107,6 +106,10 @@ export class Requests implements StreamHost {
   /** Call it after the server's preface. */
   start(): void {
     this.#windows.start();
+  }
+
+  replenishWindow(): void {
+    this.#windows.replenish();
   }
 
   /** Rejects new streams from now on. */
@@ -241,6 +244,7 @@ export class Requests implements StreamHost {
     for (const stream of [...this.#streams.open.values()]) this.#abort(stream, ClosedBy.ourReset);
     this.#unfinished.close();
     this.#calls.close();
+    this.#windows.close();
   }
 
   reset(stream: Http2Stream, code: ErrorCode): void {
@@ -253,6 +257,7 @@ export class Requests implements StreamHost {
     stream.bufferedBytes = bufferedBytes;
     stream.missingBytes = missingBytes;
     this.#windows.reduceIfHeavy(this.#requestBytes);
+    this.#windows.raiseIfLimiting(stream);
     this.#windows.update(stream);
   }
 

@@ -49,8 +49,7 @@ export class Sender {
   #initialWindow = initialWindowBytes;
   // Upper bound for the credit of any open stream.
   #peakSendCredit = 0;
-  /** Bytes that the socket has not accepted yet; set by the connection. */
-  unsentBytes = 0;
+  #unsentBytes = 0;
 
   constructor(parts: {
     readonly out: Output;
@@ -71,6 +70,12 @@ export class Sender {
   /** Whether `pump` could frame more at once. */
   get hasWork(): boolean {
     return this.#ready.length > 0 && this.#window > 0;
+  }
+
+  /** Records the bytes that the socket has not accepted yet. */
+  setUnsentBytes(bytes: number): void {
+    this.#memory.unsentBytes += bytes - this.#unsentBytes;
+    this.#unsentBytes = bytes;
   }
 
   respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
@@ -174,7 +179,8 @@ export class Sender {
 
   /** Frames queued data, one frame per stream in turn, up to the limit of the output. */
   pump(): void {
-    while (this.#window > 0 && this.#out.bytes + this.unsentBytes < this.#memory.outputBytesHigh) {
+    const { writeBytesHigh } = this.#memory;
+    while (this.#window > 0 && this.#out.bytes + this.#unsentBytes < writeBytesHigh) {
       const stream = this.#ready.shift();
       if (stream === undefined) break;
       if (!stream.closed) this.#sendPart(stream);
@@ -213,7 +219,7 @@ export class Sender {
       length <= this.#initialWindow + stream.sendCredit &&
       // As soon as any stream has queued data, all streams take turns, so that none waits for ever.
       this.#ready.length === 0 &&
-      this.#out.bytes + this.unsentBytes < this.#memory.outputBytesHigh
+      this.#out.bytes + this.#unsentBytes < this.#memory.outputBytesHigh
     );
   }
 

@@ -1,4 +1,4 @@
-// The receive windows of a connection's streams. They limit the memory of unfinished requests by
+// The receive windows of a connection and its streams. They limit the memory of unfinished requests by
 // slowing the client.
 //
 // A stream may always have its initial window in memory. A longer message gets credit for the rest, first
@@ -7,25 +7,30 @@
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
 
-import { type ClientMemory, reducedWindowBytes } from "./clientMemory.ts";
+import { type ClientMemory, reducedWindowBytes, streamWindowOf } from "./clientMemory.ts";
 import type { CreditWaiter } from "./creditPool.ts";
+import type { ConnectionWindow } from "./flow.ts";
 import { initialWindowBytes, Setting } from "./frames.ts";
 import type { Output } from "./output.ts";
 import type { Http2Stream } from "./stream.ts";
 import type { StreamTable } from "./streamTable.ts";
+import type { WindowHolder } from "./windowShares.ts";
 
 export interface StreamWindowsParts {
+  readonly window: ConnectionWindow;
   readonly streams: StreamTable;
   readonly memory: ClientMemory;
   readonly out: Output;
   readonly onOutput: () => void;
 }
 
-export class StreamWindows implements CreditWaiter {
+export class StreamWindows implements CreditWaiter, WindowHolder {
   readonly #parts: StreamWindowsParts;
   /** Longest-waiting first. */
   readonly #waiting = new Set<Http2Stream>();
   #creditBytes = 0;
+  /** Why the initial window is the least one, if the connection's share would allow more. */
+  #reducedAs: "heavy" | "withdrawn" | undefined;
   /** As last announced. */
   initialBytes = initialWindowBytes;
 
@@ -93,15 +98,56 @@ export class StreamWindows implements CreditWaiter {
     credit.withdraw(this);
   }
 
-  /** Announces the initial window if it differs from the protocol's. */
+  /** Announces the windows that differ from the protocol's. */
   start(): void {
     this.#setInitial(this.#parts.memory.streamWindowBytes);
+    this.replenish();
+  }
+
+  /** Refills the connection's window, and enlarges it if the peer uses it quickly. */
+  replenish(): void {
+    const { memory, window, out } = this.#parts;
+    const equalBytes = Math.max(initialWindowBytes, memory.connectionWindowBytes);
+    const isSender = 2 * window.demandBytes >= equalBytes;
+    const share = isSender ? memory.windows.addSender(this) : 0;
+    const bytes = memory.hasSpareWindow ? Math.min(memory.limits.connectionWindowBytes, share) : 0;
+    out.windowUpdate(0, window.replenish(Math.max(equalBytes, bytes)));
+    if (bytes <= equalBytes) return;
+    memory.windows.lend(this, window.sizeBytes);
+    memory.windows.withdrawExcess();
+  }
+
+  /** Raises the initial window if it is too small for the stream's message only because of idle connections. */
+  raiseIfLimiting(stream: Http2Stream): void {
+    if (this.initialBytes === initialWindowBytes || this.#reducedAs === "heavy") return;
+    if (stream.bufferedBytes + stream.missingBytes < this.initialBytes / 2) return;
+    const { memory, window } = this.#parts;
+    const share = memory.windows.addSender(this);
+    const bytes = streamWindowOf(share);
+    if (bytes <= this.initialBytes || memory.isShort) return;
+    if (window.sizeBytes > share && !memory.windows.mayLend(window.sizeBytes)) return;
+    this.#reducedAs = undefined;
+    this.#setInitial(bytes);
+    memory.windows.lend(this, window.sizeBytes);
+  }
+
+  onWithdrawn(): void {
+    this.#reduce(this.#reducedAs ?? "withdrawn");
+  }
+
+  close(): void {
+    this.#parts.memory.windows.remove(this);
   }
 
   /** @param requestBytes the memory that the connection's requests use now. */
   reduceIfHeavy(requestBytes: number): void {
-    if (this.initialBytes === reducedWindowBytes || requestBytes <= initialWindowBytes) return;
+    if (this.#reducedAs === "heavy" || requestBytes <= initialWindowBytes) return;
     if (requestBytes <= 2 * this.#creditBytesMax && !this.#parts.memory.isShort) return;
+    this.#reduce("heavy");
+  }
+
+  #reduce(reason: "heavy" | "withdrawn"): void {
+    this.#reducedAs = reason;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
     for (const stream of this.#parts.streams.open.values())
@@ -111,9 +157,14 @@ export class StreamWindows implements CreditWaiter {
   /** Restores the initial window if the connection holds little. Call it about once per second. */
   sweep(requestBytes: number): void {
     this.onTurn();
-    const { streamWindowBytes, isShort } = this.#parts.memory;
-    if (this.initialBytes >= streamWindowBytes || this.#waiting.size > 0) return;
-    if (requestBytes <= (isShort ? 0 : this.#creditBytesMax)) this.#setInitial(streamWindowBytes);
+    const { memory, window } = this.#parts;
+    window.demandBytes = 0;
+    if (this.initialBytes === initialWindowBytes || this.#waiting.size > 0) return;
+    if (requestBytes > (memory.isShort ? 0 : this.#creditBytesMax)) return;
+    const equalBytes = Math.max(initialWindowBytes, memory.connectionWindowBytes);
+    if (this.#reducedAs === "withdrawn" && window.sizeBytes > equalBytes) return;
+    this.#reducedAs = undefined;
+    this.#setInitial(Math.max(this.initialBytes, memory.streamWindowBytes));
   }
 
   /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
@@ -141,6 +192,7 @@ export class StreamWindows implements CreditWaiter {
 
   #grant(stream: Http2Stream, bytes: number): void {
     this.withhold(stream, bytes);
+    this.#parts.window.expect(stream.missingBytes);
     this.#enlarge(stream, bytes);
   }
 

@@ -47,3 +47,14 @@ test("heavy clients are slowed before their complete requests fill the write que
   calls.take(1);
   assert.equal(memory.isShort, true);
 });
+
+test("quiet streams slow no client until they leave little of the account of open calls", () => {
+  const memory = clientMemory({ callBytes: 3_072_000 });
+  const calls = memory.openCalls.open({ group: "a", reclaim: () => assert.fail() });
+  calls.take(100_000);
+  for (const isShort of [false, true]) {
+    calls.take(450 * 3_072);
+    memory.streamCallCount += 450;
+    assert.equal(memory.isShort, isShort);
+  }
+});
