@@ -1,6 +1,6 @@
 // Automatic maintenance: history compaction, quota enforcement, and checks of the data and the clocks.
 
-import { MemberId } from "../base/brand.ts";
+import { MemberId, noMember } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { retention } from "../protocol/config/values.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
@@ -25,6 +25,7 @@ import { EarlyCompactor } from "./store/earlyCompactor.ts";
 import { MemoryAlarm } from "./store/memoryAlarm.ts";
 import { Quota } from "./store/quota.ts";
 import { QuotaCounter } from "./store/quotaCounter.ts";
+import { isSpaceShort } from "./store/spaceShortage.ts";
 import type { StoreMaintenance } from "./store/storeMaintenance.ts";
 
 interface AutoMaintenanceParts {
@@ -42,6 +43,8 @@ export class AutoMaintenance {
   #earlyCompactor: EarlyCompactor | undefined;
   /** The version of the settings that is in force, and those two settings. */
   #followed = { version: 0, kept: "", keptMin: "" };
+  /** When this member first knew a leader. */
+  #servingSinceMs: number | undefined;
   readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
   readonly #autoDefragment: AutoDefragment;
@@ -81,8 +84,10 @@ export class AutoMaintenance {
     this.quotaCounter.update();
   }
 
-  /** @returns whether a data check is in progress, a request waits, or a compaction may be due soon. */
+  /** @returns whether a data check is in progress, a request or compaction waits, or one may be due soon. */
   tick(): boolean {
+    const { raft, ports } = this.#context;
+    if (raft.leader !== noMember) this.#servingSinceMs ??= ports.clock.nowMs();
     this.compactor?.tick();
     this.memory.check();
     this.#autoDefragment.check();
@@ -90,7 +95,9 @@ export class AutoMaintenance {
     this.clocks.tick();
     this.capacity.tick();
     this.#earlyCompactor?.tick();
-    const isWaiting = [this.quotaCounter.update(), this.checks.tick()].includes(true);
+    const { history, defragment } = this.#parts.store;
+    const isHeld = history.expireHolds(() => defragment.isWaiting || this.#isSpaceShort());
+    const isWaiting = [isHeld, this.quotaCounter.update(), this.checks.tick()].includes(true);
     return isWaiting || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
 
@@ -108,6 +115,10 @@ export class AutoMaintenance {
     this.#followed = { version, kept, keptMin };
   }
 
+  /** Asking a stalled disk for its space could block the thread. */
+  readonly #isSpaceShort = (): boolean =>
+    !this.#parts.admission.stalls.isDiskStalled && isSpaceShort(this.#context, this.memory);
+
   readonly #compact = (revision: number, done: (error: EtcdError | undefined) => void): void => {
     const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
     this.#proposeInternal(CommandKind.compact, body, done);
@@ -121,6 +132,8 @@ export class AutoMaintenance {
       revision: () => state.current.revision,
       revisionOlderThan: (ms) => this.clocks.revisionOlderThan(ms),
       isLeader: () => raft.role === "leader",
+      servingSinceMs: () => this.#servingSinceMs ?? ports.clock.nowMs(),
+      isSpaceShort: this.#isSpaceShort,
       compact: this.#compact,
     });
   }

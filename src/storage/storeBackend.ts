@@ -13,6 +13,8 @@ export interface StorePosition {
 export interface StoreBackend {
   /** The engine in use; another object after a commit. */
   readonly engine: Engine;
+  /** The free space of the disk; Infinity if it is unknown. Missing if the rows are in memory. */
+  freeBytes?(): number;
   /**
    * Starts an empty store beside the one in use, and removes an unfinished earlier one.
    *

@@ -12,6 +12,10 @@ const hours = (count: number): number => 60 * count;
 /** A member with a write in each minute, and revision 1 at its start. */
 class Fixture {
   isLeader = true;
+  isSpaceShort = false;
+  servingSinceMs = 0;
+  /** By the stored times. */
+  expiredRevision = 0;
   /** What the next compactions end with. */
   errors: (EtcdError | undefined)[] = [];
   /** By minute: the revision that was to go. */
@@ -24,7 +28,9 @@ class Fixture {
       clock: { nowMs: () => this.#minute * minuteMs },
       log: silentLog,
       revision: () => this.#minute + 1,
-      revisionOlderThan: () => 0,
+      revisionOlderThan: () => this.expiredRevision,
+      servingSinceMs: () => this.servingSinceMs,
+      isSpaceShort: () => this.isSpaceShort,
       isLeader: () => this.isLeader,
       compact: (revision, done) => {
         this.compactions.push([this.#minute, revision]);
@@ -97,4 +103,18 @@ test("revision-based compaction checks the revision every five minutes", () => {
   fixture.isLeader = false;
   fixture.run(10);
   assert.equal(fixture.compactions.length, 2);
+});
+
+test("after an outage, watchers get time to resume, unless space is short", () => {
+  for (const [periodMinutes, state, firstMinute] of [
+    [5, {}, 5],
+    [hours(24), {}, 10],
+    [hours(24), { servingSinceMs: 7 * minuteMs }, 17],
+    [hours(24), { isSpaceShort: true }, 1],
+  ] as const) {
+    const fixture = new Fixture({ mode: "periodic", periodMs: periodMinutes * minuteMs });
+    Object.assign(fixture, { expiredRevision: 1 }, state);
+    fixture.run(20);
+    assert.deepEqual(fixture.compactions[0], [firstMinute, 1]);
+  }
 });

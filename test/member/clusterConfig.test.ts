@@ -11,6 +11,10 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { quotasMax, settingsMax } from "../../src/state/config/clusterConfig.ts";
 import { chargeOf } from "../../src/state/mvcc/prefixQuotas.ts";
+import { IncomingSteps } from "../../src/storage/incomingSteps.ts";
+import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
+import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
+import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { LocalCluster, type LocalOptions } from "../support/localCluster.ts";
 import { compact, kindOf, propose, put, type Result, remove } from "./support.ts";
 
@@ -188,6 +192,56 @@ test("a full prefix causes an early compaction, but only one that frees space fo
   assert.equal(write("a/3", 50_000), "put");
 });
 
+/** Makes space short, so that automatic compaction does not wait for watchers. */
+function fillQuota(cluster: LocalCluster): void {
+  put(cluster.leader(), "large", Buffer.alloc(50_000));
+  assert.equal(outcomeOf(cluster, setting(cluster, "storage-quota", "60kB")), "done");
+}
+
+test("an automatic defragmentation writes only what the disk has space for", (t) => {
+  const { size } = MemoryEngine.prototype;
+  // Nine tenths of each page are empty.
+  t.mock.method(MemoryEngine.prototype, "size", function (this: MemoryEngine) {
+    const bytes = 10 * size.call(this).inUseBytes;
+    return { inUseBytes: bytes, allocatedBytes: bytes };
+  });
+  const writes = t.mock.method(IncomingSteps.prototype, "change").mock;
+  const begins = t.mock.method(MemoryBackend.prototype, "begin").mock;
+  for (const [freeBytes, laterFreeBytes, expected] of [
+    [3e6, 3e6, "not started"],
+    [6e6, 2e6, "stopped"],
+    [6e6, 6e6, "finished"],
+  ] as const) {
+    const lines: string[] = [];
+    const record = (text: string, fields?: object): void =>
+      void lines.push(text + JSON.stringify(fields));
+    const cluster = started(1, { log: { ...silentLog, info: record, warn: record } });
+    const defragment = (): void => {
+      cluster.leader().service.defragment({ onResult() {}, onRejected: assert.fail });
+      cluster.tick(5);
+      assert.match(`${lines.splice(0)}`, /finished defragmenting/);
+    };
+    defragment();
+    const backend = begins.calls.at(-1)?.this as StoreBackend;
+    writes.resetCalls();
+    backend.freeBytes = () => (writes.callCount() === 0 ? freeBytes : laterFreeBytes);
+    for (let i = 0; i <= 30; i++) put(cluster.leader(), `k${i % 30}`, Buffer.alloc(100_000));
+    cluster.tick(5);
+    outcomeOf(cluster, compact(cluster.leader(), storeOf(cluster).revision));
+    setting(cluster, "retention-min", "1h");
+    setting(cluster, "storage-quota", "32MB");
+    cluster.tick(30);
+    assert.match(
+      `${lines.splice(0)}`,
+      expected === "finished" ? /finished defragmenting/ : /more disk space/,
+    );
+    assert.equal(writes.callCount() === 0, expected === "not started");
+    assert.ok(backend.engine.size().inUseBytes > 30e6, "all rows remain");
+    // An operator's request is not limited.
+    defragment();
+  }
+});
+
 test("retention counts from the stored times of revisions, unless the clock is implausible", () => {
   for (const [downDays, compacted] of [
     [0, 3],
@@ -203,6 +257,9 @@ test("retention counts from the stored times of revisions, unless the clock is i
     cluster.crash(MemberId(1n));
     wallStartMs += downDays * 86_400_000;
     cluster.start(MemberId(1n), { autoCompaction: { mode: "periodic", periodMs: 60_000 } });
+    cluster.tick(30);
+    assert.equal(storeOf(cluster).compactedRevision, -1, "watchers can resume");
+    fillQuota(cluster);
     cluster.tick(30);
     assert.equal(storeOf(cluster).compactedRevision, compacted, `after ${downDays} days`);
   }
@@ -229,6 +286,7 @@ test("retention counts neither a step of the clock, nor a wrong date that outlas
       write();
     }
     assert.equal(outcomeOf(cluster, setting(cluster, "retention", "60s")), "done");
+    fillQuota(cluster);
     cluster.tick(30);
     assert.ok(storeOf(cluster).compactedRevision <= 0, `${aheadMs} ms ahead`);
   }

@@ -9,6 +9,11 @@ const hourMs = 3_600_000;
 const checksPerInterval = 10;
 /** Time between two checks in revision mode. */
 const revisionGapMs = 300_000;
+/**
+ * After an outage, all history may be older than the retention. Watchers get one period to resume, but
+ * at most this time. gRPC clients wait up to two minutes between attempts to connect.
+ */
+const reconnectMsMax = 600_000;
 
 export interface AutoCompactorParts {
   readonly clock: Clock;
@@ -17,6 +22,9 @@ export interface AutoCompactorParts {
   /** By the stored times of revisions; 0 if there is none. */
   readonly revisionOlderThan: (ms: number) => number;
   readonly isLeader: () => boolean;
+  /** Since when clients can use this member. */
+  readonly servingSinceMs: () => number;
+  readonly isSpaceShort: () => boolean;
   /** @param done called once. */
   readonly compact: (revision: number, done: (error: EtcdError | undefined) => void) => void;
 }
@@ -34,15 +42,17 @@ export class AutoCompactor {
   readonly #mode: AutoCompaction["mode"];
   readonly #parts: AutoCompactorParts;
   readonly #rule: Rule;
+  readonly #reconnectMs: number;
   #checkMs = Number.NEGATIVE_INFINITY;
   #isCompacting = false;
-  /** The first check as the leader does not wait for its time. */
+  /** The first check that may compact does not wait for its time. */
   #hasChecked: boolean;
 
   constructor(wanted: AutoCompaction, parts: AutoCompactorParts) {
     this.#mode = wanted.mode;
     this.#parts = parts;
     this.#hasChecked = wanted.mode === "revision";
+    this.#reconnectMs = wanted.mode === "periodic" ? Math.min(wanted.periodMs, reconnectMsMax) : 0;
     const nowMs = parts.clock.nowMs();
     this.#rule =
       wanted.mode === "periodic"
@@ -60,11 +70,13 @@ export class AutoCompactor {
   }
 
   tick(): void {
-    const { clock, isLeader, revision } = this.#parts;
+    const { clock, isLeader, revision, servingSinceMs, isSpaceShort } = this.#parts;
     const nowMs = clock.nowMs();
-    if (this.#isCompacting || (nowMs < this.#checkMs && (this.#hasChecked || !isLeader()))) return;
-    this.#hasChecked ||= isLeader();
-    const due = isLeader() ? this.#rule.due(revision(), nowMs) : undefined;
+    if (this.#isCompacting || (nowMs < this.#checkMs && this.#hasChecked)) return;
+    const mayCompact =
+      isLeader() && (nowMs - servingSinceMs() >= this.#reconnectMs || isSpaceShort());
+    this.#hasChecked ||= mayCompact;
+    const due = mayCompact ? this.#rule.due(revision(), nowMs) : undefined;
     if (due === undefined) this.#note();
     else this.#compact(due);
   }

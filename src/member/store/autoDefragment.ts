@@ -2,6 +2,7 @@
 // or quotas of prefixes relies on compaction for its space. Each of its members therefore defragments near
 // the store's quota, and may exceed that quota until it has finished.
 import type { MemberContext } from "../context.ts";
+import type { Completion } from "../service.ts";
 import type { Defragment } from "./defragment.ts";
 import type { Quota } from "./quota.ts";
 
@@ -71,7 +72,7 @@ export class AutoDefragment {
     const { compactedRows } = store.counters;
     this.#isRunning = true;
     ports.log.info("defragmenting automatically: the database is near its quota", { used, quota });
-    this.#defragment.add({
+    const completion: Completion<void> = {
       onResult: () => {
         this.#isRunning = false;
         if (store === state.current.store) this.#denseRows = compactedRows;
@@ -81,7 +82,8 @@ export class AutoDefragment {
         this.#isRunning = false;
         this.#notBeforeMs = ports.clock.nowMs() + retryMs;
       },
-    });
+    };
+    this.#defragment.add(completion, { isAutomatic: true });
     ports.requestTurn();
   }
 }

@@ -15,12 +15,14 @@ import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/
 import type { Histogram } from "../../base/histogram.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Task } from "../../base/task.ts";
+import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
 import type { Job } from "../scheduler.ts";
 import type { Completion } from "../service.ts";
 import type { Operation } from "./operations.ts";
+import { diskReserveBytes } from "./spaceShortage.ts";
 import { StoreCopy, type StoreCopyParts } from "./storeCopy.ts";
 
 /** Most waiting callers; further ones are rejected. */
@@ -30,8 +32,11 @@ export const defragmentsMax = 64;
  * complete.
  */
 export const copyRestartsMax = 3;
+/** On a small disk, an automatic defragmentation leaves this share of the free space to other writes. */
+const reserveShareMax = 0.25;
 
-interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "readAhead" | "incoming"> {
+interface DefragmentParts
+  extends Omit<StoreCopyParts, "engine" | "readAhead" | "incoming" | "usableBytes"> {
   readonly backend: StoreBackend;
   readonly log: Log;
   readonly state: {
@@ -48,6 +53,7 @@ interface Request {
   /** The space of compactions up to this revision must be reclaimed. */
   readonly compacted: number;
   readonly completion: Completion<void>;
+  readonly isAutomatic: boolean;
 }
 
 export class Defragment {
@@ -66,17 +72,24 @@ export class Defragment {
     return this.#copy !== undefined;
   }
 
+  /** Whether a request waits for the removal of compacted rows. */
+  get isWaiting(): boolean {
+    const { sweptRevision } = this.#parts.state.current.store;
+    return this.#requests.some(({ compacted }) => compacted > sweptRevision);
+  }
+
   get operations(): readonly Operation[] {
     return this.#copy === undefined ? [] : [this.#copy.operation];
   }
 
   /** A request shares the copy in progress, unless there was a compaction since its start. */
-  add(completion: Completion<void>): void {
+  add(completion: Completion<void>, { isAutomatic = false } = {}): void {
     if (this.#requests.length >= defragmentsMax) completion.onRejected(errTooManyRequests);
     else
       this.#requests.push({
         compacted: this.#parts.state.current.store.compactedRevision,
         completion,
+        isAutomatic,
       });
     this.#job.start();
   }
@@ -122,14 +135,31 @@ export class Defragment {
     }
   }
 
+  /** An operator may use the whole disk, since a defragmentation is a remedy for a full one. */
+  #spaceLimit(): () => number {
+    const freeBytes = (): number => this.#parts.backend.freeBytes?.() ?? Number.POSITIVE_INFINITY;
+    const reserveBytes = Math.min(diskReserveBytes, reserveShareMax * freeBytes());
+    return () =>
+      this.#requests.every(({ isAutomatic }) => isAutomatic)
+        ? freeBytes() - reserveBytes
+        : Number.POSITIVE_INFINITY;
+  }
+
   *#rebuild(): Task<Error | undefined> {
     const { backend, clock, log, tookSec } = this.#parts;
     const startMs = clock.nowMs();
     const incoming = beginIncoming(backend);
     if (isError(incoming)) return incoming;
     try {
-      const readAhead = this.#parts.state.current.store.rows?.readAhead();
-      this.#copy = new StoreCopy({ ...this.#parts, engine: backend.engine, readAhead, incoming });
+      const readAhead = (): ReadAhead | undefined =>
+        this.#parts.state.current.store.rows?.readAhead();
+      this.#copy = new StoreCopy({
+        ...this.#parts,
+        engine: backend.engine,
+        readAhead,
+        incoming,
+        usableBytes: this.#spaceLimit(),
+      });
       const error = yield* this.#copy.run();
       if (error !== undefined) return error;
     } finally {

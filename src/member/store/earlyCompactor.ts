@@ -9,9 +9,8 @@ import type { ClockMonitor } from "../clockMonitor.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 import type { Quota } from "./quota.ts";
+import { isPrefixShort, shortShare } from "./spaceShortage.ts";
 
-/** Compaction begins at this share of a quota, below the warnings of `doctor`. */
-const startShare = 0.75;
 /** The part of the retained revisions that is compacted first. It doubles while that is not enough. */
 const firstPart = 0.25;
 /** With only the minimum left, the next compaction waits for this time or for this much growth. */
@@ -61,7 +60,7 @@ export class EarlyCompactor {
   tick(): void {
     const { raft, state } = this.#context;
     this.#fullPrefixes =
-      raft.role === "leader" ? state.current.store.quotas.all.filter(isFull) : [];
+      raft.role === "leader" ? state.current.store.quotas.all.filter(isPrefixShort) : [];
     if (this.#fullPrefixes.some((quota) => this.#needsSearch(quota))) this.#search.start();
     this.check();
   }
@@ -76,7 +75,7 @@ export class EarlyCompactor {
     const oldest = Math.max(1, store.compactedRevision);
     const { bytes, usedBytes } = this.#parts.quota.numbers;
     const demands: Demand[] = [];
-    if (usedBytes >= startShare * bytes)
+    if (usedBytes >= shortShare * bytes)
       demands.push({ quota: bytes, used: usedBytes, revisionMin: oldest + 1 });
     else if (this.#fullPrefixes.length === 0) {
       this.#part = firstPart;
@@ -162,7 +161,3 @@ export class EarlyCompactor {
 }
 
 const shareOf = ({ used, quota }: Demand): number => used / quota;
-
-/** A large write can be rejected below `startShare`. */
-const isFull = ({ rows, keys, usedBytes, bytesMax, rejectedBytes }: PrefixQuota): boolean =>
-  rows > keys && (usedBytes >= startShare * bytesMax || usedBytes + rejectedBytes > bytesMax);

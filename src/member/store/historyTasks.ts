@@ -17,8 +17,10 @@ const hashesMax = 64;
 /** All members finish a large deletion at the same time, perhaps on the same processors. */
 const settlePauseMs = 1;
 
-/** How long a client that reads its response or its events slowly may delay a compaction. */
+/** How long a client that reads its response or its events slowly may delay a compaction that is needed. */
 export const compactionDelayMsMax = 5_000;
+/** Any other delay is logged after this time. */
+const heldLogMs = 60_000;
 
 interface HashRequest {
   readonly startMs: number;
@@ -38,6 +40,7 @@ export class HistoryTasks {
   readonly #hashes: HashRequest[] = [];
   readonly #waiters = new Set<{ readonly revision: number; readonly done: () => void }>();
   #passStartMs = 0;
+  #heldTicks = 0;
 
   constructor(context: MemberContext, locks: StoreLocks) {
     const { settings, scheduler, state } = context;
@@ -66,11 +69,24 @@ export class HistoryTasks {
     if (!store.compactionSettled) this.#sweeping.start();
   }
 
-  /** Ends the responses that have delayed a compaction too long. @returns whether one may delay it. */
-  tick(): boolean {
+  /**
+   * Ends the responses that have delayed a compaction too long, if anything waits for it.
+   * @param isSpaceNeeded whether the space of the compacted rows is needed.
+   * @returns whether a response may delay it.
+   */
+  expireHolds(isSpaceNeeded: () => boolean): boolean {
     const { settings, ports, rateLimitedLog } = this.#context;
-    if (!this.#store.isCompactionHeld) return false;
-    const responses = this.#store.expireHolds(compactionDelayMsMax / settings.timing.tickMs);
+    const store = this.#store;
+    const { tickMs } = settings.timing;
+    this.#heldTicks = store.isCompactionHeld ? this.#heldTicks + 1 : 0;
+    if (this.#heldTicks === 0) return false;
+    if (this.#heldTicks === Math.ceil(heldLogMs / tickMs))
+      ports.log.info("compacted history stays in the store until slow clients have read it");
+    const responses = store.expireHolds(compactionDelayMsMax / tickMs, () => {
+      // The first count of a quota also waits for the compaction (quotaCounter.ts).
+      const isNeeded = store.quotas.all.some(({ isNew }) => isNew) || isSpaceNeeded();
+      return isNeeded ? store.compactedRevision : store.physicalRevision;
+    });
     if (responses === 0) return true;
     const message = "ended long responses whose clients delayed a compaction";
     rateLimitedLog.warn("expired responses", message, { responses });

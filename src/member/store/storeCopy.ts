@@ -11,6 +11,7 @@
 // cancelled, and crashes the process if its thread dies.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { started, type Task } from "../../base/task.ts";
 import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
@@ -39,11 +40,13 @@ const catchUpStepsMax = 64;
 export interface StoreCopyParts {
   readonly engine: Engine;
   /** Missing if the engine's rows are always in memory. */
-  readonly readAhead?: ReadAhead | undefined;
+  readonly readAhead?: () => ReadAhead | undefined;
   readonly incoming: IncomingStore;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly locks: StoreLocks;
+  /** The disk space that the copy may still take. Default: no limit. */
+  readonly usableBytes?: () => number;
   /** Default: the constant above. */
   readonly changedKeysMax?: number | undefined;
   /** Called when the replacement has failed, so that the member has no store. */
@@ -56,10 +59,15 @@ type CopyTask = Task<Error | undefined>;
 const tables = Object.values(Table);
 const lowestKey = Uint8Array.of(0);
 
+const bytesOf = ({ puts }: EngineBatch): number =>
+  puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+
 export class StoreCopy {
   readonly #parts: StoreCopyParts;
   readonly #startMs: number;
-  readonly #rowsAtStart: number;
+  #rowsAtStart: number;
+  #readAhead: ReadAhead | undefined;
+  #isMeasuring = false;
   #isReplacing = false;
   /** Position in `tables`, and the last key read from that table. */
   #tableIndex = 0;
@@ -76,13 +84,19 @@ export class StoreCopy {
 
   constructor(parts: StoreCopyParts) {
     this.#parts = parts;
+    this.#readAhead = parts.readAhead?.();
     this.#startMs = parts.clock.nowMs();
     this.#rowsAtStart = this.#rowsLeft = rowCountOf(parts.engine);
   }
 
   get operation(): Operation {
     const total = this.#rowsAtStart;
-    return { kind: "defragment", done: total - this.#rowsLeft, total, startMs: this.#startMs };
+    return {
+      kind: "defragment",
+      done: this.#isMeasuring ? 0 : total - this.#rowsLeft,
+      total,
+      startMs: this.#startMs,
+    };
   }
 
   /** Whether the new store is replacing the old one, which cannot be undone. */
@@ -100,6 +114,7 @@ export class StoreCopy {
 
   /** Called when the engine has completed a batch. */
   onBatch({ puts, deletes }: EngineBatch): void {
+    if (this.#isMeasuring) return;
     for (const { table, key } of puts) this.#note(table, key);
     for (const { table, key } of deletes) this.#note(table, key);
   }
@@ -107,11 +122,43 @@ export class StoreCopy {
   /** Copies and replaces the store. If it fails or is cancelled before that, nothing changes. */
   *run(): CopyTask {
     try {
-      return (yield* this.#copy()) ?? (yield* this.#catchUp()) ?? (yield* this.#replace());
+      return (
+        (yield* this.#checkSpace()) ??
+        (yield* this.#copy()) ??
+        (yield* this.#catchUp()) ??
+        (yield* this.#replace())
+      );
     } finally {
       this.#parts.locks.exclude();
       if (!this.#isReplacing) this.#parts.incoming.abandon();
     }
+  }
+
+  /** Pages may be mostly empty, so the rows are measured if there is no space for as many pages. */
+  *#checkSpace(): CopyTask {
+    if (this.#lackOf(this.#parts.engine.size().inUseBytes) === undefined) return undefined;
+    const buffer = new RowBuffer();
+    let bytes = 0;
+    this.#isMeasuring = true;
+    while (this.#tableIndex < tables.length && this.#rowsLeft >= 0) {
+      while (this.#wantsRows()) yield;
+      bytes += bytesOf(this.#readNext(buffer));
+      yield;
+    }
+    this.#isMeasuring = false;
+    this.#tableIndex = 0;
+    this.#lastKey = undefined;
+    this.#rowsAtStart = this.#rowsLeft = rowCountOf(this.#parts.engine);
+    this.#readAhead = this.#parts.readAhead?.();
+    return this.#lackOf(bytes);
+  }
+
+  #lackOf(bytes: number): Error | undefined {
+    const missingBytes = bytes - (this.#parts.usableBytes?.() ?? Number.POSITIVE_INFINITY);
+    if (missingBytes <= 0) return undefined;
+    return new Error(
+      `a copy of the store needs at least ${sizeText(Math.ceil(missingBytes))} more disk space`,
+    );
   }
 
   /** Compacted rows stay meanwhile, since each deleted one would have to be looked up again. */
@@ -177,8 +224,16 @@ export class StoreCopy {
 
   /** Starts to write at once. @returns a task that waits for the result. */
   #write(batch: EngineBatch): CopyTask {
+    return started(this.#writeIfSpace(batch));
+  }
+
+  /** Other writers use the disk too, and pages can take twice the size of their rows. */
+  *#writeIfSpace(batch: EngineBatch): CopyTask {
     const { scheduler, incoming } = this.#parts;
-    return started(scheduler.callback<Error | undefined>((done) => incoming.change(batch, done)));
+    return (
+      this.#lackOf(2 * bytesOf(batch)) ??
+      (yield* scheduler.callback<Error | undefined>((done) => incoming.change(batch, done)))
+    );
   }
 
   get #isFull(): boolean {
@@ -211,7 +266,7 @@ export class StoreCopy {
     const table = tables[this.#tableIndex];
     if (table === undefined || table > Table.key) return false;
     const key = table === Table.key ? this.#lastKey : undefined;
-    return this.#parts.readAhead?.want(key ?? lowestKey) === true;
+    return this.#readAhead?.want(key ?? lowestKey) === true;
   }
 
   #readNext(buffer: RowBuffer): EngineBatch {

@@ -108,7 +108,7 @@ export class StoreMaintenance {
     const { state, settings, limits } = this.#context;
     const { recentBytesMax = limits.recentRowBytes } = settings.thresholds;
     state.current.store.rows.resize(recentBytesMax, limits.rowCacheBytes);
-    return this.history.tick() || hasTransfers || hasDownloads;
+    return hasTransfers || hasDownloads;
   }
 
   stop(): void {

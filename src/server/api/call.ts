@@ -33,6 +33,8 @@ export interface StreamedParts {
   readonly hasEffect: boolean;
   /** Calls one method of the receiver in a later turn. Request one part at a time. */
   request(receiver: PartReceiver): void;
+  /** Calls the listener once, perhaps within the call: without an error if the last part was read. */
+  onEnd(listener: (error: EtcdError | undefined) => void): void;
   /** Nothing more is needed, and the receiver is not called any more. */
   close(): void;
 }

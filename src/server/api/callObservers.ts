@@ -237,7 +237,8 @@ class ObservedCall extends UnaryWrapper {
 
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.#request.responseBytes = responseBytesOf(parts, later);
-    this.#request.end();
+    if (later === undefined) this.#request.end();
+    else later.onEnd((error) => this.#request.end(error));
     this.call.respondInParts(parts, later);
   }
 

@@ -1,7 +1,7 @@
 // The end of a response whose rows were only measured (state/apply/streamedRows.ts). The listener requests
 // its parts one by one, and each is queued as a small read of its own.
 import { totalBytes } from "../../base/bytes.ts";
-import { EtcdError, errTimeout, isOutcomeUnknown } from "../../base/errors.ts";
+import { EtcdError, errCanceled, errTimeout, isOutcomeUnknown } from "../../base/errors.ts";
 import { maxOf } from "../../base/extremes.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import { defaultReadBounds } from "../../state/apply/readBounds.ts";
@@ -53,7 +53,9 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
   readonly #unsent: ResponsePart[];
   readonly #holds: (() => void)[];
   #receiver: PartReceiver | undefined;
-  /** Set if it has failed before the first request. */
+  /** Undefined once it has ended. */
+  #endListeners: ((error: EtcdError | undefined) => void)[] | undefined = [];
+  /** Set if it has ended before its last part. */
   #error: EtcdError | undefined;
 
   constructor(
@@ -79,10 +81,24 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
     this.#member.continueRead(this);
   }
 
+  onEnd(listener: (error: EtcdError | undefined) => void): void {
+    if (this.#endListeners === undefined) listener(this.#error);
+    else this.#endListeners.push(listener);
+  }
+
   close(): void {
+    this.#end(errCanceled);
+  }
+
+  #end(error: EtcdError | undefined): void {
+    const listeners = this.#endListeners;
     this.#receiver = undefined;
+    if (listeners === undefined) return;
+    this.#endListeners = undefined;
+    this.#error = error;
     this.#unsent.length = 0;
     for (const release of this.#holds.splice(0)) release();
+    for (const listener of listeners) listener(error);
   }
 
   onReady(): void {
@@ -96,7 +112,7 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
       if (this.hasMore) return;
       if (isEncoded(next) || next.isRead) this.#unsent.pop();
       const isLast = this.#unsent.length === 0;
-      if (isLast) this.close();
+      if (isLast) this.#end(undefined);
       this.waitsForClient = true;
       receiver.onPart(part, isLast);
     } catch (error) {
@@ -112,8 +128,8 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
   onRejected(error: EtcdError): void {
     const receiver = this.#receiver;
     this.hasMore = false;
-    this.close();
-    this.#error = this.hasEffect && !isOutcomeUnknown(error) ? errTimeout : error;
-    receiver?.onFailed(this.#error);
+    const reported = this.hasEffect && !isOutcomeUnknown(error) ? errTimeout : error;
+    this.#end(reported);
+    receiver?.onFailed(reported);
   }
 }

@@ -153,7 +153,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       later?.close();
       return;
     }
-    this.#countResponse(length + (later?.length ?? 0));
+    this.#countResponse(length + (later?.length ?? 0), later);
     const { deadlines, limits } = this.#environment;
     const json = new JsonParts(this.#response, { utf8: this.#utf8 });
     const stallMsMax = limits.responseStallMsMax;
@@ -183,9 +183,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     listener?.();
   }
 
-  #countResponse(bytes: number): void {
+  #countResponse(bytes: number, later?: StreamedParts): void {
     this.#stats.sent++;
-    this.#stats.finish(StatusCode.ok);
+    if (later === undefined) this.#stats.finish(StatusCode.ok);
+    else this.#stats.finishAfter(later);
     this.#environment.stats.sentBytes += bytes;
   }
 

@@ -1,8 +1,10 @@
 // Counts calls by method and outcome, at the cost of a few additions per call. All methods of etcd
 // are reported from the start with zeros, as etcd does.
+import { StatusCode } from "../../base/errors.ts";
 import { Histogram } from "../../base/histogram.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import { type MethodDescriptor, methodDescriptors } from "../../protocol/proto/descriptors.ts";
+import type { StreamedParts } from "../api/call.ts";
 
 const statusCodes = 17;
 /** Most values of the client's version header that get their own series. */
@@ -37,6 +39,11 @@ export class MethodStats {
 
   get type(): string {
     return typeOf(methodDescriptors().get(this.#path));
+  }
+
+  /** A streamed response can still fail after it has begun. */
+  finishAfter(later: StreamedParts): void {
+    later.onEnd((error) => this.finish(error?.code ?? StatusCode.ok));
   }
 
   finish(code: number): void {

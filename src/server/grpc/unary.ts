@@ -121,7 +121,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       later === undefined
         ? this.#stream.respondInParts(prefix, parts)
         : StreamedSender.start(this.#stream, prefix, parts, later);
-    this.#countResponse(isTaken, length);
+    this.#countResponse(isTaken, length, later);
   }
 
   fail(error: EtcdError): void {
@@ -233,7 +233,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return true;
   }
 
-  #countResponse(isTaken: boolean, length: number): void {
+  #countResponse(isTaken: boolean, length: number, later?: StreamedParts): void {
     const { context, stats } = this.#call;
     if (!isTaken) {
       this.#endWith(errResponseBacklog);
@@ -241,16 +241,17 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     }
     stats.sent++;
     context.stats.sentBytes += length;
-    this.#count(StatusCode.ok);
+    this.#count(StatusCode.ok, later);
     // Part of the response waits for the client, which gives up at the deadline.
     if (!this.#stream.closed && this.#deadline !== undefined)
       this.#stream.readDeadlineMs = context.deadlines.dueMs(this.#deadline);
   }
 
-  #count(code: StatusCode): void {
+  #count(code: StatusCode, later?: StreamedParts): void {
     const { context, stats } = this.#call;
     stats.open--;
-    stats.finish(code);
+    if (later === undefined) stats.finish(code);
+    else stats.finishAfter(later);
     if (!context.stats.isTimed) return;
     stats.handling.observe((context.clock.nowMs() - this.#startMs) / 1000);
   }

@@ -7,6 +7,7 @@ import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
 import { latin1Of } from "../../base/bytes.ts";
 import {
   EtcdError,
+  errCompacted,
   errCorrupt,
   errLeaseNotFound,
   errMalformed,
@@ -563,6 +564,8 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error =
       this.#rejection({ kind: "compact", request }) ?? this.store.compact(request.revision);
+    if (request.physical && (error === undefined || error === errCompacted))
+      this.store.physicalRevision = Math.max(this.store.physicalRevision, request.revision);
     if (error !== undefined) return rejected(error);
     this.revisionTimes.onCompacted();
     return { kind: "compact", revision: this.store.revision };

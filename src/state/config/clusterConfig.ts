@@ -137,6 +137,7 @@ export class ClusterConfig {
       return errConflict(`a cluster can have at most ${quotasMax} quotas`);
     if (found?.bytesMax === bytesMax && found.keysMax === keysMax) return undefined;
     const quota = found ?? quotas.add(prefix);
+    quota.isNew ||= found === undefined;
     quota.bytesMax = bytesMax;
     quota.keysMax = keysMax;
     this.#stageChange(quotaKey(prefix), encodeNumbers([bytesMax, keysMax]));

@@ -46,6 +46,7 @@ export function applyCount(quotas: PrefixQuotas, count: QuotaCount): void {
   if (quota?.prefix !== count.prefix || quota.countedEpoch !== count.countedEpoch) return;
   quota.countedEpoch = count.staleEpoch;
   quota.rejectedBytes = 0;
+  quota.isNew = false;
   quota.rows += count.rows;
   quota.dataBytes += count.dataBytes;
   quota.usedBytes += count.usedBytes;

@@ -49,6 +49,8 @@ export class PrefixQuota {
   countedEpoch = 0;
   /** The charge of the last write that lacked space, until the next count. It is not replicated. */
   rejectedBytes = 0;
+  /** Whether the use lacks the rows from before the quota, until the first count. It is not stored. */
+  isNew = false;
 
   constructor(prefix: string) {
     const { to } = withPrefix(prefix);

@@ -45,13 +45,17 @@ export class RevisionHolds {
 
   /**
    * Counts one tick, and ends the responses whose clients have delayed a compaction for `ticksMax` in all.
+   * @param needed returns the revision up to which the compaction cannot wait. Later holds stay.
    * @returns their number.
    */
-  tick(compacted: number, ticksMax: number): number {
+  tick(compacted: number, ticksMax: number, needed = (): number => compacted): number {
+    let neededRevision: number | undefined;
     let expiredCount = 0;
     for (const hold of this.#ofResponses) {
       if (hold.revision >= compacted || !hold.response.waitsForClient) continue;
       if (++hold.delayTicks <= ticksMax) continue;
+      neededRevision ??= needed();
+      if (hold.revision >= neededRevision) continue;
       hold.response.onExpired();
       expiredCount++;
     }

@@ -99,6 +99,8 @@ export class Store {
    * deleted before anything is written.
    */
   #uncommittedRevisions: number[];
+  /** The highest compacted revision for which a client has requested a physical compaction. It is not stored. */
+  physicalRevision = 0;
   /** `swept` in the engine, and in the batch in progress. */
   #sweptRevisionInEngine: number;
   #sweptRevisionInBatch: number;
@@ -292,8 +294,8 @@ export class Store {
   }
 
   /** See `RevisionHolds.tick`. */
-  expireHolds(ticksMax: number): number {
-    return this.#state.holds.tick(this.#state.compacted, ticksMax);
+  expireHolds(ticksMax: number, needed?: () => number): number {
+    return this.#state.holds.tick(this.#state.compacted, ticksMax, needed);
   }
 
   /**

@@ -13,6 +13,7 @@ import { assert } from "../../base/assert.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { EngineBatch } from "../engine.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
+import { spaceOf } from "../fileSystemSpace.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
 import type { IncomingStore, StoreBackend, StorePosition } from "../storeBackend.ts";
@@ -106,6 +107,16 @@ export class LmdbBackend implements StoreBackend {
 
   get engine(): LmdbEngine {
     return this.#engine;
+  }
+
+  freeBytes(): number {
+    const { directory } = this.#options;
+    try {
+      const { sizeBytes, availableBytes } = spaceOf(directory, fs.statfsSync(directory));
+      return sizeBytes > 0 ? availableBytes : Number.POSITIVE_INFINITY;
+    } catch {
+      return Number.POSITIVE_INFINITY;
+    }
   }
 
   begin(): IncomingStore {

@@ -1,11 +1,24 @@
 // Responses whose rows are read again while the client receives them.
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { type EtcdError, errTimeout } from "../../../src/base/errors.ts";
+import { connect } from "node:http2";
+import { type TestContext, test } from "node:test";
+import { type EtcdError, errTimeout, StatusCode } from "../../../src/base/errors.ts";
 import { defaultTiming } from "../../../src/member/events.ts";
 import { compactionDelayMsMax } from "../../../src/member/store/historyTasks.ts";
+import { MemoryAlarm } from "../../../src/member/store/memoryAlarm.ts";
 import { LongReads } from "../../../src/member/turn/longReads.ts";
+import { quotaRequest, settingRequest } from "../../../src/protocol/proto/configCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import type { UnaryCall } from "../../../src/server/api/call.ts";
+import { GrpcStats } from "../../../src/server/grpc/stats.ts";
+import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
+import { Listener } from "../../../src/server/listener/listener.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import { propose } from "../../member/support.ts";
+import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
+import { turnsUntil } from "../../support/turns.ts";
 import { type CallState, LocalServer, message } from "./localServer.ts";
 
 const kv = "/etcdserverpb.KV";
@@ -66,6 +79,107 @@ for (const [method, request] of [
       assert.deepEqual(reader.errors, [errTimeout]);
       assert.equal(reader.bytes > 0, hasBegun);
     });
+
+/** A member whose compaction has long been waiting for the reader. */
+async function delayedCompaction() {
+  const server = await filledServer();
+  setQuota(server, "k", 1e9);
+  await server.settle(10);
+  const call = server.call("a", `${kv}/Range`, message("k", "l"));
+  await server.settle();
+  const reader = readerOf(call);
+  const ends: (EtcdError | undefined)[] = [];
+  reader.later.onEnd((error) => ends.push(error));
+  reader.request();
+  server.call("b", `${kv}/Put`, message("k9", ""));
+  server.call("b", `${kv}/Compact`, message(keyCount + 2));
+  await server.settle(3 * delayTicks);
+  const { store } = server.cluster.leader().internals.applier;
+  assert.deepEqual([store.isCompactionHeld, ends], [true, []]);
+  return { server, reader, store, ends };
+}
+
+test("a slow client receives its whole response if nothing waits for the compaction", async () => {
+  const { server, reader, store, ends } = await delayedCompaction();
+  for (let parts = 0; parts < keyCount && ends.length === 0; parts++) {
+    reader.request();
+    await server.settle(5);
+  }
+  reader.later.close();
+  assert.deepEqual(
+    [reader.bytes, ends, store.compactionSettled],
+    [reader.later.length, [undefined], true],
+  );
+});
+
+const configure = (server: LocalServer, kind: CommandKind, body: Uint8Array): unknown =>
+  propose(server.cluster.leader(), kind, body);
+
+const setQuota = (server: LocalServer, prefix: string, bytesMax: number): unknown =>
+  configure(
+    server,
+    CommandKind.quota,
+    quotaRequest.encode(new Writer(), { prefix, bytesMax, keysMax: 0 }),
+  );
+
+const needs: Readonly<Record<string, (server: LocalServer, t: TestContext) => unknown>> = {
+  "a defragmentation": (server) =>
+    server.call("b", "/etcdserverpb.Maintenance/Defragment", message()),
+  "a nearly full storage quota": (server) =>
+    configure(
+      server,
+      CommandKind.setting,
+      settingRequest.encode(new Writer(), { name: "storage-quota", text: "5MB" }),
+    ),
+  "a nearly full prefix": (server) => setQuota(server, "k", 5e6),
+  "a new quota of a prefix": (server) => setQuota(server, "other", 1e9),
+  "a full index": (_, t) => t.mock.getter(MemoryAlarm.prototype, "chargedBytes", () => Infinity),
+  "a nearly full disk": (_, t) => {
+    Object.assign(MemoryBackend.prototype, { freeBytes: () => 1e6 });
+    t.after(() => Reflect.deleteProperty(MemoryBackend.prototype, "freeBytes"));
+  },
+};
+
+for (const [need, cause] of Object.entries(needs))
+  test(`${need} ends a response that delays a compaction`, async (t) => {
+    const { server, store, ends } = await delayedCompaction();
+    cause(server, t);
+    await server.settle(10);
+    assert.deepEqual([ends, store.compactionSettled], [[errTimeout], true]);
+  });
+
+for (const protocol of ["gRPC", "JSON"])
+  test(`a streamed response over ${protocol} is counted with the status of its end`, async (t) => {
+    const server = await filledServer();
+    const [stats, path, onInternalError] = [new GrpcStats(), `${kv}/Range`, assert.ifError];
+    const calls: UnaryCall[] = [];
+    const methods = {
+      unary: new Map([[path, (call: UnaryCall) => void calls.push(call)]]),
+      stream: new Map(),
+    };
+    const listener = new Listener({ onInternalError, stats });
+    const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+    listener.serve(methods, openHttpFrontend({ methods, onInternalError, stats }));
+    t.after(() => listener.close({ graceMs: 0 }));
+    const session = connect(`http://127.0.0.1:${port}`).on("error", () => {});
+    t.after(() => session.destroy());
+    const isJson = protocol === "JSON";
+    const headers = isJson
+      ? { ":path": "/v3/kv/range" }
+      : { ":path": path, "content-type": "application/grpc" };
+    // The client never reads.
+    const request = session.request({ ":method": "POST", ...headers }).on("error", () => {});
+    request.end(isJson ? "{}" : grpcMessage(message()));
+    await turnsUntil(() => calls.length > 0, "the request arrives");
+    const read = server.call("a", path, message("k", "l"));
+    await server.settle();
+    calls[0]?.respondInParts([read.response ?? assert.fail()], read.later);
+    server.call("b", `${kv}/Put`, message("k9", ""));
+    server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
+    await server.settle(2 * delayTicks);
+    const { handled } = stats.of(path);
+    assert.deepEqual([handled[StatusCode.ok], handled[errTimeout.code]], [0, 1]);
+  });
 
 test("a read of few keys that turns out to be streamed starts again among the large reads", async (t) => {
   const server = await filledServer();

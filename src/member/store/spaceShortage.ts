@@ -1,0 +1,35 @@
+// Decides whether history takes space that is needed. Only then may its removal interrupt clients.
+import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
+import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
+import type { MemberContext } from "../context.ts";
+import type { MemoryAlarm } from "./memoryAlarm.ts";
+
+/** Space is short from this share of a limit on, which is below the warnings of `doctor`. */
+export const shortShare = 0.75;
+/** Two segments of the log. */
+export const diskReserveBytes = 32 << 20;
+
+/** Whether the prefix is nearly full and has history. A large write can be rejected below `shortShare`. */
+export const isPrefixShort = ({
+  rows,
+  keys,
+  usedBytes,
+  bytesMax,
+  rejectedBytes,
+}: PrefixQuota): boolean =>
+  rows > keys && (usedBytes >= shortShare * bytesMax || usedBytes + rejectedBytes > bytesMax);
+
+/** Considers the quotas, the memory for the index, and the disk. */
+export function isSpaceShort(context: MemberContext, memory: MemoryAlarm): boolean {
+  const { effective, limits, ports, state } = context;
+  const { store, alarms, unflushedBytes } = state.current;
+  if (alarms.list(AlarmKind.noSpace).length > 0 || store.quotas.all.some(isPrefixShort))
+    return true;
+  if (memory.chargedBytes >= shortShare * limits.indexBytes) return true;
+  const { inUseBytes, allocatedBytes } = ports.backend.engine.size();
+  const freeBytes = ports.backend.freeBytes?.();
+  // A store without a disk competes with the index for memory.
+  const capacityBytes =
+    freeBytes === undefined ? limits.indexBytes : allocatedBytes + freeBytes - diskReserveBytes;
+  return inUseBytes + unflushedBytes >= shortShare * Math.min(effective.quotaBytes, capacityBytes);
+}
