@@ -1,4 +1,5 @@
 // The test command: selects test files, runs them with node:test and prints a summary.
+
 import { writeFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
@@ -11,9 +12,11 @@ import { tempDir } from "../bench/harness/tempDir.ts";
 import { recordCoverage } from "./support/coverage.ts";
 import { failureSummary } from "./support/failureSummary.ts";
 import { costsVariable, type FileCost } from "./support/fileCost.ts";
-import { projectRoot, runnable } from "./support/paths.ts";
+import { hangPrefix, timeoutVariable } from "./support/hangDetector.ts";
+import { projectRoot, runnable, testFileOf } from "./support/paths.ts";
 import { quickFiles, recordCosts } from "./support/recordedCosts.ts";
 import { sharingGroups, writeGroupProgram } from "./support/sharedProcess.ts";
+import { expectedSkipsVariable, type Skip, unexpectedSkips } from "./support/skips.ts";
 import { withSourcePositions } from "./support/sourcePositions.ts";
 import { repeatOnChange } from "./support/watchMode.ts";
 
@@ -34,9 +37,15 @@ files except *.slow.test.ts.
   --scale N     run N times as many seeds, rounds and random requests
   --jobs N      number of processes to run at a time (default: cores + 1, up to 8)
   --costs FILE  write the duration and CPU time of each file as JSON lines
-  --rewrite     record the expected output of transcript tests again`;
+  --rewrite     record the expected output of transcript tests again
 
-/** A process that runs longer is assumed to hang, and is killed. */
+Environment:
+  ${timeoutVariable}    seconds after which a waiting test fails (default: 120,
+                          and 300 in slow files)
+  ${expectedSkipsVariable}  if set, a skipped test fails the run, unless a line of
+                          it is the test's file or begins its reason`;
+
+/** A process that runs longer is killed. It is needed for an endless loop, which blocks hangDetector.ts. */
 const fileTimeoutMs = 480_000;
 const slowestShown = 10;
 const failuresShown = 5;
@@ -52,8 +61,7 @@ interface Outcome {
   readonly failures: string[];
   /** In a shared process, each file is a suite that is named after its path. */
   readonly failedSuites: Set<string>;
-  /** Test titles by the reason for skipping them. */
-  readonly skipped: Map<string, string[]>;
+  readonly skips: Skip[];
   /** The totals that node:test reports: "tests 12", "pass 12" and so on. */
   readonly totals: string[];
 }
@@ -101,6 +109,10 @@ async function main(): Promise<number> {
   // Compiling on the fly, counting and scaling all change the costs.
   if (isBuilt && !options.coverage && options.scale === 1) recordCosts(costs);
   await reportCoverage?.();
+  for (const skip of unexpectedSkips(outcome.skips, process.env[expectedSkipsVariable]))
+    outcome.failures.push(
+      `${skip.title}\n    unexpectedly skipped in ${skip.path}: ${skip.reason}`,
+    );
   printSummary(outcome, costs, failed);
   return outcome.failures.length > 0 || failed.length > 0 ? 1 : 0;
 }
@@ -158,7 +170,7 @@ async function selectFiles({
   const rank = (path: string): number => startOrder.findIndex((pattern) => pattern.test(path));
   const selected = (await readdir("test", { recursive: true }))
     .filter((path) => path.endsWith(".test.ts"))
-    .map((path) => join("test", path))
+    .map((path) => testFileOf(resolve("test", path)))
     .filter((path) => (slowFile.test(path) ? wantsSlow(path) : !slow))
     .filter((path) => filters.length === 0 || filters.some((part) => matches(path, part)))
     .filter((path) => !except.some((part) => matches(path, part)))
@@ -206,7 +218,7 @@ async function runFiles(
   const outcome: Outcome = {
     failures: [],
     failedSuites: new Set(),
-    skipped: new Map(),
+    skips: [],
     totals: [],
   };
   await pipeline(
@@ -223,16 +235,18 @@ function record(outcome: Outcome, event: TestEvent): TestEvent {
   const { type, data } = event;
   if (type === "test:fail") outcome.failures.push(failureSummary(data.name, data.details.error));
   if (type === "test:fail" && data.nesting === 0) outcome.failedSuites.add(data.name);
+  if (type === "test:stderr" && data.message.startsWith(hangPrefix))
+    outcome.failures.push(data.message.trim());
   if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
   if (type === "test:pass" && data.skip) {
     const reason = data.skip === true ? "no reason given" : data.skip;
-    outcome.skipped.set(reason, [...(outcome.skipped.get(reason) ?? []), data.name]);
+    outcome.skips.push({ title: data.name, reason, path: testFileOf(data.file ?? "") });
   }
   return event;
 }
 
 function printSummary(
-  { failures, skipped, totals }: Outcome,
+  { failures, skips, totals }: Outcome,
   costs: readonly FileCost[],
   failed: readonly string[],
 ): void {
@@ -243,8 +257,11 @@ function printSummary(
   for (const { path, wallSec, cpuSec } of slowest) {
     console.log(`${seconds(wallSec)} ${seconds(cpuSec)}  ${path}`);
   }
-  console.log(skipped.size === 0 ? "No tests were skipped." : "Skipped tests:");
-  for (const [reason, titles] of skipped) console.log(`  ${reason}: ${titles.join("; ")}`);
+  console.log(skips.length === 0 ? "No tests were skipped." : "Skipped tests:");
+  for (const reason of new Set(skips.map((skip) => skip.reason))) {
+    const titles = skips.filter((skip) => skip.reason === reason).map(({ title }) => title);
+    console.log(`  ${reason}: ${titles.join("; ")}`);
+  }
   for (const total of totals) console.log(`# ${total}`);
   if (failed.length > 0) console.log(["Failed files:", ...failed].join("\n  "));
   if (failures.length > 0) {

@@ -1,9 +1,11 @@
 // An error of the file system names its file.
+
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { namingFile } from "../../src/base/fileError.ts";
+import { noDevFull } from "../support/needs.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 test("each command names a directory that it was given instead of a file", async () => {
@@ -30,7 +32,7 @@ test("each command names a directory that it was given instead of a file", async
   }
 });
 
-test("a failed write names the file", { skip: process.platform !== "linux" }, async () => {
+test("a failed write names the file", { skip: noDevFull }, async () => {
   await assert.rejects(
     namingFile("write", "/dev/full", () => writeFile("/dev/full", "x")),
     { code: "ENOSPC", message: "cannot write /dev/full: no space left on device (ENOSPC)" },

@@ -1,5 +1,6 @@
 // Runs the setup commands in this process, up to the start of the server, on one data directory.
 // They use a running cluster of one member, and its encrypted backup with the CAs.
+
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,9 +20,12 @@ import { LocalMember } from "../../src/setup/localMember.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { isInUse } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
+import { noLoopbackReason, skipFileFor } from "../support/needs.ts";
 import { ready, SetupHost, timeoutMs } from "../support/setupHost.ts";
 import { retryTransient } from "../support/turns.ts";
 import { readTree, type Tree, writeTree } from "./killPoints.ts";
+
+await skipFileFor(await noLoopbackReason());
 
 /** Holds the data directory and any separate log. */
 export const root = join(tempDir(), "host");

@@ -298,7 +298,8 @@ test("exactly one of many concurrent claims succeeds", async () => {
 const child = nodeArgs(new URL("./lockChild.ts", import.meta.url));
 
 for (const kind of ["kernel", "file"] satisfies LockKind[]) {
-  test(`another process holds the lock until it is killed: ${kind}`, async () => {
+  const skip = kind === "kernel" && process.platform !== "linux" && "needs Linux";
+  test(`another process holds the lock until it is killed: ${kind}`, { skip }, async () => {
     const directory = freshPath();
     fs.mkdirSync(directory);
     const holder = spawn(process.execPath, [...child, directory, kind], {

@@ -18,7 +18,6 @@ import { ownerTableName, tableNames } from "../../src/storage/tables.ts";
 import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
-const pageBytes = 4096;
 
 // The formats of the packages differ, and so does what LMDB makes of each bit.
 for (const engine of engines) await testBits(engine);
@@ -27,14 +26,16 @@ async function testBits(engine: EngineName): Promise<void> {
   const directory = path.join(folder, engine, "store");
   const file = path.join(directory, "data.mdb");
   const backend = openLmdbBackend(backendOptions(directory, { engine }));
+  // The rows must need a branch page and an overflow page with any page size.
+  const scale = (readMeta(fs.readFileSync(file))?.pageBytes ?? 0) / 4096;
   const lease = numbered(0, 2, 9, Table.lease);
   await submit(backend.engine, {
-    puts: [...numbered(0, 30, 200), ...numbered(50, 51, 9_000), ...lease],
+    puts: [...numbered(0, 30, 200 * scale), ...numbered(50, 51, 9_000 * scale), ...lease],
   });
   await submit(backend.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
   await backend.close();
   const whole = fs.readFileSync(file);
-  const { layout } = readMeta(whole) ?? assert.fail("no meta page");
+  const { layout, pageBytes } = readMeta(whole) ?? assert.fail("no meta page");
   const pages = Array.from({ length: whole.length / pageBytes }, (_, i) => i * pageBytes);
 
   /** Whether the check detects these bytes, written at `at`, as damage. */

@@ -1,8 +1,10 @@
 // Etcd's own Go client, built from test/e2e/wire/goClient where Debian has its packages.
+
 import { execFile, execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { withoutHangDetection } from "./hangDetector.ts";
 import { projectRoot } from "./paths.ts";
 
 /** Within the time of a file (run.ts); .ci/run builds before. */
@@ -39,6 +41,7 @@ export async function goClient(folder: string): Promise<string> {
 /** Builds a program against Debian's packages. @returns `out`. */
 export async function buildGo(source: string, out: string): Promise<string> {
   const env = { ...process.env, GO111MODULE: "off", GOPATH: goPath };
-  await promisify(execFile)("go", ["build", "-o", out, source], { timeout: buildMsMax, env });
+  const options = { timeout: buildMsMax, env };
+  await withoutHangDetection(promisify(execFile)("go", ["build", "-o", out, source], options));
   return out;
 }

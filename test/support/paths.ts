@@ -1,6 +1,6 @@
 // Where things lie, whether the caller runs from source or from the build.
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import path, { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 /** The folder that holds package.json. */
@@ -25,6 +25,13 @@ export const loaderFlags: readonly string[] = isBuilt ? [] : ["--import", "tsx"]
 /** Arguments by which Node runs a TypeScript file, or what was built of it. */
 export function nodeArgs(source: URL): readonly string[] {
   return [...loaderFlags, fileURLToPath(runnable(source))];
+}
+
+/** The name of a test file or its build, given as a path or a URL: "test/raft/node.test.ts". */
+export function testFileOf(file: string, root = projectRoot, { relative, sep } = path): string {
+  return relative(root, file.startsWith("file:") ? fileURLToPath(file) : file)
+    .replaceAll(sep, "/")
+    .replace(/^\.build\/(.*)\.js$/, "$1.ts");
 }
 
 function findRoot(folder: string): string {

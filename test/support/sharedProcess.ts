@@ -1,10 +1,12 @@
 // Runs several test files of a module in one process. Starting Node, loading the module and compiling
 // its code cost more than the tests of a typical file.
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { costSoFar, noteCost } from "./fileCost.ts";
+import { detectHangsOf } from "./hangDetector.ts";
 import { runnable } from "./paths.ts";
 
 /** Modules whose ordinary tests are mostly short, and the simulator, which needs seconds to reach its speed. */
@@ -57,6 +59,7 @@ export function writeGroupProgram(paths: readonly string[]): string {
 export async function runGroup(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     const start = costSoFar();
+    detectHangsOf(path);
     await new Promise<void>((resolve) => {
       describe(path, async () => {
         try {

@@ -62,7 +62,9 @@ test("a process checks its memory more often the closer it is to its limit", () 
   assert.deepEqual(intervals, [736, 40, 40, 176]);
 });
 
-const hasGlibc = JSON.stringify(process.report.getReport()).includes("glibcVersionRuntime");
+const hasGlibc =
+  process.platform === "linux" &&
+  JSON.stringify(process.report.getReport()).includes("glibcVersionRuntime");
 
 test("a trim returns the free memory between buffers, and leaves those intact", {
   skip: !hasGlibc && "needs glibc",

@@ -1,4 +1,5 @@
 // `autojoin` with a shared directory. Each container is a process on its own loopback address.
+
 import assert from "node:assert/strict";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +15,10 @@ import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
 import { Coordination } from "../../../src/setup/autojoin/coordination.ts";
 import { Resizer } from "../../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
+import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
 import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
+
+await skipFileFor(await noLoopbackReason());
 
 const shared = tempDir();
 const hosts = [new SetupHost(), new SetupHost(), new SetupHost()] as const;

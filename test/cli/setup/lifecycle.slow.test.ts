@@ -11,6 +11,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { send } from "../../../src/setup/request.ts";
+import { noLoopbackReason } from "../../support/needs.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { buildRelease } from "../../support/release.ts";
 import { put, SecuredLoad, securedClient } from "../../support/securedLoad.ts";
@@ -330,12 +331,16 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
     assert.match(await run(b, "ca status"), /removed member may have the current CA keys/);
   });
 
-  await step("a host moves to another address", async () => {
-    await running.get(c)?.stop();
-    addresses.set(c, "127.0.0.2");
-    await serve(c, c.quorlet(`join ${flagsOf(c, "127.0.0.2")}`.split(" ")));
-    assert.match(await ctl(a, "member list"), /c, https:\/\/127\.0\.0\.2:/);
-  });
+  await step(
+    "a host moves to another address",
+    async () => {
+      await running.get(c)?.stop();
+      addresses.set(c, "127.0.0.2");
+      await serve(c, c.quorlet(`join ${flagsOf(c, "127.0.0.2")}`.split(" ")));
+      assert.match(await ctl(a, "member list"), /c, https:\/\/127\.0\.0\.2:/);
+    },
+    await noLoopbackReason(),
+  );
 
   await step("clients renew their credentials during the overlap", async () => {
     load.credentials = await credentialsOf(b);

@@ -1,4 +1,5 @@
 // The runbook for the loss of all hosts (docs/guide/recovery.md). The tests build on each other.
+
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,9 +18,12 @@ import { bundleSource, prepareInstallation } from "../../../src/setup/authorityB
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { quorlet, TestBackup } from "../../backup/support.ts";
 import type { EtcdctlResponse } from "../../support/etcdctl.ts";
+import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
 import { ready, SetupHost, timeoutMs } from "../../support/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
+
+await skipFileFor(await noLoopbackReason());
 
 const pollIntervalMs = 100;
 const lost = [new SetupHost(), new SetupHost(), new SetupHost()] as const;

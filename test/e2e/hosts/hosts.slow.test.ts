@@ -1,9 +1,11 @@
 // Clusters on several hosts: network namespaces where permitted, otherwise loopback addresses with proxies
 // between them. QUORLET_SEED selects the faults, QUORLET_HOSTS_BLOWS sets their number, and
 // QUORLET_HOSTS=loopback skips the namespaces.
+
 import { suite, test } from "node:test";
+import { noLoopbackReason } from "../../support/needs.ts";
 import { Lab, noLabReason } from "./lab.ts";
-import { LoopbackLab, noLoopbackReason } from "./loopbackLab.ts";
+import { LoopbackLab } from "./loopbackLab.ts";
 import { runFullLifecycle, runNetworkFaults } from "./scenario.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);

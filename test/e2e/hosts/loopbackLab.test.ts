@@ -1,10 +1,12 @@
 // Tests of the loopback lab. A partition blocks one direction between two hosts only, and the blocked data
 // arrives after healing, as with TCP.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { test } from "node:test";
-import { LoopbackLab, noLoopbackReason } from "./loopbackLab.ts";
+import { noLoopbackReason } from "../../support/needs.ts";
+import { LoopbackLab } from "./loopbackLab.ts";
 
 const portOf = (url: string) => ({ host: new URL(url).hostname, port: Number(new URL(url).port) });
 

@@ -2,24 +2,12 @@
 // port a proxy that cuts, loses and delays. It knows the caller by the URL that the handshake names.
 //
 //   host 1 listens at 127.A.B.1, is called at 127.A.B.101 ---- proxy ---- host 2 calls
-import { createServer } from "node:net";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { DelayProxy, Link, type Route } from "../../../bench/harness/proxy.ts";
 import type { Site } from "./site.ts";
 
 /** Added to a host's number: where its proxy listens. */
 const proxyOffset = 100;
-
-/** Why there can be no hosts here; false: there can. */
-export async function noLoopbackReason(): Promise<string | false> {
-  const server = createServer();
-  const reason = await new Promise<string | false>((resolve) => {
-    server.once("error", (error) => resolve(`127.0.0.2 is no address here: ${error.message}`));
-    server.listen(0, "127.0.0.2", () => resolve(false));
-  });
-  server.close();
-  return reason;
-}
 
 export class LoopbackLab implements Site {
   readonly count: number;

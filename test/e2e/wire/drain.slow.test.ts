@@ -32,7 +32,7 @@ async function suspend(pid: number): Promise<void> {
 
 test("a follower finishes its open writes before it exits", {
   timeout: 120_000,
-  skip: process.platform === "win32",
+  skip: process.platform === "win32" && "needs POSIX signals",
 }, async (t) => {
   await using cluster = await ProcessCluster.start({
     members: 2,
@@ -68,7 +68,7 @@ test("a follower finishes its open writes before it exits", {
 
 test("a threaded cluster that shuts down completes a slow upload, but does not wait for locks", {
   timeout: 120_000,
-  skip: process.platform === "win32",
+  skip: process.platform === "win32" && "needs POSIX signals",
 }, async () => {
   await using cluster = await ProcessCluster.start({ threads: true, flags: ["--memory"] });
   const url = `http://${cluster.endpoint}/v3`;
@@ -167,7 +167,7 @@ async function readGrpc(address: string, end: string, windowBytes: number): Prom
 for (const threads of [false, true]) {
   test(`on shutdown, ${threads ? "a threaded cluster" : "a member"} finishes responses to slow readers`, {
     timeout: 120_000,
-    skip: process.platform === "win32",
+    skip: process.platform === "win32" && "needs POSIX signals",
   }, async (t) => {
     // The election timeout extends the bound of the shutdown, for a busy machine.
     await using cluster = await ProcessCluster.start(

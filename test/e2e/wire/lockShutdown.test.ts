@@ -35,7 +35,7 @@ const stopped = Array(2).fill("etcdserver: server stopped");
 
 test("SIGTERM removes the keys of waiting calls, and ends the member without a quorum too", {
   timeout: 120_000,
-  skip: process.platform === "win32",
+  skip: process.platform === "win32" && "needs POSIX signals",
 }, async () => {
   await using cluster = await ProcessCluster.start({ members: 2 });
   const [first, second] = [cluster.member(0), cluster.member(1)];

@@ -1,5 +1,6 @@
 // Every family in /metrics changes under load, or when members are added, paused or killed. Constant
 // families have a reason here or in server/metrics/constantFamilies.ts.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -10,6 +11,7 @@ import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { GatewayClient, type GatewayResponse } from "../../support/gatewayClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
+import { noProc } from "../../support/needs.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { WatchClient } from "../../support/watchClient.ts";
 
@@ -125,7 +127,9 @@ class Pages {
   }
 }
 
-test("every metric family changes under load, or has a listed reason to stay constant", async () => {
+test("every metric family changes under load, or has a listed reason to stay constant", {
+  skip: noProc,
+}, async () => {
   const dataDir = tempDir();
   const pages = new Pages();
   await using cluster = await Cluster.start({ dataDir, snapshotEntries: 12, catchUpEntries: 2 });

@@ -1,5 +1,6 @@
 // `quorlet` in place of `etcd`: the command lines of a usual compose file, as three processes on three
 // addresses of this host, with TLS for clients, driven by the stock etcdctl.
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { noLoopbackReason } from "../../support/needs.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -43,7 +45,7 @@ function composeArgs(name: string, ports: readonly number[], dataDir: string): r
 }
 
 test("an etcd compose file works with only the binary name changed", {
-  skip: binary === undefined && noEtcdctlReason,
+  skip: binary === undefined ? noEtcdctlReason : await noLoopbackReason(),
 }, async () => {
   assert.ok(binary);
   const folder = tempDir();

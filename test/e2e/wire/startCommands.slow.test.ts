@@ -1,5 +1,6 @@
 // How people start etcd: command lines, variables and files as compose files, manifests and packages of public
 // projects have them, written anew. Each starts Quorlet as it is, and a put is served.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { noDevFull } from "../../support/needs.ts";
 import { serverEntry } from "../../support/paths.ts";
 
 const startTimeoutMs = 60_000;
@@ -261,6 +263,7 @@ after(() => certificates.folder?.[Symbol.dispose]());
 for (const [name, start] of Object.entries(starts)) {
   test(`${name} starts Quorlet`, async (t) => {
     if (binary === undefined) return t.skip(noEtcdctlReason);
+    if (noDevFull && start.args?.includes("/dev/full")) return t.skip(noDevFull);
     if (start.isTls === true && certificates.folder === undefined) return t.skip(noOpensslReason);
     const folder = tempDir();
     const own = start.isTls === true ? certificates.folder?.issue("own") : undefined;

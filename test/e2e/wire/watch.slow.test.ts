@@ -1,6 +1,6 @@
 // Watch streams over the wire: odd requests beside a real etcd, slow and hostile clients, the end of a member.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { encodeMessage } from "../../support/messages.ts";
@@ -370,6 +370,6 @@ async function metric(endpoint: string, name: string): Promise<number> {
 }
 
 function rssMib(server: Server): number {
-  const status = readFileSync(`/proc/${server.pids[0]}/status`, "utf8");
-  return Math.round(Number(/VmRSS:\s+(\d+)/.exec(status)?.[1] ?? 0) / 1024);
+  const kib = execFileSync("ps", ["-o", "rss=", "-p", `${server.pids[0]}`], { encoding: "utf8" });
+  return Math.round(Number(kib) / 1024);
 }

@@ -1,4 +1,5 @@
 // A name that stands for several addresses is bound on all of them, with one port.
+
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
@@ -8,6 +9,9 @@ import { BindError } from "../../../src/server/host/bindError.ts";
 import { type Bound, bindEvery } from "../../../src/server/host/bindEvery.ts";
 import { bindClientListeners } from "../../../src/server/host/clientListeners.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
+import { noLoopbackReason } from "../../support/needs.ts";
+
+const skip = await noLoopbackReason();
 
 /** In place of a hosts file. */
 const named =
@@ -28,7 +32,9 @@ async function bind({ host, port }: Address): Promise<Bound & Address> {
 
 const hostsOf = (bound: readonly Address[]): readonly string[] => bound.map(({ host }) => host);
 
-test("all addresses of a host name are bound on one port, and non-local ones are skipped", async () => {
+test("all addresses of a host name are bound on one port, and non-local ones are skipped", {
+  skip,
+}, async () => {
   // "::2" stands for IPv6 that is off.
   const addresses = named("::2", "127.0.0.1", "127.0.0.2");
   const bound = await bindEvery({ host: "name", port: 0 }, bind, addresses);
@@ -49,7 +55,9 @@ test("all addresses of a host name are bound on one port, and non-local ones are
   await occupant.close();
 });
 
-test("with port 0, another port is tried if the chosen one is in use on a later address", async () => {
+test("with port 0, another port is tried if the chosen one is in use on a later address", {
+  skip,
+}, async () => {
   const [taken = 0] = await freePorts(1);
   const other = await bind({ host: "127.0.0.2", port: taken });
   let first = true;
@@ -70,8 +78,8 @@ test("with port 0, another port is tried if the chosen one is in use on a later 
 
 test("a host name without a usable address fails with an error that names it", async () => {
   await assert.rejects(
-    bindEvery({ host: "name", port: 1 }, bind, named("::2")),
-    new BindError("name:1 ([::2]:1) is not an address of this machine"),
+    bindEvery({ host: "name", port: 2379 }, bind, named("::2")),
+    new BindError("name:2379 ([::2]:2379) is not an address of this machine"),
   );
 });
 

@@ -1,0 +1,36 @@
+// The parts of the test command that decide whether a run fails.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { win32 } from "node:path";
+import { test } from "node:test";
+import { timeoutVariable } from "./support/hangDetector.ts";
+import { loaderFlags, runnable, testFileOf } from "./support/paths.ts";
+import { unexpectedSkips } from "./support/skips.ts";
+
+test("a built test file has the same name on every system", () => {
+  assert.equal(testFileOf(import.meta.filename), "test/runner.test.ts");
+  assert.equal(testFileOf(import.meta.url), "test/runner.test.ts");
+  const root = "C:\\my projects\\quorlet";
+  assert.equal(testFileOf(`${root}\\.build\\test\\a\\b.test.js`, root, win32), "test/a/b.test.ts");
+});
+
+test("with a list of expected skips, every other skip is reported", () => {
+  const skips = ["a", "b", "c"].map((title) => ({ title, reason: `no ${title} 1`, path: title }));
+  assert.deepEqual(unexpectedSkips(skips, undefined), []);
+  assert.deepEqual(unexpectedSkips(skips, ""), skips);
+  assert.deepEqual(unexpectedSkips(skips, "a\n\nno b\n"), skips.slice(2));
+});
+
+test("a test that waits for ever fails with its name", () => {
+  const detector = runnable(new URL("support/hangDetector.ts", import.meta.url));
+  const script = `
+    import { test } from "node:test";
+    import { detectHangsOf } from ${JSON.stringify(detector)};
+    detectHangsOf("file");
+    test("waits", () => new Promise(() => setInterval(() => {}, 1000)));`;
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, [timeoutVariable]: "0.05" };
+  const args = [...loaderFlags, "--input-type=module", "-e", script];
+  const { status, stderr } = spawnSync(process.execPath, args, { env, timeout: 60_000 });
+  assert.match(`${stderr}`, /No progress in file for 0.05 s; still running: "waits"/);
+  assert.equal(status, 1);
+});
