@@ -17,7 +17,12 @@ jobs:
         with:
           # The upgrade test builds the previous release from the history.
           fetch-depth: 0
-      - uses: azure/setup-helm@v4
+      # The checkout belongs to the runner's user, but the container runs as root.
+      - run: for path in "$PWD" "$PWD/.git"; do git config --global --add safe.directory "$path"; done
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: bash .ci/run
         env:
           QUORLET_CI_SECOND_NODE: ${{ matrix.second-node }}
