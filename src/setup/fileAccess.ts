@@ -57,8 +57,9 @@ async function copyAcl(reference: string, fd: number): Promise<boolean> {
 /** Removes the ACL that a new directory has inherited, which could keep readers out of it. */
 export async function removeAcl(directory: string): Promise<void> {
   if (process.platform !== "linux") return;
-  if ((await run("ls", ["-ld", directory]))?.[10] !== "+") return;
-  if ((await run("setfacl", ["-P", "-b", "-k", directory])) === undefined)
+  // In this order, because the ls of BusyBox and of some versions of uutils marks no ACL.
+  if ((await run("setfacl", ["-P", "-b", "-k", directory])) !== undefined) return;
+  if ((await run("ls", ["-ld", directory]))?.[10] === "+")
     throw new AclError(`setfacl cannot remove the ACL of ${directory}`);
 }
 

@@ -173,6 +173,15 @@ test("the directory's default ACL neither adds a reader nor keeps one out", need
     assert.deepEqual(readersOf(file), [false, true]);
 });
 
+test("a default ACL that ls does not show keeps no reader out", needsAcls, async (t) => {
+  const files = await shared();
+  setfacl("-m", `u:${app}:r`, files.file("key"));
+  setfacl("-d", "-m", `u:${app}:r`, files.path);
+  replacePrograms(t, { ls: 'echo "drwx------ 2 root root"' });
+  await files.replace(version(2));
+  assert.deepEqual(readersOf(join(files.path, ".current/client.key")), [true, false]);
+});
+
 test(
   "another user's renewal keeps the group, or fails if a reader would change",
   needsRoot,
