@@ -57,9 +57,10 @@ function lostFields(value: unknown): { path: Path; type: string }[] {
 const isNonFinite = (value: unknown): boolean =>
   typeof value === "number" && !Number.isFinite(value);
 
-/** The type and size. The contents of a derived field may differ in every read. */
+/** The type and size, or the pattern. Other contents of a derived field may differ in every read. */
 function shapeOf(value: unknown): string {
   if (!isObject(value)) return isNonFinite(value) ? `${value}` : typeof value;
+  if (tagOf(value) === "RegExp") return String(value);
   const size = value.size ?? value.byteLength;
   return `${tagOf(value)} ${typeof size === "number" ? size : Object.keys(value).length}`;
 }

@@ -82,6 +82,13 @@ test("a field that the schema derives again is accepted, but not a lost one besi
     );
 });
 
+test("a RegExp that would be read back as another one is rejected", () => {
+  const pattern = z.coerce.string().transform((source) => new RegExp(source));
+  const codec = json(z.object({ pattern }));
+  const rule = stored('{"pattern":"^a"}').as(codec);
+  assert.throws(() => codec.encode(rule), /RegExp in the field "pattern"/);
+});
+
 test("only the first write of a converted field causes a warning", (t) => {
   const { mock } = t.mock.method(process, "emitWarning", () => {});
   const tags = z.string().transform((text) => text.split(","));
