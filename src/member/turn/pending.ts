@@ -4,7 +4,7 @@
 
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errCanceled,
@@ -14,10 +14,12 @@ import {
 } from "../../base/errors.ts";
 import {
   BatchBuilder,
+  type BatchStamp,
   batchOrigin,
   type CommandKind,
   restampBatch,
 } from "../../state/apply/command.ts";
+import { isNewer } from "../../state/apply/origins.ts";
 import { closeDeferred, type Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
@@ -109,6 +111,7 @@ export class Pending {
   #closed: Batch[] = [];
   /** Proposed batches, in order of their sequence numbers. */
   readonly #waiting = new Map<number, Batch>();
+  #incarnation: number;
   #sequence = 0;
   /** The size of the commands in batches. */
   bodyBytes = 0;
@@ -125,6 +128,7 @@ export class Pending {
   constructor(options: PendingOptions) {
     const { window = defaultWindowBounds, waitTicksMax, tickMs } = options;
     this.#options = this.timing = options;
+    this.#incarnation = options.incarnation;
     this.window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
   }
 
@@ -219,15 +223,21 @@ export class Pending {
    * first. Such a batch can no longer be applied, so it is proposed again with a new sequence
    * number. Commands that have timed out or were cancelled are left out, since they would take
    * effect after requests that their clients sent only when they had given up.
+   *
+   * @param last the last applied batch of this member. If the member was resumed from an image of its
+   * memory, that batch may be newer than all that it remembers.
    */
-  renew(data: Uint8Array): void {
+  renew(data: Uint8Array, last?: BatchStamp): void {
     const batch = this.#find(data);
     if (batch === undefined) return;
     this.#waiting.delete(batch.sequence);
     const { completions, arrivalTicks } = batch;
     const isAwaited = completions.map((each) => each !== undefined && !each.call?.cancelled);
+    this.#incarnation = Math.max(this.#incarnation, last?.incarnation ?? 0);
+    this.#sequence = Math.max(this.#sequence, last?.sequence ?? 0);
     batch.sequence = ++this.#sequence;
-    batch.data = restampBatch(batch.data, batch.sequence, (i) => isAwaited[i] === true);
+    const stamp = { incarnation: this.#incarnation, sequence: batch.sequence };
+    batch.data = restampBatch(batch.data, stamp, (i) => isAwaited[i] === true);
     batch.completions = completions.filter((_, i) => isAwaited[i]);
     batch.arrivalTicks = arrivalTicks.filter((_, i) => isAwaited[i]);
     this.commands -= completions.length - batch.completions.length;
@@ -243,12 +253,10 @@ export class Pending {
    * member in the snapshot, since it is unknown whether they were applied or skipped. Later ones
    * continue to wait.
    */
-  onStateReplaced(
-    last: { readonly incarnation: number; readonly sequence: number } | undefined,
-  ): void {
-    if (last?.incarnation !== this.#options.incarnation) return;
+  onStateReplaced(last: BatchStamp | undefined): void {
+    if (last === undefined) return;
     for (const batch of this.#waiting.values()) {
-      if (batch.sequence > last.sequence) continue;
+      if (isNewer(batchOrigin(batch.data), last)) continue;
       this.#remove(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
@@ -314,7 +322,8 @@ export class Pending {
   #close(): void {
     const batch = this.#open;
     if (batch === undefined) return;
-    const { self, incarnation, resendTicksMin } = this.#options;
+    const { self, resendTicksMin } = this.#options;
+    const incarnation = this.#incarnation;
     batch.sequence = ++this.#sequence;
     batch.data = this.#builder.finish({ member: self, incarnation, sequence: batch.sequence });
     batch.resendTicks = resendTicksMin + Math.floor(this.bodyBytes / forwardBytesPerTick);
@@ -337,9 +346,10 @@ export class Pending {
   #find(data: Uint8Array): Batch | undefined {
     if (this.#waiting.size === 0) return undefined;
     const origin = batchOrigin(data);
-    if (origin.member !== this.#options.self || origin.incarnation !== this.#options.incarnation)
-      return undefined;
-    return this.#waiting.get(origin.sequence);
+    if (origin.member !== this.#options.self) return undefined;
+    // A member that was resumed from an image of its memory uses sequence numbers a second time.
+    const batch = this.#waiting.get(origin.sequence);
+    return batch && (batch.data === data || equalBytes(batch.data, data)) ? batch : undefined;
   }
 
   /**

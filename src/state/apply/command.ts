@@ -69,6 +69,9 @@ export interface BatchOrigin {
   readonly sequence: number;
 }
 
+/** Orders the batches of one member. */
+export type BatchStamp = Omit<BatchOrigin, "member">;
+
 const formatVersion = 1;
 const formatVersionWithUsers = 2;
 const formatVersionWithRestore = 3;
@@ -142,10 +145,10 @@ function versionFor(kind: CommandKind): number {
   return kind === CommandKind.raiseLevel ? formatVersionMax : formatVersion;
 }
 
-/** Copies the selected commands of a batch into one with another sequence number of the same origin. */
+/** Copies the selected commands of a batch into one with another stamp of the same member. */
 export function restampBatch(
   data: Uint8Array,
-  sequence: number,
+  stamp: BatchStamp,
   keeps: (position: number) => boolean = () => true,
 ): Uint8Array {
   const builder = new BatchBuilder(data.length);
@@ -153,7 +156,7 @@ export function restampBatch(
   forEachCommand(data, (kind, from, to) => {
     if (keeps(position++)) builder.add(kind, data.subarray(from, to));
   });
-  return builder.finish({ ...batchOrigin(data), sequence });
+  return builder.finish({ ...batchOrigin(data), ...stamp });
 }
 
 /** The origin of a batch, read without its commands. */

@@ -6,7 +6,7 @@
 import { MemberId } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import type { BatchOrigin } from "./command.ts";
+import type { BatchOrigin, BatchStamp } from "./command.ts";
 
 const valueBytes = 12;
 
@@ -86,7 +86,7 @@ export class Origins {
 }
 
 /** Whether `origin` has a later incarnation, or a later sequence number in the same one. */
-function isNewer(origin: BatchOrigin, last: BatchOrigin): boolean {
+export function isNewer(origin: BatchStamp, last: BatchStamp): boolean {
   if (origin.incarnation !== last.incarnation) return origin.incarnation > last.incarnation;
   return origin.sequence > last.sequence;
 }

@@ -40,7 +40,7 @@ export const memberMutants: readonly Mutant[] = [
     for (const batch of batches) {
       this.#waiting.delete(batch.sequence);
       batch.sequence = ++this.#sequence;
-      batch.data = restampBatch(batch.data, batch.sequence);
+      batch.data = restampBatch(batch.data, { incarnation: this.#incarnation, sequence: batch.sequence });
       this.#waiting.set(batch.sequence, batch);
     }\n`,
   },
@@ -62,16 +62,16 @@ export const memberMutants: readonly Mutant[] = [
     name: "a batch of an earlier incarnation completes current requests",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `origin.member !== this.#options.self || origin.incarnation !== this.#options.incarnation`,
-    replace: `origin.member !== this.#options.self`,
+    find: `equalBytes(batch.data, data)`,
+    replace: `true`,
     focus: quickRestarts,
   },
   {
     name: "a batch of another member completes local requests",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `origin.member !== this.#options.self || origin.incarnation !== this.#options.incarnation`,
-    replace: `origin.incarnation !== this.#options.incarnation`,
+    find: `if (origin.member !== this.#options.self) return undefined;`,
+    replace: `if (origin.incarnation === this.#incarnation) return this.#waiting.get(origin.sequence);`,
   },
   {
     name: "a lease grant does not make the next tick visit the leases",
