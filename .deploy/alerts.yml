@@ -67,6 +67,24 @@ groups:
           summary: "99th percentile store commit latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           description: "The disk cannot sustain the write throughput, so writes will be delayed."
 
+      - alert: QuorletHistoryDiffers
+        expr: quorlet_peer_history_difference_index >= 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The histories of {{ $labels.instance }} and member {{ $labels.peer }} differ from log index {{ $value | printf \"%.0f\" }}"
+          description: "The member without a quorum serves no data. Run quorlet doctor, and save that member's data before you replace it."
+
+      - alert: QuorletStateDiffers
+        expr: quorlet_peer_state_differs == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} and member {{ $labels.peer }} differ in their {{ $labels.part }}"
+          description: "Both keep serving clients. Run quorlet doctor to find the member that differs from the others."
+
       - alert: QuorletDiskFull
         expr: quorlet_disk_full == 1
         for: 1m

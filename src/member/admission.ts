@@ -1,10 +1,11 @@
 // Decides whether the member accepts a proposal or a linearizable read. It rejects them at once when it
-// has stopped, has lost its quorum, or has a full or stalled disk.
+// has stopped, has lost its quorum, is isolated by its history, or has a full or stalled disk.
 
 import { noMember } from "../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace, errStopped, errTimeout } from "../base/errors.ts";
 import type { Entry } from "../raft/types.ts";
 import type { CommandKind } from "../state/apply/command.ts";
+import type { Divergence } from "./agreement/divergence.ts";
 import type { MemberContext } from "./context.ts";
 import type { ProposalCompletion, ReadCompletion } from "./service.ts";
 import { Stalls } from "./stalls.ts";
@@ -25,6 +26,7 @@ interface AdmissionParts {
   readonly reads: Reads;
   readonly pump: Pump;
   readonly store: StoreMaintenance;
+  readonly divergence: Divergence;
 }
 
 export class Admission {
@@ -57,10 +59,19 @@ export class Admission {
       log: ports.log,
       onBegin: () => parts.reads.rejectUnconfirmed(errNoLeader),
     });
+    parts.divergence.onIsolated(() => {
+      parts.writes.rejectAll(errTimeout);
+      parts.reads.rejectAll(errNoLeader);
+    });
   }
 
   get isStopped(): boolean {
     return this.#isStopped;
+  }
+
+  /** Whether the state may lack acknowledged writes, or belongs to another history than the cluster's. */
+  get isStateUnreliable(): boolean {
+    return this.#context.raft.isRepairing || this.#parts.divergence.isIsolated;
   }
 
   /** The error with which a proposal would be rejected now. */
@@ -95,7 +106,7 @@ export class Admission {
 
   /** Adds a read to the quorum round of this turn, or rejects it within the call. */
   readIndex(completion: ReadCompletion): void {
-    const mayWait = completion.waitsForLeader === true && !this.#context.raft.isRepairing;
+    const mayWait = completion.waitsForLeader === true && !this.isStateUnreliable;
     if (this.#isStopped) completion.onRejected(errStopped);
     else if (this.#hasNoLeader && !mayWait) completion.onRejected(errNoLeader);
     else {
@@ -173,7 +184,7 @@ export class Admission {
   /** Whether no leader can be elected, or this member cannot follow one. */
   get #hasNoLeader(): boolean {
     const { raft } = this.#context;
-    if (this.stalls.rejectsRequests || raft.isRepairing) return true;
+    if (this.stalls.rejectsRequests || this.isStateUnreliable) return true;
     return this.quorumLoss.isQuorumLost && raft.leader === noMember;
   }
 

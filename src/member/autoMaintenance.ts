@@ -10,6 +10,7 @@ import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.
 import { CommandKind } from "../state/apply/command.ts";
 import { internalCaller } from "../state/auth/access.ts";
 import type { Admission } from "./admission.ts";
+import type { Divergence } from "./agreement/divergence.ts";
 import { ClockMonitor } from "./clockMonitor.ts";
 import type { MemberContext } from "./context.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
@@ -32,6 +33,7 @@ interface AutoMaintenanceParts {
   readonly admission: Admission;
   readonly store: StoreMaintenance;
   readonly membership: MembershipManager;
+  readonly divergence: Divergence;
 }
 
 export class AutoMaintenance {
@@ -181,14 +183,14 @@ export class AutoMaintenance {
   #newDataChecks(): DataChecks {
     const { identity, settings, ports, raft, state } = this.#context;
     const { clock, log, link, fail } = ports;
-    const { membership, store } = this.#parts;
+    const { membership, store, divergence } = this.#parts;
     return new DataChecks(settings.dataChecks, {
       clock,
       log,
       self: identity.id,
       peers: () =>
         membership.directory.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
-      isConnected: (peer) => link.connected(peer),
+      isConnected: (peer) => link.connected(peer) && !divergence.excludes(peer),
       isLeader: () => raft.role === "leader",
       compactedRevision: () => state.current.store.compactedRevision,
       hash: (revision, completion) => store.hash(revision, completion, "peer"),

@@ -6,6 +6,7 @@ import type { MemoryLimits } from "../base/memoryLimits.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import { largeMessagesBytes } from "../base/requestLimits.ts";
 import { RaftNode } from "../raft/node.ts";
+import { drawTermMark } from "../raft/termMark.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { defaultReadBounds } from "../state/apply/readBounds.ts";
 import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
@@ -140,6 +141,7 @@ function bootRaft(
       applied,
       configurations: members.configurations,
       wallClock,
+      termMark: () => drawTermMark(random),
       openingEntry: (term) => openingEntry({ ports, settings }, state.current, term),
     },
     raftLog,

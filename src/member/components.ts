@@ -3,6 +3,9 @@
 // one. `hooks` lead back to the member, and are only called once it runs.
 
 import { Admission } from "./admission.ts";
+import { Divergence } from "./agreement/divergence.ts";
+import { HistoryChecks } from "./agreement/historyChecks.ts";
+import { StateChecks } from "./agreement/stateChecks.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";
 import type { MemberContext } from "./context.ts";
 import { readRetryMs } from "./counters.ts";
@@ -44,6 +47,12 @@ export interface Components extends MemberContext {
   readonly outbox: Outbox;
   /** Performs the work that Raft requests: sending, persisting and applying. */
   readonly pump: Pump;
+  /** The peers whose history differs. */
+  readonly divergence: Divergence;
+  /** Compares the histories, and admits the frames of peers. */
+  readonly histories: HistoryChecks;
+  /** Reports peers whose state differs. */
+  readonly states: StateChecks;
   /** Accepts or rejects new requests. */
   readonly admission: Admission;
   /** Keeps the state of a follower current for the clients that read it directly. */
@@ -80,11 +89,21 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const store = new StoreMaintenance(context, pending);
   const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
   const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
-  const admission = new Admission(context, { pending, writes, backlog, reads, pump, store });
+  const divergence = new Divergence(context);
+  const admission = new Admission(context, {
+    pending,
+    writes,
+    backlog,
+    reads,
+    pump,
+    store,
+    divergence,
+  });
   const localClients = new LocalClients(context, admission);
   const watches = new WatchDelivery(context, localClients);
+  divergence.onIsolated(() => watches.hub.stop());
   const membership = new MembershipManager(context, admission);
-  const maintenance = new AutoMaintenance(context, { admission, store, membership });
+  const maintenance = new AutoMaintenance(context, { admission, store, membership, divergence });
   // The quota proposes its alarm through the queue, so the queue cannot receive it at construction.
   const checked = { admission, maintenance, state };
   writes.checks = {
@@ -112,6 +131,9 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     store,
     outbox,
     pump,
+    divergence,
+    histories: new HistoryChecks(context, divergence),
+    states: new StateChecks(context),
     admission,
     localClients,
     watches,

@@ -8,6 +8,8 @@ export type MemberEvent =
   | { readonly kind: "timePassed" }
   /** A frame from a peer. The member takes ownership of the bytes. */
   | { readonly kind: "frame"; readonly from: MemberId; readonly bytes: Uint8Array }
+  /** A connection to the peer opened. Its frames follow this event. */
+  | { readonly kind: "peerConnected"; readonly peer: MemberId }
   /** A connection to the peer closed, so frames may have been lost. */
   | { readonly kind: "peerDisconnected"; readonly peer: MemberId }
   /** The peer's process or thread appears to have exited. */

@@ -9,10 +9,21 @@ import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
   const { ports, admission, store, membership, maintenance, leases, monitor, counters } =
     components;
-  switch (frameKind(bytes)) {
+  const { histories } = components;
+  const kind = frameKind(bytes);
+  if (kind !== FrameKind.history && !histories.admitFrame(from, bytes)) return;
+  switch (kind) {
+    case FrameKind.history:
+      if (!histories.onFrame(from, bytes, (frame) => dispatchFrame(components, from, frame)))
+        counters.onBadFrame(from);
+      break;
+    case FrameKind.state:
+      if (!components.states.onFrame(from, bytes)) counters.onBadFrame(from);
+      return;
     case FrameKind.bulk:
       // Creating a store on a hung disk would block the thread.
-      if (!admission.stalls.isDiskStalled) store.snapshots.onFrame(from, bytes);
+      if (!admission.stalls.isDiskStalled)
+        store.snapshots.onFrame(from, bytes, histories.mayFollow);
       break;
     case FrameKind.membership:
       if (!membership.changes.onFrame(from, bytes)) counters.onBadFrame(from);
@@ -52,6 +63,7 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
     });
     return;
   }
+  if (!components.histories.admitMessages(frame.messages, bytes)) return;
   let hasOnlyReplies = true;
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
@@ -65,6 +77,7 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
     else if (message.kind !== "append" || admission.acceptsEntries(message.entries))
       raft.step(message);
     if (message.kind === "heartbeat") admission.onHeartbeat();
+    else if (message.kind === "voteReply") components.histories.announceLeadership();
   }
   // Most replies leave no work: the quorum was already complete, or is still incomplete.
   if (!hasOnlyReplies || raft.hasReady()) turns.raftOnly.requestTurn();

@@ -4,6 +4,7 @@ import type { RaftStatus } from "../raft/ready.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
+import type { Divergence } from "./agreement/divergence.ts";
 import type { Components } from "./components.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
@@ -19,6 +20,7 @@ export class MemberInternals {
   readonly raftLog: RaftLog;
   /** The members of the cluster, and whether to accept a connecting peer. */
   readonly directory: MemberDirectory;
+  readonly divergence: Divergence;
   readonly leases: Leases;
   readonly slowedClients: SlowedClients;
   readonly ticks: Pick<Ticks, "tickSkipped">;
@@ -32,6 +34,7 @@ export class MemberInternals {
     this.#components = components;
     this.hub = components.watches.hub;
     this.slowedClients = components.slowedClients;
+    this.divergence = components.divergence;
     this.leases = components.leases;
     this.raftLog = components.ports.raftLog;
     this.directory = components.membership.directory;
@@ -71,6 +74,13 @@ export class MemberInternals {
   get isIdle(): boolean {
     const { writes, reads } = this.#components;
     return writes.count === 0 && reads.count === 0;
+  }
+
+  /** Calls back, within the call or later, when --initial-corrupt-check allows serving clients. */
+  whenChecked(done: () => void): void {
+    // A new member has no data that could differ.
+    if (this.raftLog.lastIndex() === 0) done();
+    else this.#components.maintenance.checks.whenChecked(done);
   }
 
   /** @returns a function that removes the observer. */

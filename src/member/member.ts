@@ -71,7 +71,7 @@ export class Member {
   }
 
   handle(event: MemberEvent): void {
-    const { ports, raft, admission } = this.#components;
+    const { ports, raft, admission, histories } = this.#components;
     if (admission.isStopped) return;
     switch (event.kind) {
       case "tick":
@@ -83,7 +83,11 @@ export class Member {
       case "frame":
         dispatchFrame(this.#components, event.from, event.bytes);
         return;
+      case "peerConnected":
+        histories.onConnected(event.peer);
+        break;
       case "peerDisconnected":
+        histories.onDisconnected(event.peer);
         raft.reportUnreachable(event.peer);
         break;
       case "peerExited":
@@ -195,7 +199,10 @@ export class Member {
       if (entry.kind === EntryKind.normal) this.#applyBatch(entry);
       else {
         if (entry.kind === EntryKind.membership) membership.apply(entry);
-        else state.current.skip(entry);
+        else {
+          state.current.skip(entry);
+          this.#components.states.onBarrier();
+        }
         ports.requestTurn();
       }
     }
@@ -225,7 +232,7 @@ export class Member {
       completeAll(pending.take(entry.data) ?? [], outcomes);
     } else {
       // The batch was skipped because a later one overtook it. Propose it under a new number.
-      pending.renew(entry.data);
+      pending.renew(entry.data, state.current.lastBatchOf(this.id));
       ports.requestTurn();
     }
   }

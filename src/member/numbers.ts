@@ -6,6 +6,8 @@ import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/historyId.ts";
 import type { Rows } from "../state/mvcc/rows.ts";
+import type { HistoryDifference } from "./agreement/divergence.ts";
+import type { StateComparison } from "./agreement/stateChecks.ts";
 import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
@@ -28,6 +30,8 @@ export interface MemberNumbers {
   readonly slowReads: number;
   /** On the leader: whether each peer acknowledges entries. */
   readonly acceptingPeers: ReadonlyMap<MemberId, boolean>;
+  readonly historyDifferences: ReadonlyMap<MemberId, HistoryDifference>;
+  readonly stateComparisons: ReadonlyMap<MemberId, StateComparison>;
   readonly sendingTo: readonly MemberId[];
   readonly receivingFrom: MemberId | undefined;
   readonly isDefragmenting: boolean;
@@ -92,6 +96,8 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     slowedClients: components.slowedClients.list(),
     slowReads: reads.slowCount,
     acceptingPeers: components.raft.acceptingPeers(),
+    historyDifferences: components.divergence.differences,
+    stateComparisons: components.states.comparisons,
     sendingTo: store.snapshots.sendingTo,
     receivingFrom: store.snapshots.receivingFrom,
     isDefragmenting: store.defragment.isRunning,

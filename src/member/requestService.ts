@@ -80,6 +80,10 @@ export class RequestService implements MemberService {
     return membership.directory.isLearner && !settings.placement.readReplica;
   }
 
+  get isIsolated(): boolean {
+    return this.#components.divergence.isIsolated;
+  }
+
   get auth(): AuthState {
     return this.#components.state.current.auth;
   }
@@ -178,6 +182,7 @@ export class RequestService implements MemberService {
       dbQuotaBytes: Number.isFinite(effective.quotaBytes) ? effective.quotaBytes : 0,
       isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
+      isolationReason: this.#components.divergence.reason,
       isDiskFull: this.#components.admission.diskSpace.isFull,
       isOutOfMemory: this.#components.maintenance.memory.isAlarmed,
       hasLostStore: this.#components.hasLostStore,
@@ -200,10 +205,9 @@ export class RequestService implements MemberService {
     return this.#components.membership.directory.list();
   }
 
-  /** Rejects reads during a log repair, when the state may be older than what was acknowledged. */
   get #uncheckedState(): StateReader {
-    const { raft, state } = this.#components;
-    return raft.isRepairing ? rejecting(state.current) : state.current;
+    const { admission, state } = this.#components;
+    return admission.isStateUnreliable ? rejecting(state.current) : state.current;
   }
 
   #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {

@@ -95,6 +95,8 @@ export interface MemberStatus {
   readonly isRepairing: boolean;
   /** During a repair: whether the store caused it, and not the log. */
   readonly hasLostStore?: boolean;
+  /** Set while `MemberService.isIsolated` is true. */
+  readonly isolationReason?: string | undefined;
   readonly isDiskFull?: boolean;
   /** Whether its NOSPACE alarm is active, and its index of keys has no memory left. */
   readonly isOutOfMemory?: boolean;
@@ -181,6 +183,8 @@ export interface MemberService {
   readonly term: Term;
   /** A learner rejects most calls, unless it is a read replica. */
   readonly rejectsClients: boolean;
+  /** Whether the member serves no data, because its history differs from that of the cluster. */
+  readonly isIsolated: boolean;
   readonly state: StateReader;
   readonly times: ReadTimes;
   /** Users and roles, as applied on this member. */

@@ -29,6 +29,8 @@ export interface MemberSettings {
   readonly turnedOff: { readonly quota: boolean; readonly autoCompaction: boolean };
   /** When entries are removed from the Raft log. */
   readonly compaction: CompactionBounds;
+  /** Whether a peer with a different history is excluded, or only reported. */
+  readonly historyCheck: "enforce" | "report";
   /** Comparison of data with other members. */
   readonly dataChecks: DataCheckSettings;
   /** Interval of progress messages to an idle watcher. */
@@ -59,6 +61,7 @@ export const defaultMemberSettings: MemberSettings = {
     snapshotBytes: 256 << 20,
     catchUpBytes: 64 << 20,
   },
+  historyCheck: "enforce",
   dataChecks: { atStart: false, everyMs: 0, compactedEveryMs: 0 },
   watchProgressMs: 600_000,
   leaseCheckpointSec: checkpointPeriodSec,

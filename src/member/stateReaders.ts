@@ -39,7 +39,7 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
   };
 }
 
-/** Rejects all reads, for a member whose disk has lost acknowledged entries. */
+/** Rejects all reads, for a member whose state is unreliable. */
 export function rejecting({ revision }: StateReader): StateReader {
   const reject = (): never => {
     throw errNoLeader;

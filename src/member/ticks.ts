@@ -53,6 +53,7 @@ export class Ticks {
       { name: "watches", run: () => watches.hub.tick() },
       { name: "store", run: () => store.tick() },
       { name: "maintenance", run: () => maintenance.tick(), polls: true },
+      { name: "agreement", run: () => this.#tickAgreement(), polls: true },
       { name: "membership", run: () => membership.tick() },
       { name: "scheduler", run: () => scheduler.hasTasks },
     ];
@@ -113,6 +114,12 @@ export class Ticks {
     const { writes, slowedClients } = this.#components;
     if (writes.count > 0) slowedClients.sample(writes.backlogs(), "writes");
     return writes.tick();
+  }
+
+  #tickAgreement(): boolean {
+    const { states, histories } = this.#components;
+    states.tick();
+    return histories.tick();
   }
 
   #tickReads(): boolean {

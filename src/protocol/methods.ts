@@ -30,6 +30,8 @@ export interface MethodProperties {
   readonly isUnlogged?: true;
   /** A learner rejects all other unary methods. The handler of a stream decides for itself. */
   readonly servesLearner?: true;
+  /** A member whose history differs from the cluster's serves only these methods and probes. */
+  readonly servesIsolated?: true;
   /** Whether it counts against a user's rates. Renewals, releases and maintenance never do. */
   readonly isLimited?: true;
   /** Whether the load report counts the requests. */
@@ -57,18 +59,18 @@ const table = {
   "/etcdserverpb.Lease/LeaseTimeToLive": { access: "user", effect: "read", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/timetolive", "/v3/kv/lease/timetolive"] },
   "/etcdserverpb.Lease/LeaseLeases": { access: "user", effect: "read", isLimited: true, isLoad: true, http: ["/v3/lease/leases", "/v3/kv/lease/leases"] },
 
-  "/etcdserverpb.Cluster/MemberList": { access: "user", effect: "read", http: ["/v3/cluster/member/list"] },
+  "/etcdserverpb.Cluster/MemberList": { access: "user", effect: "read", servesIsolated: true, http: ["/v3/cluster/member/list"] },
   "/etcdserverpb.Cluster/MemberAdd": { access: "root", effect: "write", http: ["/v3/cluster/member/add"] },
   "/etcdserverpb.Cluster/MemberRemove": { access: "root", effect: "write", http: ["/v3/cluster/member/remove"] },
   "/etcdserverpb.Cluster/MemberUpdate": { access: "root", effect: "write", http: ["/v3/cluster/member/update"] },
   "/etcdserverpb.Cluster/MemberPromote": { access: "root", effect: "write", http: ["/v3/cluster/member/promote"] },
 
-  "/etcdserverpb.Maintenance/Status": { access: "user", effect: "read", servesLearner: true, http: ["/v3/maintenance/status"] },
+  "/etcdserverpb.Maintenance/Status": { access: "user", effect: "read", servesIsolated: true, servesLearner: true, http: ["/v3/maintenance/status"] },
   "/etcdserverpb.Maintenance/Alarm": { access: "handler", effect: "write", http: ["/v3/maintenance/alarm"] },
   "/etcdserverpb.Maintenance/Defragment": { access: "root", effect: "write", http: ["/v3/maintenance/defragment"] },
-  "/etcdserverpb.Maintenance/Hash": { access: "root", effect: "read", http: ["/v3/maintenance/hash"] },
-  "/etcdserverpb.Maintenance/HashKV": { access: "root", effect: "read", http: ["/v3/maintenance/hashkv"] },
-  "/etcdserverpb.Maintenance/Snapshot": { access: "root", effect: "read", isStream: true, isLoad: true, http: ["/v3/maintenance/snapshot"] },
+  "/etcdserverpb.Maintenance/Hash": { access: "root", effect: "read", servesIsolated: true, http: ["/v3/maintenance/hash"] },
+  "/etcdserverpb.Maintenance/HashKV": { access: "root", effect: "read", servesIsolated: true, http: ["/v3/maintenance/hashkv"] },
+  "/etcdserverpb.Maintenance/Snapshot": { access: "root", effect: "read", servesIsolated: true, isStream: true, isLoad: true, http: ["/v3/maintenance/snapshot"] },
   "/etcdserverpb.Maintenance/MoveLeader": { access: "root", effect: "write", http: ["/v3/maintenance/transfer-leadership"] },
   "/etcdserverpb.Maintenance/Downgrade": { access: "root", effect: "write", http: ["/v3/maintenance/downgrade"] },
 
@@ -106,7 +108,7 @@ const table = {
   "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": { access: "public", effect: "probe", isStream: true, duration: "unbounded" },
   "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": { access: "public", effect: "probe", isStream: true, duration: "unbounded" },
 
-  "/quorlet.History/Identity": { access: "user", effect: "read", servesLearner: true },
+  "/quorlet.History/Identity": { access: "user", effect: "read", servesIsolated: true, servesLearner: true },
   "/quorlet.History/RevisionAt": { access: "user", effect: "read" },
   "/quorlet.History/Times": { access: "user", effect: "read" },
 
@@ -134,10 +136,10 @@ const table = {
   "/quorlet.Inspect/Load": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Users": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Harm": { access: "user", effect: "probe", servesLearner: true, isForDashboard: true },
-  "/quorlet.Inspect/Order": { access: "root", effect: "write", servesLearner: true, isForDashboard: true },
+  "/quorlet.Inspect/Order": { access: "root", effect: "write", servesIsolated: true, servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Usage": { access: "handler", effect: "read", isStream: true, isForDashboard: true },
   "/quorlet.Inspect/Stages": { access: "root", effect: "read", isStream: true, duration: "unbounded" },
-  "/quorlet.Inspect/Activity": { access: "user", effect: "read", isStream: true, duration: "untilCanceled", isForDashboard: true },
+  "/quorlet.Inspect/Activity": { access: "user", effect: "read", servesIsolated: true, isStream: true, duration: "untilCanceled", isForDashboard: true },
 } as const satisfies Record<string, MethodProperties>;
 
 export type MethodPath = keyof typeof table;

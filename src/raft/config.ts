@@ -39,6 +39,8 @@ export interface RaftConfig {
   readonly configurations?: readonly Configuration[];
   /** Unix time for timestamps (timestamp.ts); no decision depends on it. Default: no timestamps. */
   readonly wallClock?: Clock | undefined;
+  /** The data of the barrier with which a leader begins its term (termMark.ts). Default: none. */
+  readonly termMark?: () => Uint8Array;
   /** The data of an entry that a new leader appends before it serves any proposal or read, if any. */
   readonly openingEntry?: (term: Term) => Uint8Array | undefined;
 }

@@ -22,6 +22,7 @@ export function becomeLeader(core: Core): void {
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
   const next = LogIndex(log.last + 1);
+  const mark = core.config.termMark?.() ?? emptyBytes;
   const opening = core.config.openingEntry?.(core.term);
   const barrierIndex = opening === undefined ? next : LogIndex(next + 1);
   core.leadership = {
@@ -31,7 +32,7 @@ export function becomeLeader(core: Core): void {
     barrierIndex,
     // Entries of earlier leaders may hold a change of membership; the barrier comes after them.
     membershipIndex: barrierIndex,
-    uncommittedBytes: opening?.length ?? 0,
+    uncommittedBytes: mark.length + (opening?.length ?? 0),
     mayHaveRemovedPeers: false,
     appendsDue: true,
     heartbeatDue: false,
@@ -46,7 +47,7 @@ export function becomeLeader(core: Core): void {
   };
   addPeers(core, core.leadership, { next });
   // A majority does not commit entries of earlier terms; an entry of this term commits them too.
-  append(core, EntryKind.barrier, emptyBytes);
+  append(core, EntryKind.barrier, mark);
   if (opening !== undefined) append(core, EntryKind.normal, opening);
 }
 

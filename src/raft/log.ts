@@ -215,6 +215,8 @@ export class EntryLog {
   }
 }
 
+export type LogView = Readonly<Pick<EntryLog, "first" | "last" | "commit" | "term" | "entries">>;
+
 /** Data bytes per read while the whole log is scanned. */
 const scanBytes = 1024 * 1024;
 

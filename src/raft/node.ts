@@ -20,7 +20,7 @@ import {
   resign,
   tickLeader,
 } from "./leader.ts";
-import { noEntries } from "./log.ts";
+import { type LogView, noEntries } from "./log.ts";
 import { endRepair, isRepaired, takeUnsavedFloor } from "./logRepair.ts";
 import type { MembershipChange } from "./membership.ts";
 import type { Message } from "./message.ts";
@@ -129,6 +129,11 @@ export class RaftNode {
   /** The successor while this leader hands over, else 0n. */
   get transferee(): MemberId {
     return this.#core.leadership?.transferee ?? noMember;
+  }
+
+  /** Includes the entries that the next Ready hands to the disk. */
+  get log(): LogView {
+    return this.#core.log;
   }
 
   get appliedIndex(): LogIndex {

@@ -6,8 +6,8 @@
 //
 // The barrier shares the round and the sync of the proposal. It precedes the writes that it dates,
 // so no crash can keep a write and lose its time, and an idle cluster appends nothing. Every term
-// begins with an empty barrier, which ends the previous timestamp. Writes under a leader of a
-// release before 0.4.0 therefore have no time.
+// begins with a barrier without a time, which ends the previous timestamp. Writes under a leader of
+// a release before 0.4.0 therefore have no time.
 import { type Entry, EntryKind } from "./types.ts";
 
 export const timestampIntervalMs = 1_000;

@@ -1,4 +1,5 @@
 // The state of the cluster in a few words, above every view.
+import { runbookText } from "../protocol/agreementText.ts";
 import { leaderOf, leaderTermOf, obstacleOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
@@ -21,6 +22,7 @@ export function Status({ session }: { readonly session: Session }) {
 
 export function Banners({ session }: { readonly session: Session }) {
   const alarms = session.alarms.value;
+  const differences = session.differences.value;
   const address = session.reopenAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
   const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
@@ -28,6 +30,7 @@ export function Banners({ session }: { readonly session: Session }) {
   return (
     <>
       <Problem text={isUnreachable ? session.connectionError.value : ""} />
+      <Problem text={differences && `${differences} See ${runbookText}.`} />
       <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
       {alarms.includes("NOSPACE") && <NoSpaceAdvice session={session} />}

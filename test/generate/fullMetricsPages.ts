@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { rootCertificates } from "node:tls";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import type { MemberId } from "../../src/base/brand.ts";
+import { MemberId } from "../../src/base/brand.ts";
 import { StatusCode } from "../../src/base/errors.ts";
 import { Histogram } from "../../src/base/histogram.ts";
 import type { MemberNumbers } from "../../src/member/numbers.ts";
@@ -16,6 +16,13 @@ import { writeProcess } from "../../src/server/metrics/process.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
+
+export const differingPeer = {
+  historyDifferences: new Map([[MemberId(2n), { index: 1, isLeader: false }]]),
+  stateComparisons: new Map([
+    [MemberId(2n), { differs: new Map([["keys", true] as const]), uncompared: "size" as const }],
+  ]),
+};
 
 /** The process's metrics are appended, because a member reports them only on Linux. */
 export const fullMetricsPages = (): string => memberPage() + processPage();
@@ -64,6 +71,7 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
   counters.promoteFailures.set("reason", 1);
   return {
     ...numbers,
+    ...differingPeer,
     slowedClients: [{ client: "local", reason: "writes" }],
     operations: [{ kind: "snapshot_send", peer, startMs: nowMs - 60_000, done: 1, total: 2 }],
     acceptingPeers: new Map([[peer, true]]),

@@ -29,6 +29,7 @@ class Fixture {
   requests = 0;
   nowMs = 0;
   isLeader = true;
+  isServing = false;
   readonly #checks: DataChecks;
 
   constructor(hashes: readonly number[], settings: Partial<DataCheckSettings>) {
@@ -67,6 +68,9 @@ class Fixture {
     const [first] = all;
     assert.ok(first);
     this.#checks = first;
+    first.whenChecked(() => {
+      this.isServing = true;
+    });
   }
 
   run(seconds: number): this {
@@ -109,6 +113,26 @@ test("a starting member stops if its hash differs from the majority, and continu
   assert.deepEqual(fixture.run(20).faults, []);
   for (const side of fixture.sides.slice(1)) side.isFar = false;
   assert.equal(fixture.run(7).faults.length, 1, "it tries again");
+});
+
+test("clients wait for the initial check, unless it is off or no peer can be compared", () => {
+  assert.equal(new Fixture([1, 1, 1], {}).isServing, true);
+  assert.equal(new Fixture([1], { atStart: true }).isServing, true);
+  assert.equal(new Fixture([1, 1, 1], { atStart: true }).isServing, false);
+  assert.equal(new Fixture([1, 1, 2], { atStart: true }).run(3).isServing, true);
+  assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(60).isServing, false);
+  const alone = new Fixture([1, 1, 1], { atStart: true });
+  for (const side of alone.sides.slice(1)) side.isFar = true;
+  assert.equal(alone.run(7).isServing, true);
+});
+
+test("a starting member that differs from the only reachable peer waits for the third member", () => {
+  const fixture = new Fixture([1, 2, 1], { atStart: true });
+  const third = fixture.sides[2] ?? assert.fail();
+  third.isFar = true;
+  assert.deepEqual([fixture.run(200).faults, fixture.isServing], [[], false]);
+  third.isFar = false;
+  assert.deepEqual([fixture.run(10).faults, fixture.isServing], [[], true]);
 });
 
 test("the hash of a compacted revision is compared once, and only with peers at the same compaction", () => {

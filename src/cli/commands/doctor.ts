@@ -1,6 +1,8 @@
 // The command doctor: checks a cluster or a stopped member, and prints each problem with its remedy.
 
+import { setTimeout as delay } from "node:timers/promises";
 import { type Call, command } from "../command.ts";
+import { agreementNotes, isComparing } from "../doctor/agreement.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { Inquiry } from "../doctor/inquiry.ts";
@@ -10,10 +12,13 @@ import { policyProblems } from "../doctor/policies.ts";
 import { reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
-import { survey } from "../doctor/survey.ts";
+import { type SurveyedCluster, survey } from "../doctor/survey.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { isInitAuthority } from "../setup/rotationAdvice.ts";
+
+const comparisonWaitMsMax = 3_000;
+const comparisonPollMs = 250;
 
 const flags = {
   "wal-dir": {
@@ -41,7 +46,7 @@ export const doctor = command(flags, async (call) => {
 
 async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const { skipped } = inquiry;
-  const clusters = await survey(inquiry);
+  const clusters = await surveyAfterComparison(inquiry);
   if (clusters.length > 1) {
     const { report, problems } = diagnoseSeveral(clusters, skipped);
     await call.print(report);
@@ -57,6 +62,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
+    ...agreementNotes(members, call.commandText),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
     ...(isOfInit ? settingNotes(members, call.commandText) : []),
@@ -67,6 +73,17 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     json: () => ({ ...diagnosis, notes, skipped }),
   });
   failOn(diagnosis.problems);
+}
+
+/** Members compare their states within moments of a start, unless their stores are large. */
+async function surveyAfterComparison(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
+  const endMs = performance.now() + Math.min(comparisonWaitMsMax, inquiry.pageTimeoutMs / 2);
+  for (;;) {
+    const clusters = await survey(inquiry);
+    const isPending = clusters.some(({ members }) => isComparing(members));
+    if (!isPending || inquiry.skipped.length > 0 || performance.now() >= endMs) return clusters;
+    await delay(comparisonPollMs);
+  }
 }
 
 function failOn({ length }: readonly Problem[]): void {

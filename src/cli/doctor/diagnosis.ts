@@ -1,7 +1,9 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
+
 import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../printedCommand.ts";
+import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { diskProblems } from "./disks.ts";
@@ -55,11 +57,13 @@ export function diagnose(
     isSuggested = true;
     return freeSpaceRemedy(status, commandText, space);
   };
-  const problems = members.flatMap((member) => [
-    ...memberProblems(member, members, { commandText, freeSpace }),
+  // The other symptoms of a different history have remedies that would not help, or would lose its data.
+  const agreeing = members.filter((member) => !hasOtherHistory(member, members));
+  const problems = agreeing.flatMap((member) => [
+    ...memberProblems(member, agreeing, { commandText, freeSpace }),
     ...diskProblems(member),
     ...replicationProblems(member, members),
-    ...linkProblems(member, members),
+    ...linkProblems(member, agreeing),
   ]);
   if (failuresTolerated < 0) {
     problems.unshift({
@@ -71,7 +75,7 @@ export function diagnose(
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
   }
-  problems.unshift(...copyProblems(members));
+  problems.unshift(...agreementProblems(members), ...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));

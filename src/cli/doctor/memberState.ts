@@ -1,5 +1,6 @@
 // What a survey has found out about one member.
 
+import type { PeerDifference } from "../../protocol/agreementText.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
 import type { OperationState } from "../operations.ts";
 import type { SlowedClient } from "../slowedClients.ts";
@@ -31,6 +32,13 @@ export type MemoryState = {
 export type Link = {
   readonly state: (typeof linkStates)[number];
   readonly roundTripMs?: number | undefined;
+};
+
+export type Agreement = {
+  readonly isIsolated: boolean;
+  readonly differences: readonly PeerDifference[];
+  /** By the peer's ID: why the comparison of the states is incomplete. */
+  readonly uncompared: Readonly<Record<string, string | undefined>>;
 };
 
 /** Values that the member does not expose are undefined. */
@@ -71,6 +79,7 @@ export type Status = {
   readonly links: Readonly<Record<string, Link | undefined>>;
   /** By the peer's ID: whether it acknowledges entries. Only a leader knows. */
   readonly acceptingPeers?: Readonly<Record<string, boolean | undefined>>;
+  readonly agreement?: Agreement | undefined;
   readonly disks?: readonly DiskState[];
   /** Mean duration of a log sync since the member started. */
   readonly syncMs?: number | undefined;

@@ -30,7 +30,9 @@ export async function policyProblems(
 ): Promise<readonly Problem[]> {
   const isLeader = ({ id, status }: MemberState): number => Number(status?.leader === id);
   // The leader has the latest state, and it is the member that compacts.
-  const reachable = members.filter((one) => one.status).sort((a, b) => isLeader(b) - isLeader(a));
+  const reachable = members
+    .filter(({ status }) => status && !status.agreement?.isIsolated)
+    .sort((a, b) => isLeader(b) - isLeader(a));
   const read = async <T>(
     member: MemberState | undefined,
     checks: string,

@@ -110,7 +110,7 @@ function memberRow(member: MemberState, members: readonly MemberState[]): readon
   const voterRole = status.leader === id ? "leader" : isArbiter ? "arbiter" : "follower";
   return [
     nameOf(member),
-    isLearner ? "learner" : voterRole,
+    status.agreement?.isIsolated ? "isolated" : isLearner ? "learner" : voterRole,
     status.lacksMetrics ? "-" : escapeControls(status.version),
     duration(status.syncMs),
     `${lagOf(status, members)}`,

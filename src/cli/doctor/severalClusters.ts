@@ -1,9 +1,11 @@
 // The report for endpoints that lead to several clusters. It omits all other problems, because their
 // remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
+
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { idsText } from "../../setup/clusterIds.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";
+import { agreementProblems } from "./agreement.ts";
 import type { Problem } from "./comparison.ts";
 import { diagnose, isDrill } from "./diagnosis.ts";
 import type { Skipped } from "./inquiry.ts";
@@ -23,6 +25,7 @@ export function diagnoseSeveral(
       remedy:
         "If you have listed an endpoint of an unrelated cluster, correct --endpoints. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster, and stop the one whose data you do not want. Then empty its data directories, and add its hosts to the other cluster.",
     },
+    ...agreementProblems(clusters.flatMap(({ members }) => members)),
   ];
   const all = clusters.map((cluster) => {
     const { failuresTolerated } = diagnose(cluster.members);

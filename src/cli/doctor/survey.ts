@@ -12,6 +12,7 @@ import { operationsOf } from "../operations.ts";
 import type { Page } from "../page.ts";
 import { slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
+import { agreementOf } from "./agreement.ts";
 import { clientExpiriesOf } from "./clientCertificates.ts";
 import { disksOf } from "./disks.ts";
 import type { Inquiry, Skipped } from "./inquiry.ts";
@@ -221,6 +222,7 @@ function statusOf(
         return value === undefined ? [] : [[peer, value === 1]];
       }),
     ),
+    agreement: agreementOf(page?.text ?? ""),
     disks: disksOf(values),
     syncMs: meanMs(values, syncHistogram),
     syncTotalMs: msOf(values, `${syncHistogram}_sum`),

@@ -223,6 +223,10 @@ const extensions = {
     ["auto", "manual"],
     "how the NOSPACE alarm is cleared: below 90% of the quota, or only by alarm disarm",
   ),
+  "history-check": choice(
+    ["enforce", "report"],
+    "whether a member whose history differs is excluded, or only reported",
+  ),
   "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
   "cold-store": choice(
     coldStoreModes,

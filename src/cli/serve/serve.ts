@@ -87,6 +87,7 @@ export function serveConfig(
         snapshotEntries: settings.integerOrDefault("snapshot-count"),
         catchUpEntries: settings.integerOrDefault("snapshot-catchup-entries"),
       },
+      historyCheck: settings.choice("history-check"),
       dataChecks: dataChecksOf(settings),
       quota: quotaOf(settings),
       turnedOff: {

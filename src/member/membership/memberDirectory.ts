@@ -95,6 +95,11 @@ export class MemberDirectory {
     return logId === 0 || logId === this.#logIdOf(known, logId) ? "member" : "logReplaced";
   }
 
+  /** Reverts `peerStatus` for a log that has turned out to belong to another history. */
+  forgetReportedLogId(id: MemberId, logId: number): void {
+    if (this.#peerLogIds.get(id) === logId) this.#peerLogIds.delete(id);
+  }
+
   /**
    * The identity of a member's first log. Until the member has published it, the first one that it
    * reported counts. The member may have voted with that log; if it has lost its directory since,

@@ -16,6 +16,7 @@ export interface PeerLogIds {
   get(peer: MemberId): number | undefined;
   /** Returns when the value is as durable as this member's own log. */
   set(peer: MemberId, logId: number): void;
+  delete(peer: MemberId): void;
 }
 
 /** A member to which a connection may be needed. */

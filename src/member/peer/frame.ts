@@ -46,6 +46,9 @@ export const FrameKind = {
   relay: 7,
   /** Join token records. The host consumes them (server/enrollment/tokenExchange.ts). */
   tokens: 8,
+  /** These two exist since protocol version 4; see member/agreement. */
+  history: 9,
+  state: 10,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
@@ -181,7 +184,8 @@ export class FrameWriter {
 export function frameKind(bytes: Uint8Array): FrameKind | undefined {
   if (bytes.length < prefixBytes || bytes[0] !== formatVersion) return undefined;
   const kind = bytes[1] ?? 0;
-  return kind >= FrameKind.raft && kind <= FrameKind.probe ? (kind as FrameKind) : undefined;
+  if (kind === FrameKind.relay || kind === FrameKind.tokens) return undefined;
+  return kind >= FrameKind.raft && kind <= FrameKind.state ? (kind as FrameKind) : undefined;
 }
 
 /** Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat. */

@@ -47,12 +47,20 @@ export interface PeerRoute {
 }
 
 /** Highest version of the peer protocol that this release supports. */
-export const peerProtocolVersion = 3;
+export const peerProtocolVersion = 4;
 
 /** Whether the peer may be sent the frames and messages that protocol version 2 added. */
 export function supportsVersion2(link: Pick<PeerLink, "versionWith">, peer: MemberId): boolean {
   return (link.versionWith?.(peer) ?? peerProtocolVersion) >= 2;
 }
+
+/** Whether the peer compares its history and its state, which protocol version 4 added. */
+export const supportsComparisons = (link: PeerLink, peer: MemberId): boolean =>
+  (link.versionWith?.(peer) ?? peerProtocolVersion) >= 4;
+
+/** Both are false while the peer's version is unknown. */
+export const lacksComparisons = (link: PeerLink, peer: MemberId): boolean =>
+  !supportsComparisons(link, peer) && link.versionWith?.(peer) !== 0;
 
 /** Whether the peer is connected directly, and its release publishes no feature level. */
 export function lacksFeatureLevels(link: PeerLink, peer: MemberId): boolean {
@@ -74,4 +82,6 @@ export type PeerStatus =
   | "removed"
   /** A member whose log is not its first one: it has lost entries that it acknowledged. */
   | "logReplaced"
+  /** It is rejected, but must not stop: this member may be the one whose data are wrong. */
+  | "undecided"
   | "unknown";

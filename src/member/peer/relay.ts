@@ -51,6 +51,8 @@ interface Pong {
 
 interface Relay extends Pong {
   readonly via: MemberId;
+  /** The protocol version in common with the peer. */
+  readonly version: number;
 }
 
 interface Routes {
@@ -87,6 +89,8 @@ const provedTick = (routes: Routes): number =>
 
 export class RelayLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
+  /** Called when frames begin to reach a peer through a relay. */
+  onRelayed: ((peer: MemberId) => void) | undefined;
   readonly separatesLongFrames: boolean;
   readonly #link: PeerLink;
   readonly #options: RelayOptions;
@@ -141,9 +145,9 @@ export class RelayLink implements PeerLink {
   }
 
   versionWith(peer: MemberId): number {
-    // Without a handshake, only the version that introduced relaying is certain.
-    if (this.#relayOf(peer) !== undefined) return 2;
-    return this.#link.versionWith?.(peer) ?? peerProtocolVersion;
+    return (
+      this.#peers.get(peer)?.relay?.version ?? this.#link.versionWith?.(peer) ?? peerProtocolVersion
+    );
   }
 
   route(peer: MemberId): PeerRoute {
@@ -229,23 +233,28 @@ export class RelayLink implements PeerLink {
     else this.#onProbe(via, origin, message);
   }
 
-  #onProbe(via: MemberId | undefined, peer: MemberId, { type, sentMs, confirms }: Probe): void {
+  #onProbe(via: MemberId | undefined, peer: MemberId, probe: Probe): void {
+    const { type, sentMs, confirms } = probe;
     const routes = this.#peers.get(peer);
     if (type === "ping") {
       if (via === undefined && routes !== undefined) this.#onDirectPing(routes, confirms);
-      this.#sendVia(via, peer, encodeRelayFrame({ type: "pong", sentMs, confirms }), false);
+      const pong: Probe = { type: "pong", sentMs, confirms, version: peerProtocolVersion };
+      this.#sendVia(via, peer, encodeRelayFrame(pong), false);
       return;
     }
     if (routes === undefined) return;
     const { clock, log } = this.#options;
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
+    // If the pong names no version, only the one that introduced relaying is certain.
+    const version = Math.min(probe.version || 2, peerProtocolVersion);
     if (via === undefined) routes.direct = pong;
-    else if (routes.relay?.via === via) routes.relay = { ...pong, via };
+    else if (routes.relay?.via === via) routes.relay = { ...pong, via, version };
     else if (routes.relay === undefined && !this.#isDirectUp(peer)) {
-      routes.relay = { ...pong, via };
+      routes.relay = { ...pong, via, version };
       routes.lastDirectFailureTick = this.#tick;
       this.#dueTick = 0;
       log.warn("direct link to peer is down; relaying through another member", { peer, via });
+      this.onRelayed?.(peer);
     }
   }
 
@@ -268,7 +277,12 @@ export class RelayLink implements PeerLink {
     const hasPong = direct.roundTripMs !== undefined && this.#tick - direct.tick <= this.#pingTicks;
     const confirms = hasPong && self < peer;
     const ping = (via: MemberId | undefined): boolean =>
-      this.#sendVia(via, peer, encodeRelayFrame({ type: "ping", sentMs, confirms }), false);
+      this.#sendVia(
+        via,
+        peer,
+        encodeRelayFrame({ type: "ping", sentMs, confirms, version: 0 }),
+        false,
+      );
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
     if (relay !== undefined) ping(relay.via);
     else if (!this.#isDirectUp(peer)) {

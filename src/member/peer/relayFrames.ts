@@ -5,6 +5,7 @@
 //
 // Numbers are little-endian. `member` is the destination in `forward` and the origin in `deliver`.
 // The sign of the time is `confirms`. Releases up to 0.4.0 never set it, and copy it into the pong.
+// The lowest byte of the time is `version`. Releases before 0.9.0 copy the 0 of the ping into the pong.
 import { MemberId } from "../../base/brand.ts";
 import { FrameKind } from "./frame.ts";
 
@@ -14,6 +15,8 @@ export interface Probe {
   readonly sentMs: number;
   /** Whether that member has received the pong for its previous ping. */
   readonly confirms: boolean;
+  /** In a pong: the highest protocol version of its sender, or 0. */
+  readonly version: number;
 }
 
 export interface Envelope {
@@ -40,6 +43,7 @@ export function encodeRelayFrame(message: Probe | Envelope): Uint8Array {
   if (!("frame" in message)) {
     probe.set(prefix);
     probeView.setFloat64(3, message.confirms ? -message.sentMs : message.sentMs, true);
+    probe[3] = message.version;
     return probe.slice();
   }
   const bytes = new Uint8Array(envelopeBytes + message.frame.length);
@@ -61,9 +65,11 @@ function decodeBody(bytes: Uint8Array): Probe | Envelope | undefined {
   if (type === "ping" || type === "pong") {
     if (bytes.length !== probeBytes) return undefined;
     probe.set(bytes);
+    const version = probeView.getUint8(3);
+    probe[3] = 0;
     const sentMs = Math.abs(probeView.getFloat64(3, true));
     const confirms = probeView.getInt8(probeBytes - 1) < 0;
-    return Number.isFinite(sentMs) ? { type, sentMs, confirms } : undefined;
+    return Number.isFinite(sentMs) ? { type, sentMs, confirms, version } : undefined;
   }
   if (type === undefined || bytes.length <= envelopeBytes) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -125,14 +125,21 @@ export class SnapshotTransfers {
     this.#job.start();
   }
 
-  onFrame(from: MemberId, bytes: Uint8Array): void {
+  /** @param mayFollow whether the history of a leader has been compared. Until then, it repeats its offer. */
+  onFrame(
+    from: MemberId,
+    bytes: Uint8Array,
+    mayFollow: (leader: MemberId, term: number) => boolean,
+  ): void {
     const frame = decodeSnapshotFrame(bytes);
     if (typeof frame === "string") {
       this.#context.counters.onBadFrame(from);
       const message = "dropped a bulk frame that cannot be decoded";
       this.#context.rateLimitedLog.warn(`${from} ${frame}`, message, { from, why: frame });
-    } else if (frame.kind === "offer") this.#onOffer(from, frame);
-    else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
+    } else if (frame.kind === "offer") {
+      if (frame.leaderTerm < this.#context.raft.term || mayFollow(from, frame.leaderTerm))
+        this.#onOffer(from, frame);
+    } else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
     else this.#onDataFrame(from, frame);
   }
 

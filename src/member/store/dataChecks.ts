@@ -1,6 +1,6 @@
-// Compares this member's data with those of the others: once after the start, and regularly while
-// it leads. A difference is caused by a faulty disk, faulty memory or a bug, and no
-// data may be written on top of it.
+// The corruption checks that etcd's flags enable. They compare this member's data with those of the
+// others: once before it serves clients, and regularly while it leads. Unlike the default checks
+// (agreement/stateChecks.ts), they stop the member or raise CORRUPT.
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
@@ -13,8 +13,11 @@ const responseMsMax = 30_000;
 /** Longest time for which a member delays its response until it has applied the revision. */
 const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
-const startTriesMax = 12;
+const startTriesMax = 18;
 const startGapMs = 5_000;
+/** Clients wait for so many attempts. They follow each other sooner, since the peers are just connecting. */
+const awaitedTriesMax = 6;
+const awaitedGapMs = 500;
 
 export class DataDifferError extends Error {
   override readonly name = "DataDifferError";
@@ -65,6 +68,8 @@ export class DataChecks {
   #isHashing = false;
   #comparison: Comparison | undefined;
   #request = 0;
+  /** Set while clients wait for the check at the start. */
+  #onChecked: (() => void) | undefined;
   /** The latest query of each peer about a revision that is not applied here yet. */
   readonly #earlyRequests = new Map<MemberId, PeerRequest>();
   /**
@@ -83,20 +88,31 @@ export class DataChecks {
     this.#lastCompactedCheckMs = nowMs;
   }
 
+  /** Calls back when the data agree, or no peer could be compared, in which case etcd also starts. */
+  whenChecked(done: () => void): void {
+    if (this.#startupAttemptsLeft > 0 && this.#parts.peers().length > 0) this.#onChecked = done;
+    else done();
+  }
+
   /** @returns whether a check is in progress or must be repeated. */
   tick(): boolean {
     const nowMs = this.#parts.clock.nowMs();
     if (this.#earlyRequests.size > 0)
       for (const [from, peerRequest] of [...this.#earlyRequests]) this.#respond(from, peerRequest);
     if (this.#comparison !== undefined) {
-      if (nowMs >= this.#comparison.untilMs) this.#evaluate(this.#comparison);
+      const { untilMs, waiting } = this.#comparison;
+      if (nowMs >= untilMs || ![...waiting].some(this.#parts.isConnected))
+        this.#evaluate(this.#comparison);
     } else if (!this.#isHashing) {
+      if (this.#suspectedCause === undefined) this.#endWaitIfDue();
       const cause = this.#suspectedCause ?? this.#due(nowMs);
       if (cause !== undefined) this.#begin(cause);
     }
     const isChecking = this.#isHashing || this.#comparison !== undefined;
     const isRepeating = this.#suspectedCause !== undefined || this.#startupAttemptsLeft > 0;
-    return isChecking || isRepeating || this.#earlyRequests.size > 0;
+    return (
+      isChecking || isRepeating || this.#onChecked !== undefined || this.#earlyRequests.size > 0
+    );
   }
 
   /** @returns false for an invalid frame. */
@@ -114,11 +130,23 @@ export class DataChecks {
     return true;
   }
 
+  #endWaitIfDue(): void {
+    const done = this.#onChecked;
+    if (done === undefined || startTriesMax - this.#startupAttemptsLeft < awaitedTriesMax) return;
+    if (this.#startupAttemptsLeft > 0)
+      this.#parts.log.warn(
+        "serving clients without the initial corruption check: no peer could be compared",
+        {},
+      );
+    this.#onChecked = undefined;
+    done();
+  }
+
   #due(nowMs: number): Cause | undefined {
     const { everyMs, compactedEveryMs } = this.#settings;
     if (this.#startupAttemptsLeft > 0 && nowMs >= this.#nextStartupCheckMs) {
       this.#startupAttemptsLeft--;
-      this.#nextStartupCheckMs = nowMs + startGapMs;
+      this.#nextStartupCheckMs = nowMs + (this.#onChecked ? awaitedGapMs : startGapMs);
       return "start";
     }
     if (!this.#parts.isLeader()) return undefined;
@@ -194,14 +222,19 @@ export class DataChecks {
   }
 
   #onDifference(cause: Cause, revision: number, hashes: ReadonlyMap<MemberId, number>): void {
-    const { log, self, fail, raise } = this.#parts;
+    const { clock, log, self, peers, fail, raise } = this.#parts;
     const wrong = minorityOf(hashes);
     const members = wrong.map((id) => id.toString(16)).join();
     log.error("data inconsistency detected between members", { revision, members });
     if (cause !== "start") {
       for (const member of wrong) raise(member, () => undefined);
+    } else if (wrong.includes(noMember) && hashes.size <= peers().length) {
+      // The difference may be that of a single peer. The missing members decide.
+      this.#startupAttemptsLeft = startTriesMax;
+      this.#nextStartupCheckMs = clock.nowMs() + startGapMs;
     } else if (wrong.includes(self) || wrong.includes(noMember)) {
       const message = `its data differ from those of other members at revision ${revision}: empty its data directory, remove it from the cluster and add it again`;
+      this.#onChecked = undefined;
       fail(new DataDifferError(message));
     }
   }

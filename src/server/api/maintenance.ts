@@ -207,8 +207,10 @@ function errorsOf({
   isRepairing,
   hasLostStore,
   isOutOfMemory,
+  isolationReason,
 }: MemberStatus): readonly string[] {
   const errors = leader === noMember ? [errNoLeader.message] : [];
+  if (isolationReason !== undefined) errors.push(isolationReason);
   if (isOutOfMemory) errors.push(reasonIndexFull);
   if (isRepairing)
     errors.push(

@@ -24,7 +24,8 @@ export function withMethodRules(member: MemberService, handlers: MethodTable): M
     unary.set(path, checkedUnary(member, propertiesOf(path), withTrueErrors(path, handler)));
   for (const [path, handler] of handlers.stream) {
     const check = accessCheckOf(member, propertiesOf(path));
-    stream.set(path, leaderBoundStream(member, check ? checkedStream(check, handler) : handler));
+    const method = leaderBoundStream(member, check ? checkedStream(check, handler) : handler);
+    stream.set(path, isDiagnostic(propertiesOf(path)) ? method : unlessIsolated(member, method));
   }
   return { unary, stream };
 }
@@ -33,6 +34,17 @@ function propertiesOf(path: string): MethodProperties {
   const properties = methodProperties.get(path);
   assert(properties !== undefined, `${path} is missing from the table of methods`);
   return properties;
+}
+
+const isDiagnostic = ({ effect, servesIsolated }: MethodProperties): boolean =>
+  effect === "probe" || servesIsolated === true;
+
+function unlessIsolated(member: MemberService, method: StreamMethod): StreamMethod {
+  return (call) => {
+    if (!member.isIsolated) return method(call);
+    call.fail(errNoLeader);
+    return noopStreamHandler;
+  };
 }
 
 function accessCheckOf(
@@ -68,6 +80,7 @@ function checkedUnary(
   return (call, message) => {
     if (call.metadata("hasleader") === "true" && member.status().leader === noMember)
       return call.fail(errNoLeader);
+    if (member.isIsolated && !isDiagnostic(properties)) return call.fail(errNoLeader);
     if (!servesLearner && member.rejectsClients) return call.fail(errLearnerRejects);
     const rejection = check?.();
     if (rejection === undefined) handler(call, message);

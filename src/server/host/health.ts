@@ -60,9 +60,10 @@ const serializableRead: Check = ({ member }, done) => {
   }
 };
 
-/** A member rejects reads while it is repaired. Restarting it would only begin the transfer again. */
+/** A member rejects reads while it is repaired or isolated. A restart would not help in either case. */
 const alive: Check = (source, done) => {
-  if (source.member.status().isRepairing) done(undefined);
+  const { isRepairing, isolationReason } = source.member.status();
+  if (isRepairing || isolationReason !== undefined) done(undefined);
   else serializableRead(source, done);
 };
 
@@ -89,7 +90,8 @@ const consensus: Check = (source, done) => {
 };
 
 const dataCorruption: Check = (source, done) => {
-  done(alarmNames(source).includes("CORRUPT") ? "alarm activated: CORRUPT" : undefined);
+  const { isolationReason } = source.member.status();
+  done(alarmNames(source).includes("CORRUPT") ? "alarm activated: CORRUPT" : isolationReason);
 };
 
 /** Names of the alarms that are active anywhere in the cluster, the more serious one first. */
@@ -144,7 +146,9 @@ function healthPage(source: HealthSource): Page {
     const isLocal = request.query.get("serializable") === "true";
     const obstacle = isLocal ? undefined : source.writeObstacle();
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
-    if (alarm !== undefined) response(`ALARM ${alarm}`);
+    const { isolationReason } = source.member.status();
+    if (isolationReason !== undefined) response(`HISTORY DIFFERS: ${isolationReason}`);
+    else if (alarm !== undefined) response(`ALARM ${alarm}`);
     else if (!isLocal && source.member.status().leader === noMember) response("RAFT NO LEADER");
     else if (obstacle !== undefined && !isTolerated) response(obstacle.toUpperCase());
     else {

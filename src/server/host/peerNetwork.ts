@@ -56,13 +56,13 @@ export interface MeshOptions {
   readonly electionTicks: number;
   /** What the member knows about another one. */
   readonly peerStatus: (id: MemberId, logId: number) => PeerStatus;
-  readonly onExcluded: (reason: Exclusion, peer: MemberId) => void;
+  readonly onExcluded: (reason: Exclusion, peer: MemberId, peerLogId: number) => void;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
 
 export class PeerNetwork {
-  /** Receives lost connections, and evidence that a peer has exited. */
+  /** Receives new and lost connections, and evidence that a peer has exited. */
   onEvent: ((event: MemberEvent) => void) | undefined;
   enrollment: EnrollmentService | undefined;
   readonly instances = new PeerInstances();
@@ -184,6 +184,7 @@ export class PeerNetwork {
       logId: self.logId ?? 0,
       accepts: (id, logId) => peerStatus(id, logId) === "member",
     });
+    sockets.onConnected = this.#relay.onRelayed = this.#onConnected;
     sockets.onDisconnected = (peer) => {
       this.#relay?.onDisconnected(peer);
       this.onEvent?.({ kind: "peerDisconnected", peer });
@@ -218,6 +219,7 @@ export class PeerNetwork {
   attach(peer: MemberId, port: MessagePort): void {
     this.#attached.add(peer);
     (this.#sockets ?? this.#ports).attach(peer, port);
+    this.#onConnected(peer);
   }
 
   /** Delays frames to these peers in this process, and to no others. */
@@ -235,6 +237,8 @@ export class PeerNetwork {
     this.link.close();
     for (const listener of this.#listeners) void listener.close();
   }
+
+  readonly #onConnected = (peer: MemberId): void => this.onEvent?.({ kind: "peerConnected", peer });
 
   #dial(id: MemberId, urls: readonly string[]): void {
     if (this.#remotes.get(id)?.join() === urls.join() || this.#attached.has(id)) return;

@@ -35,6 +35,7 @@ import { authOptionsOf } from "./authOptions.ts";
 import { accessOf } from "./clientListeners.ts";
 import type { ToMember } from "./control.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
+import { Exclusions } from "./exclusions.ts";
 import { LostDataError } from "./failure.ts";
 import { IdleMemory } from "./idleMemory.ts";
 import { MembershipLog } from "./membershipLog.ts";
@@ -291,6 +292,7 @@ function settingsOf({ host, message }: Start): MemberSettings {
 function openMesh({ host, message, lifecycle }: Start, member: () => Member): void {
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
+  const exclusions = new Exclusions(member, message.logId);
   host.peers.open({
     self: {
       clusterId,
@@ -300,8 +302,9 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
       requiredLevel: () => member().internals.applier.store.featureLevel,
     },
     electionTicks: settings.timing.electionTicks,
-    peerStatus: (peer, logId) => member().internals.directory.peerStatus(peer, logId),
-    onExcluded: (why, peer) => {
+    peerStatus: exclusions.peerStatus,
+    onExcluded: (why, peer, peerLogId) => {
+      if (exclusions.onRejected(why, peer, peerLogId) === "continue") return;
       if (why === "removed") return lifecycle.onRemoved();
       const reason = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
       lifecycle.fail(new LostDataError(reason), { permanent: true });
@@ -360,8 +363,11 @@ function serve(
     limits: host.limits.gateway,
     memory: host.socketMemory,
   };
-  host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
-  host.embedded.serve(methods);
+  member.internals.whenChecked(() => {
+    if (lifecycle.isEnding) return;
+    host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
+    host.embedded.serve(methods);
+  });
   return { claims: bound.claims, dashboard, frontend };
 }
 

@@ -6,6 +6,7 @@ import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import { differingParts } from "../../member/agreement/stateChecks.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { clientOf } from "../../member/requester.ts";
@@ -108,7 +109,14 @@ export class Activity {
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member, link } = this.#parts;
     const peers = member.service.members().filter(({ id }) => id !== member.id);
-    const { bytes, usedBytes } = member.internals.numbers().quota;
+    const { quota, historyDifferences, stateComparisons } = member.internals.numbers();
+    const { bytes, usedBytes } = quota;
+    const differences = [
+      ...[...historyDifferences].map(([id, { index }]) => ({ peer: id.toString(16), index })),
+      ...[...stateComparisons].flatMap(([id, comparison]) =>
+        differingParts(comparison).map((part) => ({ peer: id.toString(16), part })),
+      ),
+    ];
     const { leader, historyId } = member.service.status();
     return {
       leader: leader.toString(16),
@@ -129,6 +137,7 @@ export class Activity {
       alarms: [
         ...new Set(member.service.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`)),
       ],
+      agreement: { isIsolated: member.service.isIsolated, differences },
       flights: probe.takeFlights(),
       work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },
       changes: this.#takeChanges(),

@@ -4,6 +4,7 @@
 // the members of all releases must be understood.
 
 import type { Interval } from "../../base/rangeTree.ts";
+import type { MemberReport } from "../../protocol/agreementText.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodPath } from "../../protocol/methods.ts";
 import type { LoadRequest, MemberLoad } from "./loadReport.ts";
@@ -70,6 +71,7 @@ export interface ActivitySample {
   /** Only for root. */
   readonly slowedClients?: readonly { readonly client: string; readonly reason: string }[];
   readonly alarms: readonly string[];
+  readonly agreement?: Pick<MemberReport, "isIsolated" | "differences">;
   readonly flights: readonly Flight[];
   readonly work: Work;
   /** A sample: the newest changes, as far as the user may read their keys. */

@@ -20,6 +20,7 @@ export function sharedSettings(
     "heartbeat-interval": timing.tickMs * timing.heartbeatTicks,
     "election-timeout": timing.tickMs * timing.electionTicks,
     "lease-reads": settings.leaseReads,
+    "history-check": settings.historyCheck,
     "max-request-bytes": requests.requestBytesMax,
     "max-txn-ops": requests.txnOpsMax,
     "quota-backend-bytes": Number.isFinite(quota.bytes) ? quota.bytes : 0,

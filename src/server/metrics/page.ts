@@ -8,6 +8,7 @@ import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../transport/instances.ts";
+import { writeAgreement } from "./agreementFamilies.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink, PeerCounters } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
@@ -113,6 +114,7 @@ export class MetricsPage {
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeAcceptingPeers(text, numbers);
+    writeAgreement(text, numbers);
     writeAlarms(text, this.#sources.alarms());
     text.counters(
       "etcd_network_peer_received_failures_total",

@@ -16,11 +16,12 @@
 //   403  an Origin header, an unknown sender, a duplicate connection, a dial by the higher ID in
 //        version 1, or a certificate that does not match the sender's address
 //   404  unknown path
-//   409  the sender is known with a different log ID, so it has lost its data; it stops permanently
-//   410  the sender was removed from the cluster; it stops permanently
+//   409  the sender is known with a different log ID, so it has lost its data or was restored
+//   410  the sender was removed from the cluster
 //   412  the cluster ID or the receiver's ID does not match, or the sender's feature level is too low
-//   503  the member is starting
+//   503  the member is starting, or would respond with 409 or 410 if it had a leader
 //
+// server/host/exclusions.ts decides whether 409 and 410 stop the sender.
 // Repeated rejections for the same reason are logged at most once in ten minutes.
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
@@ -99,7 +100,7 @@ export type Exclusion = Extract<PeerStatus, "removed" | "logReplaced">;
 
 export interface HandshakeRejection {
   readonly kind: "refused";
-  readonly status: 400 | 403 | 404 | 409 | 410 | 412;
+  readonly status: 400 | 403 | 404 | 409 | 410 | 412 | 503;
   readonly reason: string;
 }
 
@@ -151,6 +152,11 @@ export function checkHandshake(
   if (status === "removed") return rejected(410, "the sender was removed from the cluster");
   if (status === "logReplaced")
     return rejected(409, "the sender lost the data directory with which it joined");
+  if (status === "undecided")
+    return rejected(
+      503,
+      "the sender seems not to belong to this cluster, but this member has no leader",
+    );
   if (status === "unknown") return rejected(403, "the sender is not a member");
   const tooOld = levelRejectionOf(headers, self);
   if (tooOld !== undefined) return rejected(412, tooOld);
@@ -168,7 +174,7 @@ export type PeerStatusOf = (
 ) => PeerStatus;
 
 /** 0 if the header is missing or malformed. */
-function logIdIn(headers: IncomingHttpHeaders): number {
+export function logIdIn(headers: IncomingHttpHeaders): number {
   const text = headers[header.logId];
   return typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
 }

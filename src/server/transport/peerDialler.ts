@@ -14,6 +14,7 @@ import {
   exclusionIn,
   handshakeHeaders,
   isRoutine,
+  logIdIn,
   type PeerConnectionKind,
   type PeerIdentity,
   type PeerStatusOf,
@@ -37,7 +38,7 @@ export interface DialTarget {
   readonly isEnrolled?: boolean | undefined;
   readonly peerStatus: PeerStatusOf;
   /** The peer reports that this member is permanently excluded. */
-  readonly onExcluded: (reason: Exclusion) => void;
+  readonly onExcluded: (reason: Exclusion, peerLogId: number) => void;
 }
 
 export interface DialOptions {
@@ -121,7 +122,7 @@ export class PeerDialler {
       isExpected = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
       const verdict = exclusionIn(response, self);
-      if (verdict !== undefined) onExcluded(verdict);
+      if (verdict !== undefined) onExcluded(verdict, logIdIn(response.headers));
     });
     const onError = (error: Error): void => {
       this.#attempt = undefined;

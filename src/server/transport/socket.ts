@@ -80,12 +80,14 @@ export interface SocketLinkOptions {
    */
   readonly peerStatus?: PeerStatusOf;
   /** A peer reports that this member is permanently excluded. */
-  readonly onExcluded?: (reason: Exclusion, peer: MemberId) => void;
+  readonly onExcluded?: (reason: Exclusion, peer: MemberId, peerLogId: number) => void;
 }
 
 export class SocketLink implements PeerLink {
   readonly separatesLongFrames = true;
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
+  /** Called when a connection has opened, before its first frame. */
+  onConnected: ((peer: MemberId) => void) | undefined;
   /** Called when a connection has closed, so that frames may have been lost. */
   onDisconnected: ((peer: MemberId) => void) | undefined;
   /** Called when the connections have closed and the peer refuses new ones. */
@@ -149,7 +151,7 @@ export class SocketLink implements PeerLink {
       tls,
       isEnrolled,
       peerStatus: this.#peerStatus,
-      onExcluded: (reason: Exclusion) => onExcluded?.(reason, id),
+      onExcluded: (reason: Exclusion, logId: number) => onExcluded?.(reason, id, logId),
     };
     const peer = new SocketPeer(target, this.#limits, {
       link: this,
@@ -158,6 +160,7 @@ export class SocketLink implements PeerLink {
         this.#badFrames++;
         this.#errors.warn(`${id} ${reason}`, "peer connection failed", { peer: id, why: reason });
       },
+      onConnected: () => this.onConnected?.(id),
       onDisconnected: () => this.onDisconnected?.(id),
       onExited: () => this.onExited?.(id),
     });

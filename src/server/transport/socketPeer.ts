@@ -33,6 +33,7 @@ interface PeerEvents {
   /** The peer has sent a text message, and its connection is closed. */
   onText(): void;
   onError(error: Error): void;
+  onConnected(): void;
   onDisconnected(): void;
   onExited(): void;
 }
@@ -114,6 +115,7 @@ export class SocketPeer {
     slot.number = ++connectionCount;
     slot.dialler.onConnected();
     this.version = version;
+    this.#events.onConnected();
     if (slot !== this.main) return;
     this.#endSuspicion();
     if (connection.isOutgoing) this.bulk.dialler.dial();

@@ -53,6 +53,7 @@ import { ReadBudget } from "../mvcc/readBudget.ts";
 import type { RangesToRead } from "../mvcc/readView.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { Alarms } from "./alarms.ts";
+import { AppliedTerms } from "./appliedTerms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
 import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
@@ -121,6 +122,7 @@ export class Applier {
   /** Settings, and the quotas of prefixes. */
   readonly config: ClusterConfig;
   readonly revisionTimes: RevisionTimes;
+  readonly terms: AppliedTerms;
   /** The state to which the cluster was restored, if it was. */
   readonly restored: RestoredState | undefined;
   #historyId: string | undefined;
@@ -155,6 +157,7 @@ export class Applier {
     this.auth = AuthState.load(engine);
     this.config = new ClusterConfig(engine, this.store);
     this.revisionTimes = new RevisionTimes(engine, this.store);
+    this.terms = new AppliedTerms(engine, this.store.savedApplied);
     this.restored = loadRestoredState(engine);
     this.#downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
@@ -341,6 +344,7 @@ export class Applier {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
     this.members.takeChanged(this.#stageRow);
     this.revisionTimes.stageChanges(this.#applied);
+    this.terms.stageChanges(this.#stageRow);
     this.config.stageUse();
     const applied = { index: this.#applied, term: this.#appliedTerm };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
@@ -354,6 +358,7 @@ export class Applier {
   #advance(entry: Entry): boolean {
     if (entry.index <= this.#applied) return false;
     assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
+    if (entry.term !== this.#appliedTerm) this.terms.begin(entry);
     this.#applied = entry.index;
     this.#appliedTerm = entry.term;
     return true;

@@ -24,7 +24,7 @@ import { configurationsKey, encodeConfigurations } from "./configurationRecord.t
 import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
 import type { MemberAttributes } from "./memberRecord.ts";
 import { memberRow } from "./members.ts";
-import { provisionalRevision, restoredRow } from "./restoredState.ts";
+import { fingerprintRow, provisionalRevision, restoredRow } from "./restoredState.ts";
 
 /** Changes of one transaction that the store can number. */
 const subMax = 0xffff_ffff;
@@ -227,6 +227,10 @@ export class EtcdRows {
     }
     const restored = { revision: this.#revision, isProvisional, configDigest: this.#configDigest };
     yield { table: Table.meta, ...restoredRow(restored) };
+    yield {
+      table: Table.meta,
+      ...fingerprintRow(`${this.fingerprint} ${this.#configDigest ?? ""}`),
+    };
     yield {
       table: Table.meta,
       key: savedStateKey,

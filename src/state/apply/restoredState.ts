@@ -6,11 +6,16 @@
 //
 // If settings or quotas were restored, both end with their digest, a u32. Members with different quotas
 // would reject different writes, and a release before 0.7.0 restores the same file without them.
-import { asBuffer, copyBytes } from "../../base/bytes.ts";
+//
+// Since 0.9.0, the row "fingerprint" (f64) identifies the restored data. Members compare it before they
+// vote (member/agreement). It is a separate row, because earlier releases would reject a longer digest.
+import { asBuffer, copyBytes, utf8Bytes } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc.ts";
 import { earliestPlausibleMs } from "../../base/plausibleTime.ts";
 import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
 
 const rowKey = Buffer.from("restored");
+const fingerprintKey = Buffer.from("fingerprint");
 const rowBytes = 9;
 const commandBytes = 16;
 const digestBytes = 4;
@@ -26,6 +31,8 @@ export interface RestoredState {
   readonly isProvisional: boolean;
   /** Of the restored settings and quotas; undefined without any. */
   readonly configDigest?: number | undefined;
+  /** Of all restored data; undefined if a release before 0.9.0 has restored them. */
+  readonly fingerprint?: number;
 }
 
 export interface RestoreCompletion {
@@ -97,12 +104,21 @@ export function restoredRow({ revision, isProvisional, configDigest }: RestoredS
   return { key: rowKey, value: withDigest(value, configDigest) };
 }
 
+/** @param description is equal for all members that are restored correctly. */
+export function fingerprintRow(description: string): EngineRow {
+  const value = Buffer.alloc(8);
+  value.writeDoubleBE(1 + crc32c(utf8Bytes(description)));
+  return { key: fingerprintKey, value };
+}
+
 /** @returns undefined if the cluster was not restored, or by a release before 0.5.0. */
 export function loadRestoredState(engine: Engine): RestoredState | undefined {
   const row = engine.get(Table.meta, rowKey);
   if (row === undefined) return undefined;
   const revision = asBuffer(row).readDoubleBE(0);
-  return { revision, isProvisional: row[8] === 1, ...digestAt(row, rowBytes) };
+  const state = { revision, isProvisional: row[8] === 1, ...digestAt(row, rowBytes) };
+  const fingerprint = engine.get(Table.meta, fingerprintKey);
+  return fingerprint ? { ...state, fingerprint: asBuffer(fingerprint).readDoubleBE(0) } : state;
 }
 
 export function encodeRestoreCompletion({ from, to, configDigest }: RestoreCompletion): Uint8Array {

@@ -1,8 +1,11 @@
 // Users, roles, tokens, and whether authentication is enabled. This state is replicated and applied
 // in the order of the log.
+
+import { latin1Of } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { PermissionKind, type Role, type User } from "../../protocol/proto/auth.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
+import { recordDigest } from "../mvcc/digest.ts";
 import {
   readAuthRow,
   roleKey,
@@ -50,6 +53,7 @@ export class AuthState implements AuthTables {
   readonly #passwordRevisions = new Map<string, number>();
   #baseRevision = firstAuthRevision;
   #bytes = 0;
+  #digest = 0;
 
   static load(engine: Engine): AuthState {
     const state = new AuthState();
@@ -67,6 +71,8 @@ export class AuthState implements AuthTables {
     });
     for (const user of state.#users.values()) state.#bytes += userBytes(user);
     for (const role of state.#roles.values()) state.#bytes += roleBytes(role);
+    for (const user of state.#users.values()) state.#digest ^= userDigest(user);
+    for (const role of state.#roles.values()) state.#digest ^= roleDigest(role);
     state.#tokens = TokenTable.of(tokens);
     state.#baseRevision = state.#revision;
     return state;
@@ -133,6 +139,11 @@ export class AuthState implements AuthTables {
     return this.#bytes;
   }
 
+  /** It omits tokens, and password hashes, to which the members of an etcd may have given different salts. */
+  get digest(): number {
+    return recordDigest(this.#digest, this.#revision, this.#isEnabled);
+  }
+
   /** By how much an edit changes `bytes`. */
   growthBy({ users = [], roles = [] }: Edit): number {
     let bytes = 0;
@@ -158,10 +169,12 @@ export class AuthState implements AuthTables {
       if (name === edit.loggedOutUser || !this.#users.has(name)) {
         replace(this.#passwordRevisions, name, user && this.#revision + 1);
       }
+      this.#digest ^= userDigest(this.#users.get(name)) ^ userDigest(user);
       replace(this.#users, name, user);
       stage(Table.auth, userKey(name), user && userRow(user));
     }
     for (const [name, role] of roles) {
+      this.#digest ^= roleDigest(this.#roles.get(name)) ^ roleDigest(role);
       replace(this.#roles, name, role);
       stage(Table.auth, roleKey(name), role && roleRow(role));
     }
@@ -187,6 +200,19 @@ export class AuthState implements AuthTables {
       KeySet.of(permissions.filter((one) => one.kind === kind || one.kind === readWrite));
     return { isRoot: names.includes(rootName), read: allowing(read), write: allowing(write) };
   }
+}
+
+const userDigest = (user: User | undefined): number =>
+  user === undefined ? 0 : recordDigest("user", user.name, user.hasNoPassword, ...user.roles);
+
+function roleDigest(role: Role | undefined): number {
+  if (role === undefined) return 0;
+  const text = (bytes: Uint8Array): string => latin1Of(bytes, 0, bytes.length);
+  return role.permissions.reduce(
+    (digest, { kind, key, rangeEnd }) =>
+      digest ^ recordDigest(role.name, kind, text(key), text(rangeEnd)),
+    recordDigest("role", role.name),
+  );
 }
 
 /** The objects of a user, a role or a permission. */

@@ -1,5 +1,6 @@
 // The replicated settings and quotas, and the commands that change them. They are not keys, so they
 // change neither the revision nor a hash.
+
 import { assert } from "../../base/assert.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errMalformed, StatusCode } from "../../base/errors.ts";
@@ -13,6 +14,7 @@ import {
 } from "../../protocol/proto/configCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
+import { recordDigest } from "../mvcc/digest.ts";
 import type { PrefixQuota } from "../mvcc/prefixQuotas.ts";
 import type { Store } from "../mvcc/store.ts";
 import {
@@ -53,6 +55,7 @@ export class ClusterConfig {
   readonly #store: Store;
   readonly #settings = new Map<string, string>();
   #version = 0;
+  #digest: { readonly version: number; readonly value: number } | undefined;
   #values: ConfigValues | undefined;
 
   constructor(engine: Engine, store: Store) {
@@ -78,6 +81,18 @@ export class ClusterConfig {
   /** Rises with each change of a setting or of a quota's limits; 0 before the first. */
   get version(): number {
     return this.#version;
+  }
+
+  /** Of the settings and the limits of the quotas. */
+  get digest(): number {
+    if (this.#digest?.version !== this.#version) {
+      let value = 0;
+      for (const [name, text] of this.#settings) value ^= recordDigest(name, text);
+      for (const { prefix, bytesMax, keysMax } of this.#store.quotas.all)
+        value ^= recordDigest(prefix, bytesMax, keysMax);
+      this.#digest = { version: this.#version, value: value >>> 0 };
+    }
+    return this.#digest.value;
   }
 
   /** The settings that are set, by name. */

@@ -10,6 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { LeaseId, LogIndex } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
+import { finished, mixInteger, mixWord } from "../mvcc/digest.ts";
 import { Attachments, type Holder } from "./attachments.ts";
 import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
 
@@ -68,6 +69,7 @@ export class Lessor {
   /** After a long deletion, it may still contain deleted keys for some time. */
   readonly #attached = new Attachments<LeaseRecord>();
   #attachedCount = 0;
+  #digest = 0;
   readonly #coverage = new Map<LeaseId, Coverage>();
   readonly #unknownOwner: Owner = { client: "", count: 0 };
   readonly #owners = new Map([["", this.#unknownOwner]]);
@@ -97,6 +99,7 @@ export class Lessor {
     const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
     const owner = this.#addTo("");
     this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined, owner });
+    this.#digest ^= leaseDigest(id, ttlSec);
   }
 
   /** Must be called before keys are attached. */
@@ -106,6 +109,11 @@ export class Lessor {
 
   get count(): number {
     return this.#leases.size;
+  }
+
+  /** Of the IDs and TTLs. Members that were imported from etcd may differ in the remaining times. */
+  get digest(): number {
+    return this.#digest >>> 0;
   }
 
   get(id: LeaseId): GrantedLease | undefined {
@@ -154,6 +162,7 @@ export class Lessor {
     const owner = this.#addTo("");
     const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined, owner };
     this.#leases.set(id, lease);
+    this.#digest ^= leaseDigest(id, ttlSec);
     this.#sink?.onGranted(lease);
     return lease;
   }
@@ -164,10 +173,11 @@ export class Lessor {
    */
   remove(id: LeaseId): void {
     const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
-    const owner = this.#leases.get(id)?.owner;
+    const { owner, ttlSec = 0 } = this.#leases.get(id) ?? {};
     assert(owner !== undefined && !hasKeys, "a lease ends once, without keys");
     if (--owner.count === 0 && owner !== this.#unknownOwner) this.#owners.delete(owner.client);
     this.#leases.delete(id);
+    this.#digest ^= leaseDigest(id, ttlSec);
     this.#coverage.delete(id);
     this.#sink?.onExited(id);
   }
@@ -262,6 +272,11 @@ export class Lessor {
   #attachedCountOf(id: LeaseId): number {
     return this.#slotsOf(id).length;
   }
+}
+
+function leaseDigest(id: LeaseId, ttlSec: number): number {
+  const ofId = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
+  return finished(mixInteger(ofId, ttlSec));
 }
 
 export function leaseRowKey(id: LeaseId): Uint8Array {

@@ -40,3 +40,9 @@ function wordAt(bytes: Uint8Array, at: number): number {
     ((bytes[at + 3] ?? 0) << 24)
   );
 }
+
+/** The digest of one record. That of a set is the XOR of its records', in any order. */
+export function recordDigest(...fields: readonly (string | number | boolean)[]): number {
+  const bytes = Buffer.from(JSON.stringify(fields));
+  return finished(mixBytes(0, bytes, 0, bytes.length));
+}

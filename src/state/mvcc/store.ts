@@ -17,6 +17,7 @@ import { type HashKind, HashRun } from "./hash.ts";
 import { type VisitRevision, visitHistory } from "./history.ts";
 import type { Index } from "./index.ts";
 import { IndexBuilder } from "./indexBuilder.ts";
+import { KeyDigestRun } from "./keyDigest.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
 import type { PrefixQuotas } from "./prefixQuotas.ts";
@@ -367,6 +368,10 @@ export class Store {
    */
   hash(revision: number, kind?: HashKind): HashRun {
     return new HashRun(this.#state, revision, kind);
+  }
+
+  digestKeys(revision: number): KeyDigestRun {
+    return new KeyDigestRun(this.#state.index, revision);
   }
 
   /**

@@ -35,13 +35,23 @@ export class LogIdsFile {
       const [oldest] = peerLogIds.keys();
       if (oldest !== undefined) peerLogIds.delete(oldest);
     }
+    this.#save(peerLogIds);
+    this.#peerLogIds.set(peer, logId);
+  }
+
+  /** @throws {DataDirError} if the file could not be written. */
+  delete(peer: MemberId): void {
+    this.#peerLogIds.delete(peer);
+    this.#save(this.#peerLogIds);
+  }
+
+  #save(peerLogIds: ReadonlyMap<MemberId, number>): void {
     const json = Object.fromEntries([...peerLogIds].map(([id, first]) => [id.toString(16), first]));
     try {
       write(this.#file, `${JSON.stringify(json, undefined, 2)}\n`);
     } catch (error) {
       throw DataDirError.from(path.dirname(this.#file), error);
     }
-    this.#peerLogIds.set(peer, logId);
   }
 }
 

@@ -1,4 +1,5 @@
 // One user's view of a cluster: the connections and the state that they reported.
+
 import { signal } from "@preact/signals";
 import { errorMessage } from "../../base/builtins.ts";
 import {
@@ -10,6 +11,7 @@ import {
 import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
+import { differenceSentences } from "../../protocol/agreementText.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import {
   type ActiveFaults,
@@ -44,6 +46,8 @@ export class Session {
   readonly hello = signal<Hello | undefined>(undefined);
   readonly isRoot = signal(false);
   readonly alarms = signal("");
+  /** Names the members whose data differ. */
+  readonly differences = signal("");
   readonly historyId = signal<string | undefined>(undefined);
   readonly slowedClients = signal<readonly { member: string; client: string; reason: string }[]>(
     [],
@@ -165,6 +169,12 @@ export class Session {
         member: name,
       })),
     );
+    const reports = members.map(({ id, name }) => ({
+      id,
+      name,
+      ...this.links.of(id)?.sample?.agreement,
+    }));
+    this.differences.value = differenceSentences(reports).join(" ");
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 

@@ -1,4 +1,5 @@
 // The alert rules read what members report: a rule over a metric or label that is not there never fires.
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,8 +9,10 @@ import { parse } from "yaml";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { metricsPage } from "../../../src/backup/metrics.ts";
 import { Cluster } from "../../../src/quorlet.ts";
+import { writeAgreement } from "../../../src/server/metrics/agreementFamilies.ts";
 import { writeExpiringClients } from "../../../src/server/metrics/doctorFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { differingPeer } from "../../generate/fullMetricsPages.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { parseMetrics } from "../../support/metricsPage.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -88,8 +91,9 @@ test("members and backups report each metric and label that the alert rules name
   );
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
   reported.set("up", []);
-  // Only a cluster of `init` has this one.
+  // Only a cluster of `init`, or one whose members differ, has these.
   const page = new MetricsText();
+  writeAgreement(page, { status: {}, ...differingPeer });
   writeExpiringClients(page, [{ name: "app", expiresMs: 0 }]);
   for (const { samples } of parseMetrics(page.take()).values())
     for (const { name, labels } of samples) reported.set(name, Object.keys(labels));
@@ -144,6 +148,22 @@ test("disk alerts fire once for a full or nearly full disk, but not for a large 
     scenario([], 1e12, 1e10),
     scenario(["QuorletDiskNearlyFull"], 1e9, 9e7),
     scenario(["QuorletDiskFull", "QuorletDiskNearlyFull"], 1e9, 0),
+  ]);
+});
+
+test("alerts fire for a different history, also since a restore, and for a different state", {
+  skip,
+}, () => {
+  const scenario = (firing: string[], series: string, value: number): object => {
+    const exp_samples = firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }));
+    const expr = 'count by (alertname) (ALERTS{alertstate="firing"})';
+    const promql_expr_test = [{ expr, eval_time: "5m", exp_samples }];
+    return { interval: "1m", input_series: [{ series, values: `${value}+0x5` }], promql_expr_test };
+  };
+  checkWithPromtool([
+    scenario(["QuorletHistoryDiffers"], 'quorlet_peer_history_difference_index{peer="a"}', 0),
+    scenario(["QuorletStateDiffers"], 'quorlet_peer_state_differs{peer="a",part="users"}', 1),
+    scenario([], 'quorlet_peer_state_differs{peer="a",part="users"}', 0),
   ]);
 });
 

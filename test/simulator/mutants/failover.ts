@@ -232,8 +232,8 @@ export const failoverMutants: readonly Mutant[] = [
     name: "the reply to a relayed ping uses the direct link",
     trap: "own",
     file: "src/member/peer/relay.ts",
-    find: 'this.#sendVia(via, peer, encodeRelayFrame({ type: "pong"',
-    replace: 'this.#sendVia(undefined, peer, encodeRelayFrame({ type: "pong"',
+    find: "this.#sendVia(via, peer, encodeRelayFrame(pong)",
+    replace: "this.#sendVia(undefined, peer, encodeRelayFrame(pong)",
     focus: onlyScenario("followerPartitionedFromLeader"),
   },
   {

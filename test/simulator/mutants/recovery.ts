@@ -96,7 +96,7 @@ const repairs: readonly Mutant[] = [
     name: "a member serves reads during log repair",
     trap: "own",
     file: "src/member/requestService.ts",
-    find: `    return raft.isRepairing ? rejecting(state.current) : state.current;`,
+    find: `    return admission.isStateUnreliable ? rejecting(state.current) : state.current;`,
     replace: `    return state.current;`,
     focus: logRepairs,
   },

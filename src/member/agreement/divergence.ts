@@ -1,0 +1,105 @@
+// The peers whose history differs from this member's, and whether this member is on the side that has
+// no quorum. Such a member is isolated: it serves no data, and keeps its own unchanged.
+
+import { type MemberId, noMember } from "../../base/brand.ts";
+import { positionText, runbookText } from "../../protocol/agreementText.ts";
+import { everyVoter } from "../../raft/membership.ts";
+import { jointVote } from "../../raft/quorum.ts";
+import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
+import type { MemberContext } from "../context.ts";
+
+export interface HistoryDifference {
+  /** The lowest log index that is known to differ; 0 if the members began with different data. */
+  readonly index: number;
+  /** Whether the peer was a leader at the last comparison. */
+  readonly isLeader: boolean;
+}
+
+/** A member that cannot reach all of its peers is isolated after so many election timeouts without a leader. */
+const leaderlessTimeoutsMax = 3;
+
+const remedy = `save its data, and replace it: see ${runbookText}`;
+
+export class Divergence {
+  readonly differences = new Map<MemberId, HistoryDifference>();
+  /** Only `update` assigns it. */
+  isIsolated = false;
+  readonly #context: MemberContext;
+  readonly #listeners: (() => void)[] = [];
+  #leaderlessSinceTick: number | undefined;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+  }
+
+  /** Why this member is isolated; undefined if it is not. */
+  get reason(): string | undefined {
+    if (!this.isIsolated) return undefined;
+    const peers = [...this.differences.keys()].map((id) => this.#nameOf(id)).sort();
+    const index = Math.min(...[...this.differences.values()].map((one) => one.index));
+    const self = this.#nameOf(this.#context.identity.id);
+    return `the history of ${self} differs from that of ${peers.join(", ")} ${positionText(index)}`;
+  }
+
+  /** Whether the frames of the peer are dropped. */
+  excludes(peer: MemberId): boolean {
+    return this.differences.has(peer) && this.#context.settings.historyCheck === "enforce";
+  }
+
+  onIsolated(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Records the result of a comparison. */
+  set(peer: MemberId, difference: HistoryDifference | undefined): void {
+    const { log } = this.#context.ports;
+    if (difference !== undefined) {
+      if (!this.differences.has(peer)) {
+        const fields = { peer, name: this.#nameOf(peer), index: difference.index };
+        log.error(`the history of a peer differs ${positionText(difference.index)}`, fields);
+      }
+      this.differences.set(peer, difference);
+    } else if (this.differences.delete(peer))
+      log.info("the history of a peer no longer differs", { peer });
+    this.update();
+  }
+
+  /** Call it in each tick while there are differences. */
+  update(): void {
+    const { settings, ports, raft, state, turns } = this.#context;
+    const hasLeader = raft.leader !== noMember && !this.differences.has(raft.leader);
+    if (hasLeader || this.differences.size === 0) this.#leaderlessSinceTick = undefined;
+    else this.#leaderlessSinceTick ??= turns.tickCount;
+    const isIsolated =
+      settings.historyCheck === "enforce" && (this.#isQuorumImpossible || this.#isLeaderDifferent);
+    if (isIsolated === this.isIsolated) return;
+    this.isIsolated = isIsolated;
+    if (!isIsolated) {
+      ports.log.info("serving data again: a quorum may share this member's history", {});
+      return;
+    }
+    for (const listener of this.#listeners) listener();
+    // Its file has all the data of a restored member that has never had a leader.
+    if (state.current.restored !== undefined && state.current.historyId === undefined) {
+      const message = `${this.reason}; stop all members, and restore them from the same file with the same --bump-revision, or remove this member from the cluster and add it again`;
+      ports.fail(new RestoreMismatchError(message));
+    } else ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
+  }
+
+  get #isQuorumImpossible(): boolean {
+    const membership = this.#context.raft.latestMembership;
+    const votes = new Map(everyVoter(membership).map((id) => [id, !this.differences.has(id)]));
+    return jointVote(votes, membership) === "lost";
+  }
+
+  get #isLeaderDifferent(): boolean {
+    const { settings, turns } = this.#context;
+    const ticks = turns.tickCount - (this.#leaderlessSinceTick ?? turns.tickCount);
+    if (ticks < leaderlessTimeoutsMax * settings.timing.electionTicks) return false;
+    return this.isIsolated || [...this.differences.values()].some(({ isLeader }) => isLeader);
+  }
+
+  #nameOf(id: MemberId): string {
+    return this.#context.state.current.members.get(id)?.name || id.toString(16);
+  }
+}

@@ -1,0 +1,129 @@
+// A member's history as it compares it with a peer's: the terms and checksums of its entries, from the
+// log and from what the state machine remembers of discarded entries.
+
+import { LogIndex } from "../../base/brand.ts";
+import { crc32c } from "../../base/crc.ts";
+import type { LogView } from "../../raft/log.ts";
+import { noMark, termMarkOf } from "../../raft/termMark.ts";
+import type { Entry } from "../../raft/types.ts";
+import { type EntryChecksum, type TermSpan, termsMax } from "../../state/apply/appliedTerms.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+
+/** The part of a history that is sent to a peer. It fits into one network packet. */
+export interface HistorySummary {
+  /** Identifies the data from which the cluster was restored; 0 if that is not known. */
+  readonly fingerprint: number;
+  readonly commit: number;
+  readonly last: number;
+  readonly spans: readonly TermSpan[];
+  readonly checksums: readonly EntryChecksum[];
+}
+
+/** A summary has this many terms before each position that a peer may need to compare. */
+const spansPerPosition = 6;
+/** Limits of the consecutive entries whose checksums a summary has. The first is always included. */
+const checksumsMax = 16;
+const checksummedBytesMax = 262_144;
+
+/** Valid until the log or the state changes. */
+export class History {
+  readonly fingerprint: number;
+  readonly commit: number;
+  readonly last: number;
+  /** Oldest first, and one for each term. */
+  readonly spans: readonly TermSpan[];
+  readonly #log: LogView;
+  readonly #kept: readonly EntryChecksum[];
+
+  constructor(log: LogView, { terms, applied, restored }: Applier) {
+    this.#log = log;
+    this.#kept = terms.checksums;
+    this.fingerprint = restored?.fingerprint ?? 0;
+    this.commit = log.commit;
+    this.last = log.last;
+    this.spans = this.#withTermsOfLog(terms.spansUpTo(applied));
+  }
+
+  /** The highest index at which both histories have the same term; 0 if none is known. */
+  lastCommonIndex(peer: HistorySummary): number {
+    const ends = peer.spans.map((theirs) => {
+      const own = this.spans.findLast(({ term }) => term === theirs.term);
+      return Math.min(own?.last ?? 0, theirs.last);
+    });
+    return Math.max(0, ...ends);
+  }
+
+  /** @param peer selects the terms and entries. Without it, they are the newest ones. */
+  summaryFor(peer?: HistorySummary): HistorySummary {
+    const { fingerprint, commit, last } = this;
+    const positions = [Math.min(commit, peer?.commit ?? commit), peer?.last ?? last, last];
+    const spans = positions.flatMap((index) =>
+      this.spans.filter(({ first }) => first <= index).slice(-spansPerPosition),
+    );
+    const recent = this.#checksumsUpTo(peer ? this.lastCommonIndex(peer) : last);
+    const checksums = [...this.#kept, ...recent];
+    return { fingerprint, commit, last, spans: [...new Set(spans)], checksums };
+  }
+
+  /** @returns undefined if the entry does not exist, or was discarded. */
+  checksumAt(index: number): EntryChecksum | undefined {
+    const entry = this.#entryAt(index);
+    return entry ? checksumOf(entry) : this.#kept.find((kept) => kept.index === index);
+  }
+
+  #checksumsUpTo(last: number): readonly EntryChecksum[] {
+    const checksums: EntryChecksum[] = [];
+    for (let bytes = 0; checksums.length < checksumsMax && bytes < checksummedBytesMax; ) {
+      const entry = this.#entryAt(last - checksums.length);
+      if (entry === undefined) break;
+      checksums.push(checksumOf(entry));
+      bytes += entry.data.length;
+    }
+    return checksums;
+  }
+
+  /** The log adds entries that are not applied yet, and those that an earlier release has applied. */
+  #withTermsOfLog(applied: readonly TermSpan[]): readonly TermSpan[] {
+    const spans = new Map(applied.map((span) => [span.term, span]));
+    const oldest = Math.max(1, this.#log.first - 1);
+    for (let count = 0, last = this.last; count < termsMax && last >= oldest; count++) {
+      const term = this.#termAt(last);
+      const first = this.#firstIndexOf(term, { from: oldest, last });
+      const known = spans.get(term);
+      const mark = known?.mark || this.#markAt(first);
+      spans.set(term, { term, first: Math.min(first, known?.first ?? first), last, mark });
+      last = first - 1;
+    }
+    return [...spans.values()].sort((a, b) => a.term - b.term);
+  }
+
+  #firstIndexOf(term: number, { from, last }: { from: number; last: number }): number {
+    let [low, high] = [from, last];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.#termAt(middle) < term) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #termAt(index: number): number {
+    return this.#log.term(LogIndex(index)) ?? 0;
+  }
+
+  #markAt(index: number): number {
+    const entry = this.#entryAt(index);
+    return entry ? termMarkOf(entry) : noMark;
+  }
+
+  #entryAt(index: number): Entry | undefined {
+    if (index < this.#log.first || index > this.last) return undefined;
+    return this.#log.entries({ from: LogIndex(index), to: LogIndex(index + 1), bytesMax: 1 })[0];
+  }
+}
+
+export const checksumOf = ({ index, term, data }: Entry): EntryChecksum => ({
+  index,
+  term,
+  checksum: crc32c(data),
+});

@@ -1,0 +1,48 @@
+// The frame in which a member describes its history (peer protocol version 4). A comparison takes
+// three of them, so that each member receives a summary that was selected for it:
+//
+//   A to B   request = a
+//   B to A   request = b, response = a
+//   A to B                response = b
+//
+// A new leader sends one without either number, which usually saves its followers the round trip.
+import { checksumFields, spanFields } from "../../state/apply/appliedTerms.ts";
+import { FrameKind } from "../peer/frame.ts";
+import { CounterWriter, readCounterFrame } from "./counterFrames.ts";
+import type { HistorySummary } from "./history.ts";
+
+/** Each of these numbers is 0 if it does not apply. */
+export interface HistoryFrame extends HistorySummary {
+  /** The number with which the receiver is to respond. */
+  readonly request: number;
+  readonly response: number;
+  /** The term that the sender leads. */
+  readonly leaderTerm: number;
+  /** The first entry of that term which the receiver has reported, and the sender lacks. */
+  readonly lostIndex: number;
+}
+
+const headFields = [
+  "request",
+  "response",
+  "leaderTerm",
+  "lostIndex",
+  "fingerprint",
+  "commit",
+  "last",
+] as const;
+
+export const encodeHistoryFrame = (frame: HistoryFrame): Uint8Array =>
+  new CounterWriter()
+    .record(headFields, frame)
+    .list(spanFields, frame.spans)
+    .list(checksumFields, frame.checksums)
+    .finish(FrameKind.history);
+
+/** @returns undefined for an invalid frame. */
+export const decodeHistoryFrame = (bytes: Uint8Array): HistoryFrame | undefined =>
+  readCounterFrame(bytes, (reader) => ({
+    ...reader.record(headFields),
+    spans: reader.list(spanFields),
+    checksums: reader.list(checksumFields),
+  }));

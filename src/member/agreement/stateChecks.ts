@@ -1,0 +1,215 @@
+// Compares this member's state with that of each peer, and only reports a difference.
+//
+// States are comparable at the same log index. Each member therefore takes a sample at every barrier,
+// which is about once per second of writes, and sends its newest samples to its peers. It scans its keys
+// and values after its start and then daily. Its peers see the index of that scan, and scan the same state.
+
+import { type MemberId, noMember } from "../../base/brand.ts";
+import {
+  runbookText,
+  type StatePart,
+  stateParts,
+  type UncomparedReason,
+} from "../../protocol/agreementText.ts";
+import { everyMember } from "../../raft/membership.ts";
+import { finished, mixInteger } from "../../state/mvcc/digest.ts";
+import type { MemberContext } from "../context.ts";
+import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
+import {
+  decodeStateFrame,
+  encodeStateFrame,
+  isDigest,
+  NoDigest,
+  type StateFrame,
+  type StateSample,
+  sampleParts,
+  scanParts,
+} from "./stateFrames.ts";
+import { StateScanner } from "./stateScanner.ts";
+
+/** A member that lags by more barriers is compared when it has caught up. */
+const samplesMax = 8;
+/** Intervals at which digests are sent while the state changes, and while a comparison is incomplete. */
+const sendEveryMs = 10_000;
+const requestEveryMs = 1_000;
+const scanEveryMs = 24 * 3_600_000;
+/** The pause before an interrupted scan is repeated doubles up to this. */
+const retryMsMax = 3_600_000;
+const retryMsMin = 1_000;
+const silentRetriesMax = 8;
+
+export interface StateComparison {
+  /** For each part that was ever compared, whether it differed the last time. */
+  readonly differs: ReadonlyMap<StatePart, boolean>;
+  /** Undefined if the latest comparison includes all parts. */
+  readonly uncompared: UncomparedReason | undefined;
+}
+
+interface Peer {
+  readonly differs: Map<StatePart, boolean>;
+  /** The last one that it has sent. */
+  frame: StateFrame | undefined;
+  /** When digests were last sent to it, and this member's applied index then. */
+  sentMs: number;
+  sentIndex: number;
+}
+
+export class StateChecks {
+  readonly #context: MemberContext;
+  readonly #scanner: StateScanner;
+  readonly #peers = new Map<MemberId, Peer>();
+  readonly #samples: StateSample[] = [];
+  #retries = 0;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+    this.#scanner = new StateScanner(context, () => {
+      for (const [id, peer] of this.#peers) {
+        this.#compare(id, peer);
+        this.#send(id, peer, { isRequest: false });
+      }
+    });
+  }
+
+  /** By peer. */
+  get comparisons(): ReadonlyMap<MemberId, StateComparison> {
+    this.#updatePeers();
+    const entries = [...this.#peers].map(([id, peer]) => {
+      return [id, { differs: peer.differs, uncompared: this.#uncompared(id, peer) }] as const;
+    });
+    return new Map(entries);
+  }
+
+  /** Call it after a barrier was applied. */
+  onBarrier(): void {
+    if (this.#samples.push(this.#sample()) > samplesMax) this.#samples.shift();
+  }
+
+  /** @returns false for an invalid frame. */
+  onFrame(from: MemberId, bytes: Uint8Array): boolean {
+    const frame = decodeStateFrame(bytes);
+    if (frame === undefined) return false;
+    this.#updatePeers();
+    const peer = this.#peers.get(from);
+    if (peer === undefined || !this.#isCurrent) return true;
+    peer.frame = frame;
+    this.#scanIfDue();
+    this.#compare(from, peer);
+    if (frame.request !== 0) this.#send(from, peer, { isRequest: false });
+    return true;
+  }
+
+  tick(): void {
+    const { ports, state } = this.#context;
+    this.#updatePeers();
+    if (this.#peers.size === 0 || !this.#isCurrent) return;
+    this.#scanIfDue();
+    for (const [id, peer] of this.#peers) {
+      const isPending = this.#uncompared(id, peer) === "pending";
+      if (!isPending && peer.sentIndex === state.current.applied) continue;
+      if (ports.clock.nowMs() - peer.sentMs < (isPending ? requestEveryMs : sendEveryMs)) continue;
+      this.#compare(id, peer);
+      this.#send(id, peer, { isRequest: true });
+    }
+  }
+
+  /** Whether this member has applied an entry of its leader. Before that, a scan would be wasted. */
+  get #isCurrent(): boolean {
+    const { raft, state } = this.#context;
+    return raft.leader !== noMember && state.current.appliedTerm === raft.term && !raft.isRepairing;
+  }
+
+  #updatePeers(): void {
+    const ids = everyMember(this.#context.raft.membership);
+    for (const id of this.#peers.keys()) if (!ids.includes(id)) this.#peers.delete(id);
+    for (const id of ids) {
+      if (id === this.#context.identity.id || this.#peers.has(id)) continue;
+      const sentMs = Number.NEGATIVE_INFINITY;
+      this.#peers.set(id, { differs: new Map(), frame: undefined, sentMs, sentIndex: 0 });
+    }
+  }
+
+  /** The scan with the highest index replaces all others. */
+  #scanIfDue(): void {
+    const { ports, state, rateLimitedLog } = this.#context;
+    const { scan, startMs } = this.#scanner;
+    const ageMs = ports.clock.nowMs() - startMs;
+    const scans = [...this.#peers.values()].flatMap(({ frame }) => frame?.scan ?? []);
+    if (scans.length === 0) return;
+    const newest = scans.reduce((a, b) => (b.index > a.index ? b : a), scan);
+    if (newest.index > state.current.applied) return;
+    if (ageMs >= scanEveryMs) this.#scanner.start();
+    else if (newest !== scan) this.#scanner.start(newest);
+    else if (scan.values !== NoDigest.interrupted) {
+      if (scan.values !== NoDigest.running) this.#retries = 0;
+    } else if (ageMs >= Math.min(retryMsMax, retryMsMin * 2 ** this.#retries)) {
+      const message =
+        "cannot compare the keys with the peers: compactions keep interrupting the scan";
+      if (++this.#retries > silentRetriesMax) rateLimitedLog.warn(message, message, {});
+      this.#scanner.start();
+    }
+  }
+
+  #compare(id: MemberId, peer: Peer): void {
+    const { frame } = peer;
+    if (frame === undefined) return;
+    const before = differingParts(peer);
+    for (const own of [...this.#samples, this.#sample()]) {
+      const theirs = frame.samples.find(({ index }) => index === own.index);
+      if (theirs === undefined) continue;
+      for (const part of sampleParts) peer.differs.set(part, own[part] !== theirs[part]);
+    }
+    const { scan } = this.#scanner;
+    for (const part of scan.index === frame.scan.index ? scanParts : []) {
+      if (isDigest(scan[part]) && isDigest(frame.scan[part]))
+        peer.differs.set(part, scan[part] !== frame.scan[part]);
+    }
+    const parts = differingParts(peer);
+    if (parts.join() !== before.join()) this.#logChange(id, parts);
+  }
+
+  #logChange(peer: MemberId, parts: readonly StatePart[]): void {
+    const { ports, state } = this.#context;
+    const name = state.current.members.get(peer)?.name ?? "";
+    if (parts.length === 0) ports.log.info("the state of a peer no longer differs", { peer, name });
+    else {
+      const remedy = `run doctor, and see ${runbookText}`;
+      ports.log.error("the state of a peer differs", { peer, name, parts: parts.join(), remedy });
+    }
+  }
+
+  #uncompared(id: MemberId, { frame, differs }: Peer): UncomparedReason | undefined {
+    if (lacksComparisons(this.#context.ports.link, id)) return "release";
+    const { scan } = this.#scanner;
+    if (frame?.scan.index !== scan.index || !differs.has("revision")) return "pending";
+    const values = [scan.values, frame.scan.values];
+    if (values.every(isDigest)) return undefined;
+    return values.every((one) => isDigest(one) || one === NoDigest.tooLarge) ? "size" : "pending";
+  }
+
+  #send(id: MemberId, peer: Peer, { isRequest }: { isRequest: boolean }): void {
+    const { ports, state } = this.#context;
+    if (!ports.link.connected(id) || !supportsComparisons(ports.link, id)) return;
+    peer.sentMs = ports.clock.nowMs();
+    peer.sentIndex = state.current.applied;
+    const samples = [...this.#samples, this.#sample()];
+    const { scan } = this.#scanner;
+    ports.link.send(id, encodeStateFrame({ request: Number(isRequest), samples, scan }));
+  }
+
+  #sample(): StateSample {
+    const { applied, revision, store, lessor, auth, config } = this.#context.state.current;
+    return {
+      index: applied,
+      revision: finished(mixInteger(mixInteger(0, revision), store.compactedRevision + 1)),
+      leases: lessor.digest,
+      users: auth.digest,
+      settings: config.digest,
+    };
+  }
+}
+
+export const differingParts = ({
+  differs,
+}: Pick<StateComparison, "differs">): readonly StatePart[] =>
+  stateParts.filter((part) => differs.get(part) === true);

@@ -1,0 +1,65 @@
+// How the log, the health checks, the dashboard and `doctor` describe members whose data differ.
+
+/** @param index the lowest log index at which two histories are known to differ. */
+export const positionText = (index: number): string =>
+  index === 0 ? "since a restore" : `from log index ${index}`;
+
+/** The parts of the state that members compare. "settings" includes the quotas. */
+export const stateParts = ["revision", "keys", "values", "leases", "users", "settings"] as const;
+export type StatePart = (typeof stateParts)[number];
+
+/** Why the comparison of two members is incomplete. */
+export const uncomparedReasons = {
+  pending: "the comparison has not finished",
+  size: "the store is too large to read without evicting cached data",
+  release: "not all of them run Quorlet 0.9.0 or later",
+} as const;
+export type UncomparedReason = keyof typeof uncomparedReasons;
+
+export const runbookText = '"Members with different data" in the recovery guide';
+
+/** Has the index from which the histories differ, or a part of the state that differs. */
+export type PeerDifference = {
+  readonly peer: string;
+  readonly index?: number;
+  readonly part?: string;
+};
+
+export interface MemberReport {
+  readonly id: string;
+  readonly name: string;
+  readonly isIsolated?: boolean;
+  readonly differences?: readonly PeerDifference[];
+}
+
+/** Each pair of members appears once. The subject is the member that differs from the most others. */
+export function differenceSentences(members: readonly MemberReport[]): readonly string[] {
+  const nameOf = (id: string): string => members.find((one) => one.id === id)?.name || id;
+  const isIsolated = (id: string): boolean =>
+    members.some((one) => one.id === id && one.isIsolated);
+  let pairs = members.flatMap(({ id, differences = [] }) =>
+    differences.map((difference) => ({ ...difference, ids: [difference.peer, id] })),
+  );
+  const othersOf = (id: string): readonly string[] => [
+    ...new Set(
+      pairs.flatMap(({ ids }) => (ids.includes(id) ? ids.filter((one) => one !== id) : [])),
+    ),
+  ];
+  const rankOf = (id: string): number => 2 * othersOf(id).length + Number(isIsolated(id));
+  const sentences: string[] = [];
+  while (pairs.length > 0) {
+    const id = pairs.flatMap(({ ids }) => ids).reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a));
+    const own = pairs.filter(({ ids }) => ids.includes(id));
+    const indexes = own.flatMap(({ index }) => index ?? []);
+    const parts = new Set(own.map(({ part }) => part));
+    const subject = `of ${nameOf(id)} differs from that of ${othersOf(id).map(nameOf).sort().join(", ")}`;
+    const effect = isIsolated(id) ? ", so it serves no data" : "";
+    sentences.push(
+      indexes.length > 0
+        ? `The history ${subject} ${positionText(Math.min(...indexes))}${effect}.`
+        : `The state ${subject} in its ${[...parts].join(", ")}.`,
+    );
+    pairs = pairs.filter((pair) => !own.includes(pair));
+  }
+  return sentences;
+}

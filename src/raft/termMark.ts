@@ -1,0 +1,24 @@
+// The mark of a term: a random number in the barrier with which its leader begins. After disks were
+// restored, a term can be led twice, and only the marks distinguish the two histories.
+//
+//   data: | mark, u48 BE |
+//
+// Releases before 0.9.0 write an empty barrier, and treat a marked one as empty.
+import { asBuffer } from "../base/bytes.ts";
+import type { Random } from "../base/ports.ts";
+import { type Entry, EntryKind } from "./types.ts";
+
+const markBytes = 6;
+export const noMark = 0;
+
+export function drawTermMark(random: Random): Uint8Array {
+  const data = Buffer.alloc(markBytes);
+  data.writeUIntBE(random.integer(2 ** 24), 0, 3);
+  data.writeUIntBE(1 + random.integer(2 ** 24 - 1), 3, 3);
+  return data;
+}
+
+export const termMarkOf = ({ kind, data }: Entry): number =>
+  kind === EntryKind.barrier && data.length === markBytes
+    ? asBuffer(data).readUIntBE(0, markBytes)
+    : noMark;

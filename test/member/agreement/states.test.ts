@@ -1,0 +1,172 @@
+// Members report each part of the state in which a peer differs, and keep serving.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LeaseId, LogIndex, MemberId } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { differingParts, type StateComparison } from "../../../src/member/agreement/stateChecks.ts";
+import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { differenceSentences } from "../../../src/protocol/agreementText.ts";
+import { roleKey, roleRow, userKey, userRow } from "../../../src/state/auth/authRows.ts";
+import { encodeNumbers, quotaKey, settingKey } from "../../../src/state/config/configRows.ts";
+import { leaseRow, leaseRowKey } from "../../../src/state/lease/lessor.ts";
+import { type Engine, Table, type TableRow } from "../../../src/storage/engine.ts";
+import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
+import { kindOf, put } from "../support.ts";
+
+const [first, second, third] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+
+function newCluster(options: LocalOptions = {}): { cluster: LocalCluster; thirdEngine: Engine } {
+  const engines: MemoryEngine[] = [];
+  const cluster = new LocalCluster(3, 1, {
+    thresholds: { recentBytesMax: 0, stepRows: 2 },
+    ...options,
+    engineOf: (given) => {
+      const engine = new MemoryEngine(given);
+      engines.push(engine);
+      return engine;
+    },
+  });
+  cluster.tick(30);
+  for (const key of ["a", "b", "c", "d", "name"]) put(cluster.leader(), key, "text");
+  cluster.tick(30);
+  assert.ok(engines[2]);
+  return { cluster, thirdEngine: engines[2] };
+}
+
+function comparisonOf(cluster: LocalCluster, id: MemberId, peer: MemberId): StateComparison {
+  return cluster.member(id).internals.numbers().stateComparisons.get(peer) ?? assert.fail();
+}
+
+/** The row of the last put, with one word replaced. */
+function changedRow(engine: Engine, word: string, replacement: string): TableRow {
+  const rows: TableRow[] = [];
+  engine.scan({ table: Table.key, from: Buffer.of(0) }, (key, stored) => {
+    const value = Buffer.from(
+      Buffer.from(stored).toString("latin1").replace(word, replacement),
+      "latin1",
+    );
+    return rows.push({ table: Table.key, key, value }) > 0;
+  });
+  return rows.at(-1) ?? assert.fail();
+}
+
+function restartWith(cluster: LocalCluster, engine: Engine, row: TableRow): void {
+  engine.submit({ puts: [row], deletes: [] }, () => {});
+  cluster.settle();
+  cluster.crash(third);
+  cluster.start(third);
+  cluster.tick(60);
+}
+
+const lease = { id: LeaseId(7n), ttlSec: 600, remainingSec: 0, changedIndex: LogIndex(1) };
+const user = { name: "former", passwordHash: "", roles: [], hasNoPassword: true };
+const rows: readonly (readonly [string, (engine: Engine) => TableRow, readonly string[]])[] = [
+  ["key", (engine) => changedRow(engine, "name", "nome"), ["keys", "values"]],
+  ["value", (engine) => changedRow(engine, "text", "test"), ["values"]],
+  [
+    "lease",
+    () => ({ table: Table.lease, key: leaseRowKey(lease.id), value: leaseRow(lease) }),
+    ["leases"],
+  ],
+  ["user", () => ({ table: Table.auth, key: userKey(user.name), value: userRow(user) }), ["users"]],
+  [
+    "role",
+    () => ({
+      table: Table.auth,
+      key: roleKey("r"),
+      value: roleRow({ name: "r", permissions: [] }),
+    }),
+    ["users"],
+  ],
+  [
+    "setting",
+    () => ({ table: Table.meta, key: settingKey("retention"), value: Buffer.from("72h") }),
+    ["settings"],
+  ],
+  [
+    "quota",
+    () => ({ table: Table.meta, key: quotaKey("/q/"), value: encodeNumbers([1e6, 10]) }),
+    ["settings"],
+  ],
+];
+for (const [name, rowOf, parts] of rows) {
+  test(`a different ${name} is reported after a start, and raises no alarm`, () => {
+    const errors: string[] = [];
+    const log = { ...silentLog, error: (message: string) => void errors.push(message) };
+    const { cluster, thirdEngine } = newCluster({ log });
+    assert.equal(errors.length, 0);
+    restartWith(cluster, thirdEngine, rowOf(thirdEngine));
+    assert.deepEqual(differingParts(comparisonOf(cluster, first, third)), parts);
+    assert.deepEqual(differingParts(comparisonOf(cluster, third, second)), parts);
+    assert.deepEqual(differingParts(comparisonOf(cluster, first, second)), []);
+    assert.deepEqual(errors, Array(4).fill("the state of a peer differs"));
+    const result = put(cluster.member(third), "later", "text");
+    cluster.tick(2);
+    assert.equal(kindOf(result), "put");
+  });
+}
+
+test("idle members exchange no digests until the daily scan, which finds a changed value", () => {
+  const { cluster, thirdEngine } = newCluster();
+  cluster.tick(120);
+  assert.equal(comparisonOf(cluster, first, third).uncompared, undefined);
+  thirdEngine.submit({ puts: [changedRow(thirdEngine, "text", "test")], deletes: [] }, () => {});
+  cluster.isLost = ({ bytes }) =>
+    frameKind(bytes) === FrameKind.state && assert.fail("a digest was sent");
+  cluster.tick(300);
+  cluster.isLost = () => false;
+  cluster.pass(24 * 3_600_000);
+  cluster.tick(30);
+  assert.deepEqual(differingParts(comparisonOf(cluster, first, third)), ["values"]);
+});
+
+test("of a store that exceeds the memory, the keys are compared and no rows are read", (t) => {
+  const size = { allocatedBytes: 2 ** 32, inUseBytes: 2 ** 32 };
+  t.mock.method(MemoryEngine.prototype, "size", () => size);
+  const { cluster, thirdEngine } = newCluster({ memory: { bytes: 2 ** 30 } });
+  restartWith(cluster, thirdEngine, changedRow(thirdEngine, "name", "nome"));
+  const scan = t.mock.method(MemoryEngine.prototype, "scan");
+  cluster.pass(24 * 3_600_000);
+  cluster.tick(30);
+  assert.equal(scan.mock.callCount(), 0);
+  assert.deepEqual(differingParts(comparisonOf(cluster, first, third)), ["keys"]);
+  assert.equal(comparisonOf(cluster, first, third).uncompared, "size");
+});
+
+test("a peer of an earlier release receives no digests, and is reported as not compared", () => {
+  const cluster = new LocalCluster(3);
+  for (const id of cluster.ids) cluster.outdated.add(id);
+  cluster.isLost = ({ bytes }) =>
+    (bytes[1] ?? 0) >= FrameKind.history && assert.fail("a new frame was sent");
+  cluster.tick(50);
+  assert.equal(comparisonOf(cluster, first, third).uncompared, "release");
+});
+
+test("reports name the member that differs from the most others, once", () => {
+  const reports = [
+    {
+      id: "a",
+      name: "m1",
+      differences: [
+        { peer: "c", index: 9 },
+        { peer: "d", part: "users" },
+      ],
+    },
+    {
+      id: "b",
+      name: "m2",
+      differences: [
+        { peer: "c", index: 7 },
+        { peer: "d", part: "users" },
+      ],
+    },
+    { id: "c", name: "m3", isIsolated: true, differences: [{ peer: "a", index: 9 }] },
+    { id: "d", name: "m4" },
+  ];
+  assert.deepEqual(differenceSentences(reports), [
+    "The history of m3 differs from that of m1, m2 from log index 7, so it serves no data.",
+    "The state of m4 differs from that of m1, m2 in its users.",
+  ]);
+});
