@@ -324,7 +324,7 @@ function copyOf(engine: Engine): MemoryEngine {
   return engineWith(puts);
 }
 
-function engineWith(puts: readonly TableRow[]): MemoryEngine {
+export function engineWith(puts: readonly TableRow[]): MemoryEngine {
   const engine = new MemoryEngine({ defer: (run) => run() });
   engine.submit({ puts, deletes: [] }, () => {});
   return engine;

@@ -80,6 +80,8 @@ const choices = {
   stalledClients: [1, 1, 2],
   /** There, many keys are deleted. 1: by a range; 2: by the expiry of their lease. */
   largeDeletion: [1, 2],
+  /** Last, machines return to images of their disks (1) or memory (2), or start from different files (3). */
+  restores: [1, 1, 1, 2, 2, 2, 3],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;

@@ -8,6 +8,7 @@ import { checkProgress } from "./checkers/progress.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
 import { checkRegisters } from "./registerCalls.ts";
+import { checkRestores } from "./restores/restores.ts";
 import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
 import { Violation } from "./violation.ts";
@@ -58,6 +59,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     cluster.checkers.finish();
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));
+    if (config.features.restores > 0) checkRestores(cluster.world, config.features.restores, seed);
   });
   const { operations } = cluster.workload;
   return {

@@ -210,7 +210,7 @@ export class SimMember implements EventOwner {
     return wallMs;
   }
 
-  /** Reports automatic compactions to the checkers, and counts the transfers of an arbiter. */
+  /** Reports automatic compactions to the checkers, counts the transfers of an arbiter, and fails on false alarms. */
   #log(): Log {
     const { checkers } = this.#parts;
     return {
@@ -222,6 +222,14 @@ export class SimMember implements EventOwner {
         if (!message.startsWith("starting auto")) return;
         this.#world.sites.count("compaction.automatic");
         checkers.watches.onCompact(Number(fields?.revision));
+      },
+      error: (message, fields) => {
+        const isDifference = /^the (history|state) of a peer differs/.test(message);
+        check(
+          !isDifference,
+          "agreement",
+          () => `m${this.id}: ${message}: m${fields?.peer} ${fields?.parts ?? ""}`,
+        );
       },
       warn: (message, fields) => {
         if (!message.startsWith("compacting history early")) return;
@@ -339,6 +347,7 @@ export class SimMember implements EventOwner {
   receive(from: MemberId, bytes: Uint8Array): void {
     if (this.#incarnation === undefined) return;
     if (frameKind(bytes) === FrameKind.hash) this.#world.sites.count("corruptionCheck.hashed");
+    if (frameKind(bytes) === FrameKind.state) this.#world.sites.count("agreement.stateCompared");
     this.onDue(this.#epoch, () => {
       if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
       else this.#relay.receive(from, bytes);
@@ -355,6 +364,7 @@ export class SimMember implements EventOwner {
       accepts: () => true,
     });
     relay.onFrame = (from, bytes) => this.handle({ kind: "frame", from, bytes });
+    relay.onRelayed = (peer) => this.handle({ kind: "peerConnected", peer });
     return relay;
   }
 

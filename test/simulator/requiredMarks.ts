@@ -9,6 +9,7 @@ import { crashSites } from "../../src/simulator/sites.ts";
 export const coverageMarks: readonly string[] = [
   ...pairsOf(activities.slice(0, -2)),
   ...["download", "defragment", "compaction"].map((name) => `${name}+noSpace`),
+  "agreement.stateCompared",
   "arbiter.handedOver",
   "call.awaited.drain",
   "call.awaited.memory",
@@ -45,6 +46,10 @@ export const coverageMarks: readonly string[] = [
   "read.txn",
   "read.rangeStream",
   "read.sorted",
+  "restores.healed",
+  "restores.isolated",
+  "restores.isolatedAfterResuming",
+  "restores.otherFile",
   "read.prevKv",
   "read.compares",
   "replication.deferred",

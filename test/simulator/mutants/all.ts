@@ -1,5 +1,6 @@
 // The list, in the order of the table.
 
+import { agreementMutants } from "./agreement.ts";
 import { backgroundMutants } from "./background.ts";
 import { failoverMutants } from "./failover.ts";
 import { historyIdMutants } from "./historyId.ts";
@@ -31,6 +32,7 @@ export const allMutants: readonly Mutant[] = [
   ...memoryMutants,
   ...timeMutants,
   ...historyIdMutants,
+  ...agreementMutants,
   ...permissionMutants,
   ...quotaMutants,
 ];

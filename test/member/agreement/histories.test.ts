@@ -1,0 +1,187 @@
+// Members whose histories differ after a restore. The simulator covers random restores.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId } from "../../../src/base/brand.ts";
+import { errNoLeader } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts";
+import {
+  decodeHistoryFrame,
+  encodeHistoryFrame,
+} from "../../../src/member/agreement/historyFrames.ts";
+import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
+import { EventQueue } from "../../../src/simulator/eventQueue.ts";
+import type { Machine } from "../../../src/simulator/restores/machine.ts";
+import {
+  MachineCluster,
+  type MachineClusterOptions,
+} from "../../../src/simulator/restores/machineCluster.ts";
+import { checkRestores, RestoreKind } from "../../../src/simulator/restores/restores.ts";
+import { Sites } from "../../../src/simulator/sites.ts";
+import { Trace } from "../../../src/simulator/trace.ts";
+import { requestFor } from "../../../src/state/apply/range.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+import { put } from "../support.ts";
+
+const secondUs = 1_000_000;
+
+function write(cluster: MachineCluster, count: number): void {
+  assert.ok(cluster.runUntil(() => cluster.leader !== undefined, 10 * secondUs));
+  for (let i = 0; i < count; i++) assert.ok(cluster.put(cluster.leader, secondUs));
+  cluster.run(secondUs);
+}
+
+/** All machines but the last return to their images, and write again. The last one is still off. */
+function afterRestore(options: Partial<MachineClusterOptions> = {}): {
+  cluster: MachineCluster;
+  missed: Machine;
+} {
+  const cluster = new MachineCluster({ random: new Prng(1), voters: 3, ...options });
+  const { machines } = cluster;
+  const [restored, missed] = [machines.slice(0, -1), machines.at(-1)];
+  assert.ok(missed);
+  cluster.start(...machines);
+  write(cluster, 1);
+  cluster.powerOff(...machines);
+  const images = restored.map(({ image }) => image);
+  cluster.start(...machines);
+  write(cluster, 2);
+  cluster.powerOff(...machines);
+  for (const [i, machine] of restored.entries()) machine.restore(images[i] ?? []);
+  cluster.start(...restored);
+  write(cluster, 20);
+  return { cluster, missed };
+}
+
+const compacting = { compaction: { snapshotEntries: 4, catchUpEntries: 2 } };
+const rows: readonly (readonly [string, Partial<MachineClusterOptions>, peers: string])[] = [
+  ["a voter", {}, "m1, m2"],
+  ["a voter that needs a snapshot", { settingsOf: () => compacting }, "m1, m2"],
+  ["the learner of a single voter", { voters: 1, learners: 1 }, "m1"],
+  [
+    "a voter behind a relay",
+    { delayUsOf: (from, to) => (from + to === 4n ? undefined : 500) },
+    "m1, m2",
+  ],
+];
+for (const [name, options, peers] of rows) {
+  test(`${name} with another history keeps its data, serves none, and causes no election`, () => {
+    const { cluster, missed } = afterRestore(options);
+    const term = cluster.leader?.member?.service.term;
+    cluster.start(missed);
+    cluster.run(5 * secondUs);
+    write(cluster, 1);
+    const service = missed.member?.service;
+    const reason = `the history of m${missed.id} differs from that of ${peers} from log index 5`;
+    assert.equal(service?.status().isolationReason, reason);
+    const request = requestFor({ key: Buffer.from("key1"), rangeEnd: Buffer.alloc(0) });
+    assert.throws(() => service?.state.range(request), errNoLeader);
+    assert.deepEqual(cluster.historyOf(missed), ["key1", "key2", "key3"]);
+    assert.equal(cluster.leader?.member?.service.term, term);
+  });
+}
+
+test("an isolated member catches up when it returns to a state that the others share", () => {
+  const { cluster, missed } = afterRestore();
+  cluster.start(missed);
+  cluster.run(secondUs);
+  cluster.powerOff(missed);
+  missed.restore([]);
+  cluster.start(missed);
+  write(cluster, 1);
+  assert.equal(cluster.historyOf(missed).length, 22);
+  for (const { member } of cluster.machines)
+    assert.equal(member?.internals.divergence.differences.size, 0);
+});
+
+test("with the history check set to report, a member with another history is named and keeps serving", () => {
+  const { cluster, missed } = afterRestore({ settingsOf: () => ({ historyCheck: "report" }) });
+  cluster.start(missed);
+  cluster.run(5 * secondUs);
+  assert.ok(cluster.put(missed, secondUs));
+  assert.deepEqual(
+    [...(cluster.leader?.member?.internals.divergence.differences.keys() ?? [])],
+    [3n],
+  );
+});
+
+test("followers accept a new leader without a further round trip", () => {
+  let requests = 0;
+  const cluster = new MachineCluster({
+    random: new Prng(1),
+    voters: 3,
+    delayUsOf: (_from, _to, frame) => {
+      if (frameKind(frame) === FrameKind.history && decodeHistoryFrame(frame)?.request) requests++;
+      return 40_000;
+    },
+  });
+  cluster.start(...cluster.machines);
+  write(cluster, 30);
+  assert.ok(cluster.leader && requests > 0);
+  requests = 0;
+  cluster.powerOff(cluster.leader);
+  write(cluster, 1);
+  assert.equal(requests, 0);
+});
+
+test("the appends of a leader whose release sends no summaries are compared with the log", () => {
+  const cluster = new LocalCluster(3);
+  const [first, second, third] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+  cluster.tick(30);
+  put(cluster.leader(), "old", "value");
+  cluster.tick(20);
+  for (const id of cluster.ids) cluster.crash(id);
+  for (const id of [first, second]) cluster.wipe(id);
+  for (const id of cluster.ids) cluster.outdated.add(id);
+  for (const id of [first, second]) cluster.start(id);
+  cluster.tick(30);
+  for (const key of ["a", "b", "c"]) put(cluster.leader(), key, "value");
+  const { service } = cluster.start(third);
+  cluster.tick(80);
+  assert.equal(service.isIsolated, true);
+  assert.equal(service.status().revision, 2);
+});
+
+test("a limited number of frames wait for a comparison, and are handled after it", () => {
+  const cluster = new LocalCluster(2);
+  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  cluster.tick(30);
+  const responses: number[] = [];
+  cluster.isLost = ({ bytes }) => {
+    if (frameKind(bytes) === FrameKind.hash) responses.push(decodeHashFrame(bytes)?.request ?? 0);
+    return false;
+  };
+  member.handle({ kind: "peerConnected", peer });
+  const requests = Array.from({ length: 2 * waitingFramesMax }, (_, i) => i);
+  for (const request of requests) {
+    const bytes = encodeHashFrame({ kind: "request", request, revision: 1 });
+    member.handle({ kind: "frame", from: peer, bytes });
+  }
+  cluster.settle();
+  assert.deepEqual(responses, requests.slice(waitingFramesMax));
+});
+
+test("a history frame round-trips, and a truncated one is rejected", () => {
+  const head = { request: 1, response: 2, leaderTerm: 3, lostIndex: 4, fingerprint: 2 ** 32 };
+  const spans = [{ term: 3, first: 5, last: 2 ** 40, mark: 2 ** 48 - 1 }];
+  const frame = {
+    ...head,
+    commit: 6,
+    last: 7,
+    spans,
+    checksums: [{ index: 8, term: 3, checksum: 9 }],
+  };
+  const bytes = encodeHistoryFrame(frame);
+  assert.deepEqual(decodeHistoryFrame(bytes), frame);
+  for (let length = 0; length < bytes.length; length++)
+    assert.equal(decodeHistoryFrame(bytes.subarray(0, length)), undefined);
+});
+
+test("a sample of the simulator's restores passes, and includes isolated members", () => {
+  const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };
+  checkRestores(world, RestoreKind.files, 1);
+  for (let seed = 1; seed <= 12; seed++) checkRestores(world, RestoreKind.memory, seed);
+  assert.ok(world.sites.counts.has("restores.isolatedAfterResuming"));
+});

@@ -1,0 +1,122 @@
+// Defects in the comparison of histories and states. Each focus selects one kind of restore.
+import type { Focus } from "../../../src/simulator/focus.ts";
+import { RestoreKind } from "../../../src/simulator/restores/restores.ts";
+import type { Mutant } from "./mutant.ts";
+
+const trap = "own";
+const folder = "src/member/agreement";
+const focusOn = (restores: number): Focus => ({ faultsUs: 1e6, features: { restores } });
+const disks = focusOn(RestoreKind.disks);
+const memory = focusOn(RestoreKind.memory);
+
+export const agreementMutants: readonly Mutant[] = [
+  {
+    name: "histories: the fingerprints of a restore are not compared",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `own.fingerprint !== peer.fingerprint`,
+    replace: `false`,
+    focus: focusOn(RestoreKind.files),
+  },
+  {
+    name: "histories: the terms of committed entries are not compared",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `? byTerm : none`,
+    replace: `? none : none`,
+    focus: disks,
+  },
+  {
+    name: "histories: the terms of uncommitted entries count as a difference",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `? byTerm : none`,
+    replace: `? byTerm : byTerm`,
+  },
+  {
+    name: "histories: the marks of terms are not compared",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `span.mark !== mark`,
+    replace: `false`,
+    focus: disks,
+  },
+  {
+    name: "histories: the checksums of entries are not compared",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `entry.checksum !== checksum`,
+    replace: `false`,
+    focus: memory,
+  },
+  {
+    name: "histories: a member follows a leader that lacks its committed entries",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `own.commit <= leader.last && own.commit < firstIndexWithOtherTerm(own, leader)`,
+    replace: `true`,
+    focus: disks,
+  },
+  {
+    name: "histories: a resumed leader ignores entries of its term that it lacks",
+    trap,
+    file: `${folder}/comparison.ts`,
+    find: `last > leader.last`,
+    replace: `false`,
+    focus: memory,
+  },
+  {
+    name: "histories: a new connection is not compared",
+    trap,
+    file: "src/member/member.ts",
+    find: `histories.onConnected(event.peer);`,
+    replace: ``,
+    focus: memory,
+  },
+  {
+    name: "histories: the terms of compacted entries are not stored",
+    trap,
+    file: "src/state/apply/appliedTerms.ts",
+    find: `this.#hasNewTerm = true;`,
+    replace: ``,
+    focus: disks,
+  },
+  {
+    name: "histories: the checksum of a differing entry is not stored",
+    trap,
+    file: "src/state/apply/appliedTerms.ts",
+    find: `this.#hasNewChecksum = true;`,
+    replace: ``,
+    focus: memory,
+  },
+  {
+    name: "histories: an isolated member serves serializable reads",
+    trap,
+    file: "src/member/admission.ts",
+    find: ` || this.#parts.divergence.isIsolated`,
+    replace: ``,
+    focus: disks,
+  },
+  {
+    name: "histories: a resumed member takes a forgotten batch for a new one",
+    trap,
+    file: "src/member/turn/pending.ts",
+    find: `equalBytes(batch.data, data)`,
+    replace: `origin.incarnation === this.#incarnation`,
+    focus: memory,
+  },
+  {
+    name: "states: the digest of the leases keeps those that have ended",
+    trap,
+    file: "src/state/lease/lessor.ts",
+    find: `    this.#leases.delete(id);\n    this.#digest ^= leaseDigest(id, ttlSec);`,
+    replace: `    this.#leases.delete(id);`,
+  },
+  {
+    name: "states: samples of different indexes are compared",
+    trap,
+    file: `${folder}/stateChecks.ts`,
+    find: `index === own.index`,
+    replace: `index >= own.index`,
+  },
+];
