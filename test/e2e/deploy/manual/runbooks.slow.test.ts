@@ -169,6 +169,24 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     await operator.follow(rest);
   });
   await part("a lost host is replaced", () => recovers(["host3"], "recovery.md#one-host"));
+  await part("a host that a restore has missed is saved, compared and replaced", async () => {
+    const on = (names: readonly string[], script: string): Promise<unknown> =>
+      Promise.all(names.map((name) => hosts.run(name, script)));
+    const restored = ["host1", "host2"];
+    await on(members, "systemctl stop quorlet-backup quorlet");
+    await on(members, "cp -a /var/lib/quorlet/member image; systemctl start quorlet");
+    await hosts.run("host3", `quorlet put /app/undone value ${local}`);
+    await on(members, "systemctl stop quorlet");
+    await on(restored, "rm -r /var/lib/quorlet/member; mv image /var/lib/quorlet/member");
+    await on(restored, "systemctl start quorlet");
+    await hosts.run("host1", `quorlet put /app/new value ${local}`);
+    await on(members, "systemctl start quorlet quorlet-backup");
+    const output = await follow("recovery.md#members-with-different-data");
+    assert.match(output.replace(/\s+/g, " "), /history of host3 differs from that of host1, host2/);
+    assert.match(output, /^< .*"\/app\/new"/m);
+    assert.match(output, /^> .*"\/app\/undone"/m);
+    await follow("recovery.md#one-host");
+  });
   await part("one member survives", async () => {
     const output = await recovers(["host2", "host3"], "recovery.md#the-majority");
     assert.match(output, /^Last log entry: +term \d+, index \d+$/m);
