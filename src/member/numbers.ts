@@ -4,7 +4,7 @@ import type { MemberId } from "../base/brand.ts";
 import type { MemoryBudget } from "../base/memoryBudget.ts";
 import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
-import type { RecoveryMethod } from "../state/apply/historyId.ts";
+import type { RecoveryMethod } from "../state/apply/originRecords/historyId.ts";
 import type { Rows } from "../state/mvcc/rows.ts";
 import type { HistoryDifference } from "./agreement/divergence.ts";
 import type { StateComparison } from "./agreement/stateChecks.ts";

@@ -6,7 +6,7 @@ import { isPlausibleTime } from "../base/plausibleTime.ts";
 import { formatUtc } from "../base/pointInTime.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
-import { initialHistoryId } from "../state/apply/historyId.ts";
+import { initialHistoryId } from "../state/apply/originRecords/historyId.ts";
 import {
   clockRevision,
   encodeRestoreCompletion,

@@ -11,7 +11,7 @@ import {
   type MemberSupport,
   noSupport,
   supportKeyOf,
-} from "../../state/apply/memberSupport.ts";
+} from "../../state/apply/originRecords/memberSupport.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
 import { lacksFeatureLevels } from "../peer/link.ts";

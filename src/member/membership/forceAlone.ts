@@ -8,7 +8,7 @@ import type { RaftNode } from "../../raft/node.ts";
 import { changesToStandAlone } from "../../raft/standAlone.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder } from "../../state/apply/command.ts";
-import { renewedHistoryId } from "../../state/apply/historyId.ts";
+import { renewedHistoryId } from "../../state/apply/originRecords/historyId.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import type { MemberIdentity } from "../context.ts";
 import type { MemberPorts } from "../ports.ts";

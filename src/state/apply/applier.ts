@@ -59,12 +59,6 @@ import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
-import {
-  historyIdAmong,
-  isHistoryId,
-  isRenewedHistoryId,
-  type RecoveryMethod,
-} from "./historyId.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
 import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { hasLongCompares } from "./longCompares.ts";
@@ -72,6 +66,12 @@ import { beginRange, type LongRange } from "./longRange.ts";
 import { beginTxn, type LongTxn } from "./longTxn.ts";
 import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
 import { Members, type StageRow } from "./members.ts";
+import {
+  historyIdAmong,
+  isHistoryId,
+  isRenewedHistoryId,
+  type RecoveryMethod,
+} from "./originRecords/historyId.ts";
 import { Origins } from "./origins.ts";
 import type { Outcome, RangeOutcome, TxnOutcome } from "./outcome.ts";
 import { PermissionGate } from "./permissionGate.ts";

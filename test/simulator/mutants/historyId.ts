@@ -7,7 +7,7 @@ export const historyIdMutants: readonly Mutant[] = [
   {
     name: "a later leader replaces the history ID",
     trap,
-    file: "src/state/apply/historyId.ts",
+    file: "src/state/apply/originRecords/historyId.ts",
     find: `middleRank - Math.min(`,
     replace: `middleRank + Math.min(`,
   },

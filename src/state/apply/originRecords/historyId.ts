@@ -8,9 +8,9 @@
 //   member       the ID
 //   incarnation  2^48 - 1
 //   sequence     the rank; the ID with the highest rank is in force
-import { MemberId, type Term } from "../../base/brand.ts";
-import type { Random } from "../../base/ports.ts";
-import type { BatchOrigin } from "./command.ts";
+import { MemberId, type Term } from "../../../base/brand.ts";
+import type { Random } from "../../../base/ports.ts";
+import type { BatchOrigin } from "../command.ts";
 
 /** Real incarnations are Unix times in milliseconds, which reach this value in the year 10889. */
 const reservedIncarnation = 2 ** 48 - 1;

@@ -6,8 +6,8 @@
 //   member       the member's ID, XOR `idMask`
 //   incarnation  the number of the record, which rises with each change
 //   sequence     | major u8 | minor u16 | patch u8 | level u16 |, from the highest bits to the lowest
-import { MemberId } from "../../base/brand.ts";
-import type { BatchOrigin } from "./command.ts";
+import { MemberId } from "../../../base/brand.ts";
+import type { BatchOrigin } from "../command.ts";
 
 /** "features" in ASCII. */
 const idMask = 0x66656174_75726573n;
