@@ -96,11 +96,9 @@ export class DisturbingClients {
         message: range,
         address: "paused reader",
         onEnd: () => {},
-        delays: (wait) => {
-          if (wait === "part") this.#world.sites.count("service.pausedReader");
-          return wait === "part";
-        },
+        delays: (wait) => wait === "part",
       });
+      this.#world.sites.count("service.pausedReader");
       this.#paused = { member, cancel };
     });
   }
