@@ -49,7 +49,8 @@ test("a cluster switches store engines and back, and its directory records the e
   const dataDir = join(folder, "both");
   const old = { versions: [1, 1, 1], format: 1 };
   const fresh = { versions: [2, 2, 2], format: 2 };
-  assert.deepEqual(await live(dataDir, "a"), { names: ["a"], ...old }, "node-lmdb comes first");
+  const initial = process.platform === "darwin" ? fresh : old;
+  assert.deepEqual(await live(dataDir, "a"), { names: ["a"], ...initial }, "the default engine");
   assert.deepEqual(await live(dataDir, "b", "lmdb"), { names: ["a", "b"], ...fresh });
   const stays = await live(dataDir, "c");
   assert.deepEqual(stays, { names: ["a", "b", "c"], ...fresh }, "the directory names it");

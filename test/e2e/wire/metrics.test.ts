@@ -1,9 +1,11 @@
 // The page of /metrics beside that of a real etcd: names, types, labels and bounds.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { type Family, parseMetrics } from "../../support/metricsPage.ts";
+import { noProc } from "../../support/needs.ts";
 import { Server } from "../../support/server.ts";
 
 /** Parts that are not here, and that etcd's boards do not read. */
@@ -18,7 +20,7 @@ const newerFamilies =
   /_server_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+)$/;
 
 test("metric families shared with etcd have the same type, labels and buckets", {
-  skip: findEtcd() === undefined ? noEtcdReason : false,
+  skip: findEtcd() === undefined ? noEtcdReason : noProc,
 }, async () => {
   const binary = findEtcd();
   assert.ok(binary);

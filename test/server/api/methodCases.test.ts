@@ -80,21 +80,23 @@ function checkNothingLeaks(caller: CallerName, { received }: RecordedCall, title
   if (!allowed.readAll.includes(caller)) assert.doesNotMatch(received, /hidden|p\/e/, title);
 }
 
+// It is replaced whenever a request has changed it.
+let shared = new SecuredServer();
+const initial = stateOf(shared);
+
 for (const path of methodProperties.keys()) {
   test(`${path} serves exactly the callers that have its permission`, async () => {
-    let server = new SecuredServer();
-    const initial = stateOf(server);
     for (const { need, fields, result, ...each } of cases.filter((one) => one.path === path)) {
       for (const caller of callers) {
-        if (stateOf(server) !== initial) server = new SecuredServer();
-        const call = server.send(caller, path, fields);
-        await server.finish([call]);
+        if (stateOf(shared) !== initial) shared = new SecuredServer();
+        const call = shared.send(caller, path, fields);
+        await shared.finish([call]);
         const title = `${caller} gets "${call.result}" for ${each.title}`;
         checkNothingLeaks(caller, call, title);
         if (allowed[need].includes(caller)) assert.match(`${call.result}`, result, title);
         else {
           assert.match(`${call.result}`, denials[caller] ?? /permission denied/, title);
-          assert.equal(stateOf(server), initial, title);
+          assert.equal(stateOf(shared), initial, title);
         }
       }
     }
