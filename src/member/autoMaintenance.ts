@@ -191,6 +191,7 @@ export class AutoMaintenance {
       peers: () =>
         membership.directory.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
       isConnected: (peer) => link.connected(peer) && !divergence.excludes(peer),
+      isVoter: (id) => !raft.membership.learners.includes(id),
       isLeader: () => raft.role === "leader",
       compactedRevision: () => state.current.store.compactedRevision,
       hash: (revision, completion) => store.hash(revision, completion, "peer"),

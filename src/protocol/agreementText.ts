@@ -2,7 +2,7 @@
 
 /** @param index the lowest log index at which two histories are known to differ. */
 export const positionText = (index: number): string =>
-  index === 0 ? "since a restore" : `from log index ${index}`;
+  index === 0 ? "since a restore" : `starting at log index ${index}`;
 
 /** The parts of the state that members compare. "settings" includes the quotas. */
 export const stateParts = ["revision", "keys", "values", "leases", "users", "settings"] as const;

@@ -29,6 +29,7 @@ class Fixture {
   requests = 0;
   nowMs = 0;
   isLeader = true;
+  learners: readonly bigint[] = [];
   isServing = false;
   readonly #checks: DataChecks;
 
@@ -44,6 +45,7 @@ class Fixture {
         self,
         peers: () => ids.filter((id) => id !== self),
         isConnected: (peer) => this.sides[ids.indexOf(peer)]?.isFar === false,
+        isVoter: (id) => !this.learners.includes(id),
         isLeader: () => this.isLeader,
         compactedRevision: () => side.compacted,
         hash: (revision, { onResult, onRejected }) => {
@@ -133,6 +135,18 @@ test("a starting member that differs from the only reachable peer waits for the 
   assert.deepEqual([fixture.run(200).faults, fixture.isServing], [[], false]);
   third.isFar = false;
   assert.deepEqual([fixture.run(10).faults, fixture.isServing], [[], true]);
+});
+
+test("if a learner and the only voter differ at the start, the learner stops", () => {
+  for (const [learner, faults] of [
+    [1n, 1],
+    [2n, 0],
+  ] as const) {
+    const fixture = new Fixture([1, 2], { atStart: true });
+    fixture.learners = [learner];
+    assert.equal(fixture.run(5).faults.length, faults);
+    assert.equal(fixture.isServing, faults === 0);
+  }
 });
 
 test("the hash of a compacted revision is compared once, and only with peers at the same compaction", () => {

@@ -96,8 +96,8 @@ export class MemberDirectory {
   }
 
   /** Reverts `peerStatus` for a log that has turned out to belong to another history. */
-  forgetReportedLogId(id: MemberId, logId: number): void {
-    if (this.#peerLogIds.get(id) === logId) this.#peerLogIds.delete(id);
+  forgetReportedLogId(id: MemberId): void {
+    if (this.#peerLogIds.get(id) !== undefined) this.#peerLogIds.delete(id);
   }
 
   /**

@@ -1,9 +1,11 @@
 // The corruption checks that etcd's flags enable. They compare this member's data with those of the
 // others: once before it serves clients, and regularly while it leads. Unlike the default checks
 // (agreement/stateChecks.ts), they stop the member or raise CORRUPT.
+
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import { runbookText } from "../../protocol/agreementText.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
 import type { DataCheckSettings } from "../settings.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
@@ -30,6 +32,7 @@ export interface DataCheckParts {
   /** All other members. */
   readonly peers: () => readonly MemberId[];
   readonly isConnected: (peer: MemberId) => boolean;
+  readonly isVoter: (member: MemberId) => boolean;
   readonly isLeader: () => boolean;
   /** 0 if there was no compaction. */
   readonly compactedRevision: () => number;
@@ -222,37 +225,48 @@ export class DataChecks {
   }
 
   #onDifference(cause: Cause, revision: number, hashes: ReadonlyMap<MemberId, number>): void {
-    const { clock, log, self, peers, fail, raise } = this.#parts;
-    const wrong = minorityOf(hashes);
-    const members = wrong.map((id) => id.toString(16)).join();
-    log.error("data inconsistency detected between members", { revision, members });
+    const { clock, log, self, peers, isVoter, fail, raise } = this.#parts;
+    // A learner must not stop a voter.
+    const decides = (id: MemberId): boolean => cause !== "start" || isVoter(id);
+    const wrong = minorityOf(hashes, decides);
+    const missing = peers().filter((id) => isVoter(id) && !hashes.has(id));
+    log.error("data inconsistency detected between members", { revision, members: idsText(wrong) });
     if (cause !== "start") {
       for (const member of wrong) raise(member, () => undefined);
-    } else if (wrong.includes(noMember) && hashes.size <= peers().length) {
-      // The difference may be that of a single peer. The missing members decide.
+    } else if (wrong.includes(noMember) && missing.length > 0) {
+      const fields = { members: idsText(missing), "clients-wait": this.#onChecked !== undefined };
+      log.warn(
+        "the initial corruption check needs more voters to decide whose data are wrong",
+        fields,
+      );
       this.#startupAttemptsLeft = startTriesMax;
       this.#nextStartupCheckMs = clock.nowMs() + startGapMs;
     } else if (wrong.includes(self) || wrong.includes(noMember)) {
-      const message = `its data differ from those of other members at revision ${revision}: empty its data directory, remove it from the cluster and add it again`;
+      const message = `its data differ from those of other members at revision ${revision}; start it without --initial-corrupt-check and without clients, and follow ${runbookText}`;
       this.#onChecked = undefined;
       fail(new DataDifferError(message));
     }
   }
 }
 
+const idsText = (ids: readonly MemberId[]): string => ids.map((id) => id.toString(16)).join();
+
 const comparedOf = ({ hash, hashRevision, compactRevision }: KeySpaceHash): ComparedHash => {
   return { hash, revision: hashRevision, compactRevision };
 };
 
 /**
- * @returns the members that differ from more than half of the compared ones; `noMember` if there is
+ * @returns the members that differ from more than half of those that decide; `noMember` if there is
  * no such majority.
  */
-function minorityOf(hashes: ReadonlyMap<MemberId, number>): readonly MemberId[] {
+function minorityOf(
+  hashes: ReadonlyMap<MemberId, number>,
+  decides: (id: MemberId) => boolean,
+): readonly MemberId[] {
   const all = [...hashes];
   for (const [, right] of all) {
     const wrong = all.filter(([, hash]) => hash !== right).map(([id]) => id);
-    if (2 * wrong.length < all.length) return wrong;
+    if (2 * wrong.filter(decides).length < [...hashes.keys()].filter(decides).length) return wrong;
   }
   return [noMember];
 }

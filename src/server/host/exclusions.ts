@@ -19,21 +19,23 @@ export class Exclusions {
 
   /** Decides about a peer that connects. */
   readonly peerStatus = (peer: MemberId, logId: number): PeerStatus => {
-    const { directory, raftStatus } = this.#member().internals;
+    const { directory, divergence, raftStatus } = this.#member().internals;
     if (directory.isRemoved(peer)) return raftStatus.leader === noMember ? "undecided" : "removed";
-    if (this.#foreignLogIds.get(peer) !== logId) return directory.peerStatus(peer, logId);
-    return this.#isAccepted ? "logReplaced" : "undecided";
+    if (this.#foreignLogIds.get(peer) === logId)
+      return this.#isAccepted ? "logReplaced" : "undecided";
+    // A peer that began with other data may have been restored again, from the right file.
+    if (divergence.differences.get(peer)?.index === 0) directory.forgetReportedLogId(peer);
+    return directory.peerStatus(peer, logId);
   };
 
-  /** The peer is dialled again, so a rejection that is ignored now is evaluated again later. */
   onRejected(reason: Exclusion, peer: MemberId, peerLogId: number): "stop" | "continue" {
-    const { directory, divergence, applier, raftStatus } = this.#member().internals;
-    const hasOtherLeader = raftStatus.leader !== noMember && raftStatus.leader !== peer;
-    if (reason === "removed") return hasOtherLeader ? "continue" : "stop";
+    const { directory, divergence, applier } = this.#member().internals;
+    // That peer has a quorum, as after --force-new-cluster. Continuing would leave two clusters.
+    if (reason === "removed") return "stop";
     if (!this.#isAccepted && applier.restored === undefined) return "stop";
     this.#foreignLogIds.set(peer, peerLogId);
     // The peer has never voted in this history, so it may still be restored and join.
-    directory.forgetReportedLogId(peer, peerLogId);
+    directory.forgetReportedLogId(peer);
     divergence.set(peer, { index: 0, isLeader: false });
     return "continue";
   }

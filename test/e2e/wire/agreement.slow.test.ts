@@ -55,6 +55,18 @@ async function saveImages(cluster: ProcessCluster): Promise<() => Promise<void>>
   };
 }
 
+/** @param flags ends with the identity flags of each member. */
+async function restoreFile(
+  cluster: ProcessCluster,
+  flags: readonly (readonly string[])[],
+  at: number,
+  file: string,
+): Promise<void> {
+  rmSync(cluster.dataDir(at), { recursive: true });
+  const args = ["snapshot", "restore", file, ...(flags.at(at - cluster.all.length) ?? [])];
+  assert.doesNotMatch((await ownCtl({ tool: "quorlet", args })).stderr, /Error/);
+}
+
 test("a member that a restore has missed serves no data, is named everywhere, and can be saved", async () => {
   await using cluster = await ProcessCluster.start();
   const restore = await saveImages(cluster);
@@ -64,7 +76,7 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await expect(cluster, 0, "put new value", /OK/);
   cluster.spawn(2);
 
-  const difference = /history of m3 differs from that of m1, m2 from log index \d+/;
+  const difference = /history of m3 differs from that of m1, m2 starting at log index \d+/;
   await expectPage(cluster, 2, "/health?serializable=true", difference);
   await expectPage(cluster, 2, "/readyz", difference);
   await expectPage(cluster, 2, "/livez", /^ok/);
@@ -86,11 +98,7 @@ test("an old host that starts first stops no restored member, and joins once it 
   const flags: (readonly string[])[] = [];
   await using cluster = await ProcessCluster.start({ prepare: async (own) => flags.push(own) });
   const file = join(cluster.folder, "state.db");
-  const restore = async (at: number): Promise<void> => {
-    rmSync(cluster.dataDir(at), { recursive: true });
-    const args = ["snapshot", "restore", file, ...(flags.at(at - 3) ?? [])];
-    assert.doesNotMatch((await ownCtl({ tool: "quorlet", args })).stderr, /Error/);
-  };
+  const restore = (at: number): Promise<void> => restoreFile(cluster, flags, at, file);
   await expect(cluster, 2, "member list", /(started.*){3}/);
   await expect(cluster, 2, "put old value", /OK/);
   await expect(cluster, 0, ["snapshot", "save", file], /saved/i);
@@ -112,6 +120,25 @@ test("an old host that starts first stops no restored member, and joins once it 
   await restore(2);
   await cluster.run(2);
   await expect(cluster, 2, "get new", /value/);
+});
+
+test("a member that was restored from another file exits, and joins with the right file", async () => {
+  const flags: (readonly string[])[] = [];
+  await using cluster = await ProcessCluster.start({ prepare: async (own) => flags.push(own) });
+  const [older, newer] = [join(cluster.folder, "older.db"), join(cluster.folder, "newer.db")];
+  await expect(cluster, 0, ["snapshot", "save", older], /saved/i);
+  await expect(cluster, 0, "role add team", /team/);
+  await expect(cluster, 0, ["snapshot", "save", newer], /saved/i);
+  await cluster.stop();
+  for (const at of cluster.all) await restoreFile(cluster, flags, at, at === 2 ? older : newer);
+  await Promise.all([
+    assert.rejects(cluster.run(2), /from the same file/),
+    cluster.run(0),
+    cluster.run(1),
+  ]);
+  await restoreFile(cluster, flags, 2, newer);
+  await cluster.run(2);
+  await expect(cluster, 2, "role list", /team/);
 });
 
 test("a missed host does not stop a member whose removal the restore has undone", async () => {

@@ -74,7 +74,7 @@ for (const [name, options, peers] of rows) {
     cluster.run(5 * secondUs);
     write(cluster, 1);
     const service = missed.member?.service;
-    const reason = `the history of m${missed.id} differs from that of ${peers} from log index 5`;
+    const reason = `the history of m${missed.id} differs from that of ${peers} starting at log index 5`;
     assert.equal(service?.status().isolationReason, reason);
     const request = requestFor({ key: Buffer.from("key1"), rangeEnd: Buffer.alloc(0) });
     assert.throws(() => service?.state.range(request), errNoLeader);

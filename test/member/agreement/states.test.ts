@@ -166,7 +166,7 @@ test("reports name the member that differs from the most others, once", () => {
     { id: "d", name: "m4" },
   ];
   assert.deepEqual(differenceSentences(reports), [
-    "The history of m3 differs from that of m1, m2 from log index 7, so it serves no data.",
+    "The history of m3 differs from that of m1, m2 starting at log index 7, so it serves no data.",
     "The state of m4 differs from that of m1, m2 in its users.",
   ]);
 });
