@@ -4,6 +4,7 @@
 // Two members compare their histories on each new connection. A member also compares its history with
 // the log of each new leader before it follows. Frames that arrive meanwhile wait for the result.
 
+import type { Membership } from "../../raft/types.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { everyMember } from "../../raft/membership.ts";
@@ -42,6 +43,8 @@ export class HistoryChecks {
   readonly #divergence: Divergence;
   readonly #isEnforced: boolean;
   readonly #peers = new Map<MemberId, Peer>();
+  /** Set while all peers of this membership agree, so that ticks have nothing to do. */
+  #agreedMembership: Membership | undefined;
   #announcedTerm = 0;
   #isReleasing = false;
 
@@ -107,6 +110,7 @@ export class HistoryChecks {
     const peer = this.#peerOf(id);
     peer.agrees = false;
     peer.leaderTerm = 0;
+    this.#agreedMembership = undefined;
     this.#renewRequest(peer);
     this.#request(peer);
   }
@@ -134,6 +138,7 @@ export class HistoryChecks {
   tick(): boolean {
     const { identity, settings, ports, raft, state } = this.#context;
     const { differences } = this.#divergence;
+    if (differences.size === 0 && this.#agreedMembership === raft.latestMembership) return false;
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
@@ -144,6 +149,10 @@ export class HistoryChecks {
       } else if (!this.#peerOf(id).agrees || differences.size > 0)
         this.#request(this.#peerOf(id), settings.timing.electionTicks);
     }
+    const isAgreed = [...this.#peers.values()].every(
+      ({ id, agrees }) => agrees && members.includes(id),
+    );
+    this.#agreedMembership = isAgreed ? raft.latestMembership : undefined;
     if (differences.size > 0) this.#divergence.update();
     return differences.size > 0;
   }

@@ -60,6 +60,8 @@ export class StateChecks {
   readonly #peers = new Map<MemberId, Peer>();
   readonly #samples: StateSample[] = [];
   #retries = 0;
+  /** While all comparisons are complete, earlier ticks have nothing to do. */
+  #dueMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: MemberContext) {
     this.#context = context;
@@ -93,6 +95,7 @@ export class StateChecks {
     const peer = this.#peers.get(from);
     if (peer === undefined || !this.#isCurrent) return true;
     peer.frame = frame;
+    this.#dueMs = Number.NEGATIVE_INFINITY;
     this.#scanIfDue();
     this.#compare(from, peer);
     if (frame.request !== 0) this.#send(from, peer, { isRequest: false });
@@ -101,13 +104,16 @@ export class StateChecks {
 
   tick(): void {
     const { ports, state } = this.#context;
+    const nowMs = ports.clock.nowMs();
+    if (nowMs < this.#dueMs || !this.#isCurrent) return;
+    this.#dueMs = nowMs + sendEveryMs;
     this.#updatePeers();
-    if (this.#peers.size === 0 || !this.#isCurrent) return;
     this.#scanIfDue();
     for (const [id, peer] of this.#peers) {
       const isPending = this.#uncompared(id, peer) === "pending";
-      if (!isPending && peer.sentIndex === state.current.applied) continue;
-      if (ports.clock.nowMs() - peer.sentMs < (isPending ? requestEveryMs : sendEveryMs)) continue;
+      if (isPending) this.#dueMs = nowMs;
+      else if (peer.sentIndex === state.current.applied) continue;
+      if (nowMs - peer.sentMs < (isPending ? requestEveryMs : sendEveryMs)) continue;
       this.#compare(id, peer);
       this.#send(id, peer, { isRequest: true });
     }
