@@ -15,6 +15,8 @@ export const realTime = {
   nowMs: nodeProcess?.versions?.node
     ? (): number => nodeProcess.uptime() * 1_000
     : (): number => performance.now(),
+  /** Unlike `nowMs`, it advances while the computer sleeps. */
+  wallMs: Date.now,
   start: (run: () => void, delayMs: number): ReturnType<typeof globalThis.setTimeout> =>
     setTimeout(run, Math.min(delayMs, timerMsMax)),
   stop: (started: ReturnType<typeof globalThis.setTimeout> | undefined): void =>

@@ -1,10 +1,14 @@
 // Unresponsive members, and more calls than a member accepts at once.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noMember, Term } from "../../src/base/brand.ts";
 import { StatusCode } from "../../src/base/errors.ts";
 import type { CallError } from "../../src/client/callError.ts";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
+import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
+import { realTime } from "../../src/client/platform.ts";
+import { portOfEmbedded } from "../../src/cluster/embeddedPort.ts";
 import { turnsUntil } from "../support/turns.ts";
 import {
   attach,
@@ -128,4 +132,30 @@ test("a write fails early on a member that stays without a leader while another 
   await assert.rejects(write, { code: StatusCode.unavailable, maybeApplied: true });
   await client.unary(put, bytes("next"));
   assert.deepEqual(members[1]?.requests, ["next"]);
+});
+
+test("after a pause of the program, calls use a new connection and earlier ones can finish", async (t) => {
+  let wallMs = 0;
+  t.mock.method(realTime, "wallMs", () => wallMs);
+  const members: FakeMember[] = [];
+  const client = new SocketChannel(["m1"], (_, listener) => {
+    const member = new FakeMember(members.length === 0 ? silent : echo);
+    members.push(member);
+    member.serve();
+    t.after(() => member.server.close());
+    setImmediate(() => portOfEmbedded(member.channel())(listener));
+  });
+  t.after(() => client.close());
+  const pending = client.unary(put, bytes("before"));
+  await turnsUntil(() => members[0]?.open.length === 1, "the member has the write");
+  for (const pauseMs of [45_000, 20_000, 3_600_000]) {
+    wallMs += pauseMs;
+    await client.unary(put, bytes(`${pauseMs}`));
+  }
+  assert.deepEqual(
+    members.map((one) => one.requests),
+    [["before"], ["45000", "20000"], ["3600000"]],
+  );
+  members[0]?.open[0]?.respond(bytes("done"));
+  assert.equal(text(await pending), "done");
 });

@@ -91,6 +91,8 @@ const windowBytesMax = 16 << 20;
 export interface BatchChannelOptions extends ClientOptions {
   readonly clock?: Clock;
   readonly limits?: Partial<BatchChannelLimits>;
+  /** Called before a call or stream is sent, and when a member reports its leader. */
+  onUse?(): void;
   /** Called once, by `close`. */
   onClose?(): void;
   /** Called when a connection has opened, before it receives the waiting calls. */
@@ -159,7 +161,10 @@ export class BatchChannel implements Channel {
       },
       onFailure: (call, error) => this.#onFailure(call, error),
       onUnhealthy: (connection) => this.#pool.onUnhealthy(connection),
-      onLeader: (leader, term) => this.#pool.onLeader(leader, term),
+      onLeader: (leader, term) => {
+        options.onUse?.();
+        this.#pool.onLeader(leader, term);
+      },
       onOpen: ({ key }) => {
         options.onOpen?.(key);
         this.#emit(key, "connected");
@@ -200,6 +205,13 @@ export class BatchChannel implements Channel {
     connection.endStreams({ all: true });
     this.#moveReads(connection);
     this.#pool.armCheck();
+  }
+
+  /** Gives a connection no further calls, and closes it when its calls and streams have ended. */
+  protected closeWhenIdle(key: string): void {
+    const connection = this.#pool.connections.get(key);
+    if (connection?.isBusy) connection.retire();
+    else connection?.close();
   }
 
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
@@ -260,6 +272,7 @@ export class BatchChannel implements Channel {
         resolve,
         reject,
       };
+      this.#options.onUse?.();
       this.#callCount++;
       this.#callBytes += message.length;
       if (options.signal !== undefined) this.#watchSignal(call, options.signal);
@@ -270,6 +283,7 @@ export class BatchChannel implements Channel {
 
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
     const method = this.#methodOf(path);
+    this.#options.onUse?.();
     const rejection = this.#streamRejection(method, options.signal);
     const connection = this.#pool.best();
     if (rejection !== undefined || connection === undefined) {

@@ -1,8 +1,10 @@
 // The channel of a client that connects through sockets. It has one connection to each URL and
 // opens it again after a loss.
+
 import { StatusCode } from "../../base/errors.ts";
+import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { CallError } from "../callError.ts";
-import { quietTimer } from "../platform.ts";
+import { quietTimer, realTime } from "../platform.ts";
 import { BatchChannel, type BatchChannelLimits } from "./batchChannel.ts";
 import type { ClientOptions, ConnectionEvent } from "./channel.ts";
 import type { MemberConnection } from "./memberConnection.ts";
@@ -14,6 +16,9 @@ export interface SocketOptions extends ClientOptions {
   readonly headers?: Readonly<Record<string, string>>;
   readonly limits?: Partial<BatchChannelLimits>;
 }
+
+/** A member closes the connection of a client that has not responded for three heartbeats. */
+const pauseMsMax = 2.5 * heartbeatMs;
 
 interface Endpoint {
   readonly url: string;
@@ -33,6 +38,8 @@ export class SocketChannel extends BatchChannel {
   readonly #endpoints: readonly Endpoint[];
   #lastError = "";
   #replacedConnectionCount = 0;
+  #lastRunningMs = realTime.wallMs();
+  #pauseTimer: { stop(): void } | undefined;
 
   /**
    * @param urls in the format that `dial` accepts.
@@ -47,7 +54,9 @@ export class SocketChannel extends BatchChannel {
       onOpen: (key) => this.#onOpen(key),
       onLost: (connection) => this.#onLost(connection),
       onSilent: (key) => this.#onSilent(key),
+      onUse: () => this.#reconnectIfPaused(),
       onClose: () => {
+        this.#pauseTimer?.stop();
         for (const { timer } of this.#endpoints) timer?.stop();
       },
       connectionFailureReason: () =>
@@ -67,6 +76,7 @@ export class SocketChannel extends BatchChannel {
       if (i * staggerMs === 0) this.#connect(endpoint);
       else endpoint.timer = quietTimer(() => this.#connect(endpoint), i * staggerMs);
     }
+    this.#watchForPauses();
   }
 
   override onConnection(listener: (event: ConnectionEvent) => void): () => void {
@@ -83,6 +93,27 @@ export class SocketChannel extends BatchChannel {
       // An earlier connection has ended with its certificate.
       endpoint.previousKeys = [...endpoint.previousKeys.slice(-1), endpoint.key];
       this.#connectAgain(endpoint);
+    }
+  }
+
+  #watchForPauses(): void {
+    this.#pauseTimer = quietTimer(() => this.#watchForPauses(), heartbeatMs);
+    this.#reconnectIfPaused();
+  }
+
+  /**
+   * After a breakpoint or the computer's sleep, the members may have closed connections that still
+   * appear open. A write that was sent on one would have an unknown outcome.
+   */
+  #reconnectIfPaused(): void {
+    const previousMs = this.#lastRunningMs;
+    this.#lastRunningMs = realTime.wallMs();
+    if (this.#lastRunningMs - previousMs <= pauseMsMax || this.closed) return;
+    for (const endpoint of this.#endpoints) {
+      const keys = [endpoint.key, ...endpoint.previousKeys];
+      endpoint.timer?.stop();
+      this.#connectAgain(endpoint);
+      for (const key of keys) this.closeWhenIdle(key);
     }
   }
 
