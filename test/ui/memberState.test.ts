@@ -74,3 +74,18 @@ test("writes that do not commit, as in a partition, are not a fault of the disk"
     "full",
   ]);
 });
+
+test("an election is listed after the fault that caused it", () => {
+  const m1 = { id: "1", name: "m1", health: "up", raft } as const;
+  const m2 = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
+  const elected = { ...m1, raft: { ...m2.raft, term: 5 }, electedAtMs: 1_050 };
+  const down = { ...m2, health: "down" } as const;
+  for (const later of [
+    [sceneOf(1_200, elected, down)],
+    [sceneOf(1_100, m1, down), sceneOf(1_200, elected, down)],
+    [sceneOf(1_100, elected, m2), sceneOf(1_200, elected, { ...down, lastSeenAtMs: 1_010 })],
+  ]) {
+    const texts = eventsOf([sceneOf(1_000, m1, m2), ...later]).map(({ text }) => text);
+    assert.deepEqual(texts, ["m2 is leader in term 4", "m2 is down", "m1 is leader in term 5"]);
+  }
+});

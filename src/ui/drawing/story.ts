@@ -102,6 +102,7 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
   for (const member of scenes.flatMap(({ members }) => members))
     if (member.electedAtMs !== undefined) electedAtMs.set(leaderTermOf(member), member.electedAtMs);
   const reportedTerms = new Set<number>();
+  let latestMs = 0;
   const events = scenes.flatMap((scene, position) => {
     const before = scenes[position - 1];
     const added =
@@ -111,10 +112,15 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
       );
     cachedEvents.set(scene, added);
     return added.flatMap(({ term, ...one }) => {
-      if (term === undefined) return { atMs: scene.atMs, ...one, position };
+      if (term === undefined) {
+        if (!one.isTimeUpperBound) latestMs = Math.max(latestMs, one.atMs ?? scene.atMs);
+        return { atMs: scene.atMs, ...one, position };
+      }
       if (reportedTerms.has(term)) return [];
       reportedTerms.add(term);
-      const atMs = electedAtMs.get(term);
+      // The causes of an election have the time at which they were seen, which may be after its end.
+      const electedMs = electedAtMs.get(term);
+      const atMs = electedMs && Math.max(electedMs, latestMs);
       return {
         ...one,
         position,
@@ -146,7 +152,10 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
     added.push({ text: "Partition healed", tone: "good" });
   if (cuts.length > 0)
     added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
-  return added;
+  // Within one scene, faults precede the steps of an election, and its result is last.
+  const stageOf = ({ term, tone }: EventSummary): number =>
+    term === undefined ? Number(tone === "warn") : 2;
+  return added.sort((a, b) => stageOf(a) - stageOf(b));
 }
 
 function memberEvents(before: SceneMember | undefined, member: SceneMember): EventSummary[] {
@@ -154,7 +163,8 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
   const added: EventSummary[] = [];
   const was = before.raft;
-  const silentSinceMs = health === "silent" && !before.indirect ? member.lastSeenAtMs : undefined;
+  const silentSinceMs =
+    before.health === "up" && !before.indirect ? member.lastSeenAtMs : undefined;
   if (health !== before.health && (was ?? before.indirect) !== undefined)
     added.push({ ...healthTexts[health], ...(silentSinceMs && { atMs: silentSinceMs }) });
   const term = leaderTermOf(member);
