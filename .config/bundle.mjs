@@ -20,6 +20,7 @@
 // An optimization must save at least 10 ms to stay here. The stated gains are median differences in
 // CPU time over 15 to 30 alternating runs, on Node 20 unless noted.
 import {
+  appendFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -163,6 +164,7 @@ if (!isCurrent()) {
   await bundleCommand();
   await bundleForBrowsers();
   await bundleDashboard();
+  writeTracedFiles();
   writeTypes("types", "module");
   writeTypes("types/cjs", "commonjs");
   writeFileSync(join(folder, "sbom.cdx.json"), sbomOf(manifest, bundledPackages));
@@ -389,6 +391,18 @@ async function bundle(options) {
   });
   for (const path of packagesIn(metafile)) bundledPackages.add(path);
   return Object.keys(metafile.outputs);
+}
+
+/**
+ * Next.js deploys only the files that it finds by reading the code. This names those that a cluster loads by a computed
+ * path, in a module that never runs. The reference is a URL, because a bundler would follow an import.
+ */
+function writeTracedFiles() {
+  const threads = readdirSync(folder).filter((name) => /^(member(-\w+)?\.cjs|(fetchRows|passwords|storeCheck|traceExporter)\.js)$/.test(name));
+  const names = [...threads.map((name) => `./${name}`), ...installed];
+  writeFileSync(join(folder, "tracedFiles.cjs"), names.map((name) => `try { require("${name}"); } catch {}\n`).join(""));
+  writeFileSync(join(folder, "tracedFiles.js"), 'import "./tracedFiles.cjs";\n');
+  for (const name of ["quorlet", "testing"]) appendFileSync(join(folder, `${name}.js`), '() => new URL("./tracedFiles.js", import.meta.url);\n');
 }
 
 /** Copies the declarations that the entry points import. They reference the library that `await using` needs. */

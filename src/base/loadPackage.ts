@@ -3,12 +3,17 @@
 import type { createRequire } from "node:module";
 import { runInThisContext } from "node:vm";
 
-export function loadPackage<Exports>(name: string): Exports {
+export const loadPackage = <Exports>(name: string): Exports => nodeRequire()(name);
+
+/** The path of the file that `loadPackage` loads. */
+export const resolvePackage = (name: string): string => nodeRequire().resolve(name);
+
+function nodeRequire(): ReturnType<typeof createRequire> {
   // In a test runner's sandbox, an import of node:module yields the runner's replacement.
   const requireFrom: typeof createRequire = runInThisContext(
     'process.getBuiltinModule("node:module").createRequire',
   );
-  return requireFrom(import.meta.url)(name);
+  return requireFrom(import.meta.url);
 }
 
 /** Loads a dependency that is only an ES module. Yarn Plug'n'Play cannot `require` one that has dependencies. */

@@ -15,7 +15,9 @@ export function threadFile(here: string | undefined): URL {
     return file;
   }
   throw new StartError(
-    'cannot find member.cjs, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet)',
+    here?.includes("/quorlet/.build/bundle/")
+      ? 'cannot find member.cjs, the code of member threads: this copy of the package "quorlet" is incomplete; deploy all its files and dependencies (Next.js: outputFileTracingIncludes)'
+      : 'cannot find member.cjs, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet; Next.js: serverExternalPackages)',
   );
 }
 

@@ -49,4 +49,6 @@ test("a thread runs the bundle if it is up to date, and otherwise the modules", 
   const source = { "src/cluster/memberThread.ts": 5, "workers/source.mjs": 5 };
   assert.equal(fileOf(source, "src/cluster/memberThread.ts"), "workers/source.mjs");
   assert.throws(() => fileOf({ "src/cluster/memberThread.js": 5 }));
+  assert.throws(() => fileOf({}, "app.js"), /as external/);
+  assert.throws(() => fileOf({}, "quorlet/.build/bundle/chunk.js"), /is incomplete/);
 });

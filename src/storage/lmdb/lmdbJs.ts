@@ -6,10 +6,11 @@
 // later writes never join it, and it is never committed in parts. Without the package's
 // "overlapping sync", the promise of a batch resolves once the rows are synced.
 
+import { pathToFileURL } from "node:url";
 import { unreachable } from "../../base/assert.ts";
 import { isError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
-import { loadPackage } from "../../base/loadPackage.ts";
+import { loadPackage, resolvePackage } from "../../base/loadPackage.ts";
 import type {
   EnvOptions,
   LmdbAddon,
@@ -68,13 +69,18 @@ interface LmdbJs {
   open(options: DatabaseOptions & Readonly<Record<string, unknown>>): RootDatabase;
 }
 
-/** Hides jsdom's `document` during the load, because lmdb would look for its files at the page's URL. */
+/**
+ * lmdb looks for its files at the URL of `document`, which is wrong under jsdom. Without a document, it
+ * builds a URL from its path but does not escape # and %. So it gets the right URL during the load.
+ */
 function loadLmdb(): LmdbJs {
   const document = Object.getOwnPropertyDescriptor(globalThis, "document");
-  if (document !== undefined) Reflect.deleteProperty(globalThis, "document");
+  const value = { baseURI: pathToFileURL(resolvePackage("lmdb")).href };
+  Reflect.defineProperty(globalThis, "document", { value, configurable: true });
   try {
     return loadPackage("lmdb");
   } finally {
+    Reflect.deleteProperty(globalThis, "document");
     if (document?.configurable) Object.defineProperty(globalThis, "document", document);
   }
 }
