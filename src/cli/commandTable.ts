@@ -116,13 +116,13 @@ export const commands: CommandTable = {
   "downgrade enable": {
     usage: "<version>",
     summary: "Start a downgrade to an earlier version",
-    example: "downgrade enable 3.5",
+    example: "downgrade enable 3.4",
     load: async () => (await downgrade()).enable,
   },
   "downgrade validate": {
     usage: "<version>",
     summary: "Check whether the cluster can be downgraded",
-    example: "downgrade validate 3.5",
+    example: "downgrade validate 3.4",
     load: async () => (await downgrade()).validate,
   },
   du: {
@@ -345,25 +345,25 @@ export const commands: CommandTable = {
   "member promote": {
     usage: "<member>",
     summary: "Promote a learner to a voting member",
-    example: "member promote 8e9e05c52164694d",
+    example: "member promote m4",
     load: async () => (await member()).promote,
   },
   "member remove": {
     usage: "<member>",
     summary: "Permanently remove a member from the cluster",
-    example: "member remove 8e9e05c52164694d",
+    example: "member remove m2",
     load: async () => (await member()).remove,
   },
   "member update": {
     usage: "<member>",
     summary: "Change the peer URLs of a member",
-    example: "member update 8e9e05c52164694d --peer-urls=http://10.0.0.5:2380",
+    example: "member update m2 --peer-urls=http://10.0.0.5:2380",
     load: async () => (await member()).update,
   },
   "move-leader": {
     usage: "<member>",
     summary: "Transfer leadership to another member",
-    example: "move-leader 8e9e05c52164694d",
+    example: "move-leader m2",
     topic: "Members",
     load: async () => (await maintenance()).moveLeader,
   },

@@ -7,7 +7,8 @@ import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId, parseHexId } from "../goText.ts";
+import { hexId } from "../goText.ts";
+import { resolveMember } from "../memberArgument.ts";
 import { callWithProgress } from "../operations.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
@@ -111,7 +112,7 @@ async function requireSameCluster(
 
 export const moveLeader = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "move-leader command needs 1 argument");
-  const targetID = parseHexId(text, badArguments);
+  const targetID = await resolveMember(call, text, badArguments);
   const cluster = await call.cluster();
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);

@@ -4,7 +4,8 @@ import { callMethod, headerOf } from "../callMethod.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId, parseHexId, quoted } from "../goText.ts";
+import { hexId, quoted } from "../goText.ts";
+import { resolveMember } from "../memberArgument.ts";
 import type { Fields, Message } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 import type { Json } from "../output/json.ts";
@@ -57,17 +58,17 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
   });
 });
 
-export const update = command(urlFlags, async ({ flags, words, ...call }) => {
-  const ID = memberIdOf(words);
+export const update = command(urlFlags, async ({ flags, ...call }) => {
+  const ID = await memberIdOf(call);
   await change(call, "MemberUpdate", { ID, peerURLs: peerUrlsOf(flags["peer-urls"]) });
 });
 
-export const promote = command({}, (call) =>
-  change(call, "MemberPromote", { ID: memberIdOf(call.words) }),
+export const promote = command({}, async (call) =>
+  change(call, "MemberPromote", { ID: await memberIdOf(call) }),
 );
 
 export const remove = command({}, async (call) => {
-  await change(call, "MemberRemove", { ID: memberIdOf(call.words) });
+  await change(call, "MemberRemove", { ID: await memberIdOf(call) });
   const { cacert } = call.globals();
   const isLocal = call.line.given.has("data-dir");
   if (!isLocal && cacert === "") return;
@@ -167,8 +168,8 @@ function withHexIds(message: Message): Json {
 
 const padded = (id: bigint): string => hexId(id).padStart(16);
 
-function memberIdOf(words: readonly string[]): bigint {
-  return parseHexId(onlyArgument(words, "member ID is not provided"), (reason) =>
+function memberIdOf(call: Omit<Call, "flags">): Promise<bigint> {
+  return resolveMember(call, onlyArgument(call.words, "member ID is not provided"), (reason) =>
     badArguments(`bad member ID arg (${reason}), expecting ID in Hex`),
   );
 }

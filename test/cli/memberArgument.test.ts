@@ -1,0 +1,19 @@
+// A member can be selected by its name or its ID.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { selectMember } from "../../src/cli/memberArgument.ts";
+
+test("a name selects a member only if it is unambiguous", () => {
+  const members = ["db1", "twin", "twin", "1", ""].map((name, at) => ({
+    name,
+    id: BigInt(at + 1),
+  }));
+  assert.deepEqual(
+    ["db1", "02", "FF"].map((text) => selectMember(members, text)),
+    [1n, 2n, 255n],
+  );
+  assert.throws(() => selectMember(members, "twin"), /several members.* 2, 3$/);
+  assert.throws(() => selectMember(members, "1"), /several members.* 1, 4$/);
+  for (const text of ["", "other"])
+    assert.throws(() => selectMember(members, text), /unknown member/);
+});
