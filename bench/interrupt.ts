@@ -1,6 +1,8 @@
 // Runs cleanup when a benchmark is interrupted or crashes. Child processes are killed on exit.
+
 import { constants } from "node:os";
 import { errorMessage, isError } from "../src/base/builtins.ts";
+import { stopSignals } from "../src/cli/hangup.ts";
 
 /** Tasks that must complete before an early exit. */
 export const exitTasks = new Set<() => Promise<void>>();
@@ -22,7 +24,7 @@ export function reportError(error: unknown): void {
 }
 
 export function handleInterrupts(): Disposable {
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const signals = stopSignals();
   const onSignal = (signal: NodeJS.Signals) => exit(128 + constants.signals[signal]);
   const onCrash = (error: NodeJS.ErrnoException): void => {
     if (!interrupted.aborted && error.code !== "EPIPE") console.error(error);

@@ -1,14 +1,16 @@
 #!/usr/bin/env node
+import { disableFastApiCalls } from "./base/fastApiCalls.ts";
+import { clientLine, isKeyValueLine } from "./cli/clientLine.ts";
 // Entry point of the process. It runs either a client command or a server, and loads only the
 // modules for it, since scripts wait for every call.
-import { disableFastApiCalls } from "./base/fastApiCalls.ts";
-import { clientLine } from "./cli/clientLine.ts";
+import { ignoresHangup } from "./cli/hangup.ts";
 import { isLongRunning } from "./cli/longRunning.ts";
 
 // Without a listener, SIGUSR1 starts Node's debugger, which any local user can attach to.
 process.on("SIGUSR1", () => {});
 
 const line = clientLine(process.argv);
+if (!(line && isKeyValueLine(line)) && ignoresHangup()) process.on("SIGHUP", () => {});
 if (line !== undefined) {
   // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short commands.
   if (isLongRunning(line)) disableFastApiCalls();

@@ -18,7 +18,7 @@ export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">>
   downgrade: { summary: "Manage a cluster downgrade", topic: "Members" },
   endpoint: { summary: "Inspect individual endpoints", topic: "Diagnosis" },
   fault: {
-    summary: "Inject faults into a cluster started with quorlet dev --ui write",
+    summary: "Inject faults into a cluster started with quorlet dev",
     topic: "Testing",
   },
   lease: { summary: "Manage leases", topic: "Leases" },

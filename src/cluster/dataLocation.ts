@@ -1,6 +1,9 @@
 // Keeps the members' data between two starts: in a data directory, or in the memory of this
 // process.
+
 import { randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
 import type { MemberId } from "../base/brand.ts";
 import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
@@ -90,6 +93,9 @@ export async function openDataLocation(
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
   try {
     if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
+    // A directory with another name may also hold the user's files. The cluster works without this one.
+    if (basename(dataDir) === ".quorlet")
+      await writeFile(join(dataDir, ".gitignore"), "*\n", { flag: "wx" }).catch(() => {});
     return new DiskLocation(directory, { engine, logDirectoryOf });
   } catch (error) {
     await directory.release();

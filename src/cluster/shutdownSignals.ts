@@ -5,6 +5,8 @@ import { constants } from "node:os";
 import type { ServiceManager } from "./serviceManager.ts";
 
 const signals = ["SIGINT", "SIGTERM"] as const;
+/** Under npx, one Ctrl-C arrives twice. A signal that is repeated later ends the process at once. */
+const duplicateSignalMs = 2_000;
 
 /**
  * For a wait before the server starts, when there is nothing to close.
@@ -28,7 +30,11 @@ export class GracefulShutdown {
   constructor(manager: ServiceManager | undefined) {
     this.#manager = manager;
     for (const signal of signals) {
-      process.once(signal, () => void this.#leave());
+      const onSignal = (): void => {
+        setTimeout(() => process.off(signal, onSignal), duplicateSignalMs).unref();
+        if (!this.signal.aborted) void this.#leave();
+      };
+      process.on(signal, onSignal);
     }
   }
 

@@ -215,6 +215,7 @@ test("dev runs a command on a seeded, read-only dashboard and returns its exit c
     "dev",
     "--members=1",
     "--no-warm-up",
+    "--ui=read",
     "--proxy=my-app",
     "--seed",
     file,

@@ -65,3 +65,19 @@ test("an aborted startup leaves nothing behind and can be retried", async () => 
   await cluster.close();
   rmSync(folder, { recursive: true, force: true });
 });
+
+test("a Ctrl-C that arrives twice does not interrupt the shutdown", () => {
+  const program = `
+    const { GracefulShutdown } = await import(${JSON.stringify(module)});
+    new GracefulShutdown(undefined).closes(async () => {
+      process.kill(process.pid, "SIGINT");
+      await new Promise((resolve) => process.once("SIGINT", resolve));
+      console.log("closed");
+    });
+    setInterval(() => {}, 1_000);
+    process.kill(process.pid, "SIGINT");
+  `;
+  const args = [...loaderFlags, "--input-type=module", "-e", program];
+  const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  assert.deepEqual([status, stdout], [0, "closed\n"]);
+});

@@ -160,7 +160,7 @@ async function execute(
     } catch (cause) {
       if (!(cause instanceof CallError) || cause.reason !== "unavailable") throw cause;
       throw new Failure(
-        `${cause.message}\nFaults require a running member of 'quorlet dev --ui write' in --endpoints, not a proxy.`,
+        `${cause.message}\nFaults require a running member of 'quorlet dev' in --endpoints, not a proxy.`,
         ExitCode.badConnection,
         { cause },
       );

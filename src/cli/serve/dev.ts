@@ -19,6 +19,8 @@ export interface DevScenario {
   readonly seedFiles: readonly string[];
   readonly seedFormat?: FormatName;
   readonly rttMs: number;
+  /** Whether --ui write was given, with which the user may intend to add members. */
+  readonly mayAddMembers?: boolean;
   readonly proxies: readonly ProxyOptions[];
   readonly chaosSeed: number | undefined;
 }
@@ -47,7 +49,7 @@ export function devConfig(args: readonly string[]): DevConfig {
   const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
   const [members, host] = [settings.integer("members"), settings.text("host")];
-  const defaultUi = isLoopback(host) ? "read" : "off";
+  const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
     ...corsOf(settings),
@@ -82,6 +84,7 @@ function scenarioOf(
   return {
     command,
     rttMs,
+    mayAddMembers: settings.text("ui") === "write",
     seedFiles,
     ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
     proxies: settings.list("proxy").map((text) => proxyOf(settings, text)),

@@ -21,7 +21,7 @@ export async function startDevCluster(
     : (await import("./devSeed.ts")).startSeeded(options, scenario, print));
   try {
     // The dashboard can add members, whose links are then delayed.
-    if (scenario.rttMs > 0 && options.ui !== "write") requireLinks("--rtt", cluster.members);
+    if (scenario.rttMs > 0 && !scenario.mayAddMembers) requireLinks("--rtt", cluster.members);
     await prepareNetwork(cluster, scenario, print);
   } catch (cause) {
     await cluster.close();

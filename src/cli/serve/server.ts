@@ -3,7 +3,6 @@
 
 import { lookup, resolveSrv } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -31,10 +30,12 @@ import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { programName } from "../clientLine.ts";
 import { ownName } from "../printedCommand.ts";
+import { release } from "../release.ts";
 import type { serverCommands } from "../serverCommands.ts";
 import type { SetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
+import { bitnamiWarnings } from "./bitnami.ts";
 import {
   requestsHelp,
   requestsVersion,
@@ -47,6 +48,7 @@ import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, helpOf } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
+import { nameProcess } from "./processName.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
 import { texts } from "./urls.ts";
@@ -60,10 +62,20 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   }
   const { startDevCluster } = await import("./devCluster.ts");
   const { manager, shutdown } = asServer();
+  const exitIfAllFailed = async (): Promise<void> => {
+    // The process also ends by itself if the other members were killed.
+    process.exitCode = 1;
+    const cluster = await starting.catch(() => undefined);
+    if (cluster?.members.every(({ state }) => state === "failed"))
+      await cluster.close().finally(() => shutdown.exit());
+  };
   const starting = startDevCluster(
     {
       ...config,
-      onMember: report,
+      onMember: (notice) => {
+        report(notice);
+        if (notice.kind === "failed") void exitIfAllFailed();
+      },
       onWaiting: (awaited) => manager?.starting(awaited),
       signal: shutdown.signal,
     },
@@ -92,6 +104,7 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
   const config = serveConfig(sources, settings);
   if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
+  for (const warning of bitnamiWarnings(settings, command.environment)) printWarning(warning);
   const server = asServer();
   const { signal } = server.shutdown;
   const enrollment = await secured?.prepare(config, signal).catch((error) => {
@@ -267,6 +280,7 @@ function asServer(): Server {
     const reason = "the working directory no longer exists: change to another directory and retry";
     throw new StartError(reason, { cause: error });
   }
+  nameProcess();
   process.on("SIGUSR1", requestLogReopen);
   const manager = findServiceManager(process.env, { onWarning: printError });
   return { manager, shutdown: new GracefulShutdown(manager) };
@@ -395,16 +409,14 @@ function report({ name, kind, reason }: MemberNotice): void {
 
 /** Scripts that call the program `etcd` read the first line. */
 function printVersions(): void {
-  const { version }: { readonly version: string } = createRequire(import.meta.url)(
-    "quorlet/package.json",
-  );
-  const lines = [`quorlet Version: ${version}`, `etcd Version: ${etcdVersion}`];
+  const lines = [`quorlet Version: ${release()}`, `etcd Version: ${etcdVersion}`];
   console.log((programName(process.argv) === "etcd" ? lines.toReversed() : lines).join("\n"));
 }
 
 /** @param line the arguments after the name of the program. */
 export async function runServer(line: readonly string[]): Promise<void> {
-  const args = withHelpAsFlag(line);
+  const isPlainEtcd = line.length === 0 && programName(process.argv) === "etcd";
+  const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   tuneThreads(memoryBudgetOf(1).bytes);

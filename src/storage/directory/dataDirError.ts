@@ -33,7 +33,7 @@ export type DataDirFailure =
   /** The directory does not hold the member's latest log. */
   | { readonly kind: "oldLog"; readonly directory: string; readonly member: string }
   | { readonly kind: "foreignLog"; readonly directory: string; readonly found: string }
-  | { readonly kind: "damaged"; readonly file: string }
+  | { readonly kind: "damaged"; readonly file: string; readonly isMissing?: true }
   | { readonly kind: "io"; readonly directory: string; readonly why: string };
 
 export class DataDirError extends Error {
@@ -85,7 +85,7 @@ function describeFailure(failure: DataDirFailure): string {
     case "foreignLog":
       return `${failure.directory} holds ${failure.found}: each member needs a separate log directory, and a new member needs an empty one`;
     case "damaged":
-      return `${failure.file} is damaged`;
+      return `${failure.file} is ${failure.isMissing ? "missing" : "damaged"}`;
     case "io":
       return `${failure.directory} cannot be used: ${failure.why}`;
   }

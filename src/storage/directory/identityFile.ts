@@ -31,8 +31,9 @@ export const initialIdentity: Identity = {
 export async function readIdentity(directory: string): Promise<Identity> {
   const file = path.join(directory, identityName);
   const json = await readJson(file);
+  if (json === undefined) throw new DataDirError({ kind: "damaged", file, isMissing: true });
   // Release 0.1.0 does not write `locked`, and builds before it do not write `birth` (the log ID).
-  const { incarnation, birth = 0, started, locked = false, log } = json ?? {};
+  const { incarnation, birth = 0, started, locked = false, log } = json;
   if (!isIncarnation(incarnation) || !isIncarnation(birth) || typeof started !== "boolean") {
     throw new DataDirError({ kind: "damaged", file });
   }

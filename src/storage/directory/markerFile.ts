@@ -58,6 +58,7 @@ export async function readMarker(
 ): Promise<{ readonly marker: DataMarker; readonly complete: boolean }> {
   const file = path.join(directory, markerName);
   const json = await readJson(file);
+  if (json === undefined) throw new DataDirError({ kind: "damaged", file, isMissing: true });
   const found = json?.format;
   if (typeof found !== "number") throw new DataDirError({ kind: "damaged", file });
   const want = levelFormatBase + supportedLevel;

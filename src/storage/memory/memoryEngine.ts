@@ -84,7 +84,9 @@ export class MemoryEngine implements Engine {
   }
 
   size(): EngineSize {
-    return { allocatedBytes: this.#inUseBytes, inUseBytes: this.#inUseBytes };
+    // Clients expect a size in every status, and JSON omits a zero.
+    const bytes = Math.max(1, this.#inUseBytes);
+    return { allocatedBytes: bytes, inUseBytes: bytes };
   }
 
   pin(): PinnedRows {

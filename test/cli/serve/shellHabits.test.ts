@@ -1,0 +1,83 @@
+// What shells and scripts expect of a process: nohup, its name, its exit status and its files.
+import assert from "node:assert/strict";
+import { readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { bitnamiWarnings } from "../../../src/cli/serve/bitnami.ts";
+import { devConfig } from "../../../src/cli/serve/dev.ts";
+import { gatherSettings } from "../../../src/cli/serve/settings.ts";
+import { serverEntry } from "../../support/paths.ts";
+import { timeoutMs } from "../../support/setupHost.ts";
+import { ownCtl } from "../testEnvironment.ts";
+
+function spawn(t: TestContext, ...args: readonly string[]): Child {
+  const child = new Child({ command: process.execPath, args });
+  t.after(() => child.kill9());
+  return child;
+}
+
+async function startDev(t: TestContext, program: string, storage: string) {
+  const dev = spawn(t, program, "dev", "--members=1", "--client-ports=0", storage);
+  const [, endpoint = ""] = await dev.line({ pattern: /^ready \w+=(.*)/, timeoutMs });
+  return { dev, endpoint };
+}
+
+test("without a terminal, a server and a watch survive a hangup", async (t) => {
+  const link = join(tempDir(), "quorlet");
+  symlinkSync(serverEntry, link);
+  const { dev, endpoint } = await startDev(t, link, "--memory");
+  const status = await fetch(`http://${endpoint}/v3/maintenance/status`, {
+    method: "POST",
+    body: "{}",
+  });
+  assert.match(await status.text(), /"dbSize":"[1-9]/);
+  const watch = spawn(t, link, "watch", "k", "--rev=1", `--endpoints=${endpoint}`);
+  for (const value of ["before", "after"]) {
+    await ownCtl({ args: ["put", "k", value, `--endpoints=${endpoint}`, "--command-timeout=1m"] });
+    await watch.line({ pattern: new RegExp(`^${value}$`), timeoutMs });
+    for (const { pid } of [dev, watch]) process.kill(pid, "SIGHUP");
+  }
+  if (process.platform !== "linux") return;
+  assert.equal(readFileSync(`/proc/${dev.pid}/comm`, "utf8"), "quorlet\n");
+  assert.match(readFileSync(`/proc/${dev.pid}/cmdline`, "utf8"), /quorlet dev .* --memory/);
+});
+
+test(".quorlet ignores itself in git, and dev fails if it disappears", async (t) => {
+  const dataDir = join(tempDir(), ".quorlet");
+  const { dev } = await startDev(t, serverEntry, `--data-dir=${dataDir}`);
+  assert.equal(readFileSync(join(dataDir, ".gitignore"), "utf8"), "*\n");
+  renameSync(dataDir, `${dataDir}.moved`);
+  rmSync(`${dataDir}.moved`, { recursive: true });
+  assert.equal(await dev.ended({ timeoutMs }), "ended with 1");
+  assert.match(dev.output, /will not be restarted: .* is missing/);
+});
+
+test("dev allows faults by default only on a loopback address", () => {
+  const modes = [[], ["--host=0.0.0.0"], ["--ui=read"]].map((args) => devConfig(args).ui);
+  assert.deepEqual(modes, ["write", "off", "read"]);
+});
+
+test("quorlet version adds the release to the lines that scripts read", async () => {
+  const { stdout } = await ownCtl({ tool: "quorlet", args: ["version"] });
+  assert.match(stdout, /^quorlet version: 3\.5\.\d+\nAPI version: 3\.5\nQuorlet release: \d+\./);
+  assert.doesNotMatch((await ownCtl({ args: ["version"] })).stdout, /release/);
+});
+
+test("each difference from Bitnami's image is reported only if it applies", () => {
+  const listening = { ETCD_LISTEN_CLIENT_URLS: "http://0.0.0.0:2379" };
+  for (const [environment, path, expected] of [
+    [{}, "", /^$/],
+    [{ ALLOW_NONE_AUTHENTICATION: "yes" }, "", /^the member listens only on localhost.*$/],
+    [{ ...listening, ETCD_ROOT_PASSWORD: "secret" }, "", /^ETCD_ROOT_PASSWORD does not enable.*$/],
+    [{ ...listening, ETCD_ROOT_PASSWORD_FILE: "/f" }, "", /^ETCD_ROOT_PASSWORD_FILE does not.*$/],
+    [listening, "/bitnami", /^the data is in .*$/],
+    [{ ...listening, ETCD_DATA_DIR: "/bitnami/etcd/quorlet" }, "/bitnami", /^$/],
+  ] as const) {
+    const settings = gatherSettings({ args: [], environment, readFile: readFileSync });
+    const text = [...bitnamiWarnings(settings, environment, (one) => one === path)].join("\n");
+    assert.match(text, expected);
+    assert.doesNotMatch(text, /secret/);
+  }
+});
