@@ -17,7 +17,7 @@ export type {
   Setting,
   SettingName,
 } from "./client/config.ts";
-export { type ConnectOptions, connect } from "./client/connect.ts";
+export { type ConnectOptions, connect, connectFromDirectory } from "./client/connect.ts";
 export { connectFromEnv } from "./client/connectFromEnv.ts";
 export type {
   CallOptions,

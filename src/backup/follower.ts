@@ -5,10 +5,12 @@
 // stream therefore first repeats the last revisions, which must equal the recorded ones.
 // Compacted revisions are not repeated. The last recorded revision must be repeated, or must still
 // have no events if it was bumped.
+
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { callAborted, isTooLarge } from "../client/callError.ts";
 import { Backoff, errStreamEnded } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
+import { backupWatchId } from "../protocol/backupWatch.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
 import {
   decodeWatchHead,
@@ -397,8 +399,8 @@ export class Follower {
 
   #open(startRevision: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
-    const unused = { progressNotify: false, filters: [], prevKv: false, watchId: 0 };
-    const create = { ...allKeys, ...unused, startRevision, fragment: this.#wantsFragments };
+    const fixed = { progressNotify: false, filters: [], prevKv: false, watchId: backupWatchId };
+    const create = { ...allKeys, ...fixed, startRevision, fragment: this.#wantsFragments };
     this.#lastMessageMs = this.#runtime.uptimeMs();
     return messagesOf(this.#options.source.channel, {
       path: "/etcdserverpb.Watch/Watch",

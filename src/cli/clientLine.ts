@@ -23,7 +23,7 @@ export const toolAliases: ReadonlyMap<string, (typeof toolNames)[number]> = new 
  * well.
  */
 const clientFlag =
-  /^(-w.*|--(cacert|cert|command-timeout|dial-timeout|endpoints|hex|insecure-.*|keepalive-.*|key|password|user|write-out)(=.*)?)$/s;
+  /^(-w.*|--(cacert|cert|command-timeout|credentials|dial-timeout|endpoints|hex|insecure-.*|keepalive-.*|key|password|user|write-out)(=.*)?)$/s;
 
 /** The name of the started file or link, without its extension. */
 export const programName = ([, started = ""]: readonly string[]): string | undefined =>

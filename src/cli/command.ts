@@ -30,6 +30,8 @@ export interface Call<Table extends FlagTable = FlagTable> {
    * reported first.
    */
   globals(): Globals;
+  /** The data directory whose keys `cluster` uses, if any. */
+  memberDirectory(): Promise<string | undefined>;
   /** The cluster from the flags. */
   cluster(): Promise<ClusterConnection>;
   /**

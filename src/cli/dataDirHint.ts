@@ -1,12 +1,12 @@
 // Suggests --data-dir after a client command has failed to connect without it.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../base/shellWord.ts";
 import { pkiName } from "../storage/directory/dataDir.ts";
 import type { CommandIo } from "./environment.ts";
+import { serviceDataDir } from "./target.ts";
 
-/** The directory of the systemd unit and of the image. */
-const serviceDataDir = "/var/lib/quorlet";
 /** The errors of a client that has neither the CA nor a certificate of a cluster with mutual TLS. */
 const tlsError = /requires TLS|certificate/i;
 const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;

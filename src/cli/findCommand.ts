@@ -36,7 +36,8 @@ export async function resolveCommand(
   if (assumed.size === 0) return found;
   if (found.kind === "command") {
     const { flags } = await found.row.load();
-    if ([...assumed].every((arg) => takesValue(flags, arg))) return found;
+    if ([...assumed].every((arg) => arg === "--credentials" || takesValue(flags, arg)))
+      return found;
   }
   return findCommand(table, args);
 }

@@ -38,14 +38,20 @@ export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
+const credentialsFlag = {
+  credentials: { kind: "text", help: "connect with a directory from quorlet credentials" },
+} as const satisfies FlagTable;
+
 /** It has no variable. */
 const dataDirFlag = {
   "data-dir": { kind: "text", help: "connect as root with the keys of this host's member" },
 } as const satisfies FlagTable;
 
-/** Adds --data-dir to the commands of `quorlet` that have no such flag of their own. */
+/** Adds the flags that etcdctl lacks. A command's own --data-dir has priority. */
 export const clientFlagsOf = (tool: string, own: FlagTable): FlagTable =>
-  tool === "quorlet" && !("data-dir" in own) ? { ...own, ...dataDirFlag } : own;
+  tool === "quorlet"
+    ? { ...own, ...credentialsFlag, ...(!("data-dir" in own) && dataDirFlag) }
+    : own;
 
 export type Globals = FlagValues<typeof globalFlags>;
 

@@ -22,6 +22,7 @@ import {
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 import { commandTextOf } from "./printedCommand.ts";
+import { findHostMember, withCredentials } from "./target.ts";
 import { requireUtf8 } from "./words.ts";
 
 /**
@@ -59,7 +60,10 @@ export async function run(
       const given = tool === "quorlet" ? line.given.get("data-dir") : undefined;
       // As a command's own flag, an empty --data-dir is the same as none.
       const dataDir = "data-dir" in own ? given || undefined : given;
-      await runCommand(callOf(line, { tool, io, open, isLinked, dataDir, failures }));
+      // `check`, which `bench` also runs, must not put load on a production cluster by accident.
+      const findsMember = tool === "quorlet" && !found.name.startsWith("check ");
+      const context = { tool, io, open, isLinked, dataDir, findsMember, failures };
+      await runCommand(callOf(withCredentials(line), context));
     }
     return ExitCode.success;
   } catch (error) {
@@ -105,6 +109,8 @@ interface Open {
 interface Context {
   readonly isLinked: boolean;
   readonly dataDir: string | undefined;
+  /** Whether the directory of this host's member is the default of `dataDir`. */
+  readonly findsMember: boolean;
   readonly tool: Tool;
   readonly io: CommandIo;
   /** Clusters that are closed at the end. */
@@ -114,7 +120,8 @@ interface Context {
 }
 
 function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
-  const { tool, io, open, isLinked, dataDir, failures } = context;
+  const { tool, io, open, isLinked, failures } = context;
+  let hostMember: Promise<string | undefined> | undefined;
   let typed: Globals | undefined;
   let cluster: Promise<ClusterConnection> | undefined;
   let printer: Promise<Printer> | undefined;
@@ -142,10 +149,13 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     open.push(opened);
     return opened;
   };
+  const memberDirectory = async (): Promise<string | undefined> => {
+    if (context.findsMember) hostMember ??= findHostMember(line.given, io.environment);
+    return context.dataDir ?? (await hostMember);
+  };
   const ownCluster = (): Promise<ClusterConnection> => {
-    cluster ??= openCluster(
-      settings(),
-      dataDir === undefined ? undefined : { dataDir, given: line.given },
+    cluster ??= memberDirectory().then((dataDir) =>
+      openCluster(settings(), dataDir === undefined ? undefined : { dataDir, given: line.given }),
     );
     return cluster;
   };
@@ -155,6 +165,7 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     words: line.words,
     io,
     globals: settings,
+    memberDirectory,
     cluster: ownCluster,
     client: async (globals) => {
       const target = await (globals ? openCluster(globals) : ownCluster());

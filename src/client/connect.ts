@@ -8,6 +8,7 @@ import { SocketChannel, type SocketOptions } from "./connection/socketChannel.ts
 import type { TlsFileOptions, TlsOptions } from "./connection/tlsOptions.ts";
 import { TlsSource } from "./connection/tlsSource.ts";
 import type { Dial } from "./connection/transport.ts";
+import { directoryFlags } from "./credentialDirectory.ts";
 import { socketOptions } from "./options.ts";
 import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 
@@ -58,6 +59,17 @@ export function connect(
   options: ConnectOptions = {},
 ): Client {
   return new Client(asUser(openChannel(addresses, options, "connect"), options));
+}
+
+/**
+ * Like `connect`, with the endpoints and certificates in a directory of `quorlet credentials`. The
+ * client uses renewed certificates without a restart.
+ *
+ * @throws if a file cannot be read.
+ */
+export function connectFromDirectory(directory: string, options: ConnectOptions = {}): Client {
+  const { endpoints, cacert: caFile, cert: certFile, key: keyFile } = directoryFlags(directory);
+  return connect(endpoints, { ...options, tls: { caFile, certFile, keyFile, ...options.tls } });
 }
 
 /**

@@ -4,6 +4,7 @@
 // Kubernetes does for a Secret, and then replaces only that link. At every moment, the certificate and
 // the key therefore match. Afterwards they become ordinary files again, because tools such as kubectl
 // skip links.
+
 import { randomBytes } from "node:crypto";
 import { existsSync, ftruncateSync, lstatSync, statSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
@@ -12,6 +13,7 @@ import { unreachable } from "../base/assert.ts";
 import { errorCode, errorMessage } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
 import { StartError } from "../base/startError.ts";
+import { credentialNames as names } from "../client/credentialDirectory.ts";
 import { type Json, listOf } from "../server/enrollment/protocol.ts";
 import { readTextFile, writeFileDurably } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncHandle } from "../storage/syncDirectory.ts";
@@ -24,7 +26,6 @@ export interface Credentials {
   readonly cert: string;
 }
 
-const names = { ca: "ca.crt", key: "client.key", cert: "client.crt" } as const;
 const parts = ["ca", "key", "cert"] as const;
 const currentName = ".current";
 const reloadedName = ".reloaded";

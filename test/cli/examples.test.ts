@@ -15,7 +15,10 @@ import { ownCtl } from "./testEnvironment.ts";
 const commands = commandsOf("quorlet");
 const wordsOf = (example: string): string[] => example.replace(/ > .*/, "").split(" ");
 
-/** These name other hosts, fixed ports or system directories, run for long, or need an old cluster. */
+/**
+ * These name other hosts, fixed ports or system directories, run for long, or need an old cluster.
+ * printedCommands.test.ts checks their flags.
+ */
 const onlyParsed =
   /^(backup|check|compaction|doctor|downgrade (enable|cancel)|elect|fault|hashkv|lease keep-alive|make-mirror|member (add|promote|update)|revert|snapshot restore|top|ui|watch)/;
 const first = ["role add", "role grant-permission", "user add", "snapshot save"];
@@ -30,12 +33,7 @@ const last = [
   "member remove",
 ];
 
-test("every example has valid flags", async () => {
-  for (const [name, { example }] of Object.entries(commands)) {
-    const args = wordsOf(example).toSpliced(name.split(" ").length, 0, "--help");
-    const { code, stderr } = await ownCtl({ tool: "quorlet", args });
-    assert.deepEqual([code, stderr, example.startsWith(name)], [0, "", true], example);
-  }
+test("the examples of the server commands have valid flags", () => {
   for (const { example } of Object.values(setupCommands)) {
     const [word = "", ...args] = wordsOf(example);
     parseSetupLine(word, args, {});
@@ -73,8 +71,5 @@ test("the examples succeed", async () => {
     (name) => !onlyParsed.test(name) && !last.includes(name),
   );
   for (const name of new Set([...first, ...others, ...last]))
-    await run(
-      `${commands[name]?.example}`
-        .replace("32695410dcc0ca06", lease),
-    );
+    await run(`${commands[name]?.example}`.replace("32695410dcc0ca06", lease));
 });

@@ -97,6 +97,7 @@ export const run = backupCommand(runFlags, async (call) => {
 async function bundleSourceOf({
   flags,
   line,
+  memberDirectory,
 }: Call<typeof runFlags>): Promise<BundleSource | undefined> {
   const { "cas-from": address, "secret-file": secretFile } = flags;
   if ((address === "") !== (secretFile === "")) {
@@ -111,7 +112,7 @@ async function bundleSourceOf({
   }
   const { bundleSource } = await import("../../setup/authorityBundle.ts");
   if (address !== "") return bundleSource({ address, secretFile });
-  const dataDir = line.given.get("data-dir");
+  const dataDir = await memberDirectory();
   if (dataDir !== undefined) return bundleSource({ dataDir });
   throw badArguments("--include-cas requires --data-dir, or --cas-from with --secret-file");
 }

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type Call, command } from "../command.ts";
 import { agreementNotes, isComparing } from "../doctor/agreement.ts";
+import { backupNotes } from "../doctor/backup.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { Inquiry } from "../doctor/inquiry.ts";
@@ -53,11 +54,12 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     return failOn(problems);
   }
   const members = clusters.flatMap((one) => one.members);
-  const [space, policies] = await Promise.all([
+  const [backup, space, policies] = await Promise.all([
+    backupNotes(inquiry, members),
     surveySpace(inquiry, members),
     policyProblems(inquiry, members, call.commandText),
   ]);
-  const isOfInit = isFromInit(call);
+  const isOfInit = await isFromInit(call);
   const found = diagnose(members, call.commandText, { space, isOfInit });
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
@@ -66,6 +68,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
     ...(isOfInit ? settingNotes(members, call.commandText) : []),
+    ...backup,
     ...memoryNotes(members),
   ];
   await call.print({
@@ -90,7 +93,7 @@ function failOn({ length }: readonly Problem[]): void {
   if (length > 0) throw new Failure(`found ${length} ${length === 1 ? "problem" : "problems"}`);
 }
 
-function isFromInit({ line, globals }: Pick<Call, "line" | "globals">): boolean {
+async function isFromInit({ memberDirectory, globals }: Call): Promise<boolean> {
   const { cacert } = globals();
-  return line.given.has("data-dir") || (cacert !== "" && isInitAuthority(cacert));
+  return (await memberDirectory()) !== undefined || (cacert !== "" && isInitAuthority(cacert));
 }

@@ -70,7 +70,7 @@ export const promote = command({}, async (call) =>
 export const remove = command({}, async (call) => {
   await change(call, "MemberRemove", { ID: await memberIdOf(call) });
   const { cacert } = call.globals();
-  const isLocal = call.line.given.has("data-dir");
+  const isLocal = (await call.memberDirectory()) !== undefined;
   if (!isLocal && cacert === "") return;
   const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
   if (isLocal || isInitAuthority(cacert))

@@ -325,7 +325,7 @@ export const devFlags: ServerFlagTable = {
   ui: {
     ...choice(
       uiModes,
-      "dashboard mode; write allows edits and fault injection (default: read on a loopback address, otherwise off)",
+      "dashboard mode; write allows edits and fault injection (default: write on a loopback address, otherwise off)",
     ),
     fallback: "",
   },

@@ -4,7 +4,7 @@ import type { CommandTable, ServerRow } from "../command.ts";
 import { flag, repeatableList } from "../flags/serverFlag.ts";
 import { autojoinRecoveryFlags, recoveryFlags } from "./recoveryFlags.ts";
 
-const directory = { "data-dir": flag("", "data directory of the member on this host (required)") };
+const directory = { "data-dir": flag("", "data directory of the member on this host") };
 
 /** For `credentials` without a data directory. The ETCDCTL_ variables can also set them. */
 export const connectionFlags = {
@@ -15,10 +15,7 @@ export const connectionFlags = {
   user: flag("", "with --endpoints: NAME or NAME:PASSWORD, instead of the certificate's user"),
 };
 
-const anyMember = {
-  "data-dir": flag("", "data directory of the member on this host"),
-  ...connectionFlags,
-};
+const anyMember = { ...directory, ...connectionFlags };
 
 const member = {
   "data-dir": flag("", "data directory; without it, init and join set up the systemd service"),
@@ -43,6 +40,7 @@ export const setupCommands = {
         "24h",
         "lifetime of the join token that the first start prints; 0 for none",
       ),
+      production: flag(false, "enable authentication, and set a retention and a storage quota"),
       ...recoveryFlags,
     },
   },
@@ -84,46 +82,54 @@ export const setupCommands = {
   leave: {
     syntax: "server",
     summary: "Remove this host's member from its cluster",
-    example: "leave --data-dir /var/lib/quorlet",
+    example: "leave",
     topic: "Members",
     flags: directory,
   },
   "token create": {
     syntax: "server",
     summary: "Create a join token",
-    example: "token create --ttl 1h --data-dir /var/lib/quorlet",
+    example: "token create --ttl 1h",
     flags: { ...directory, ttl: flag("24h", "lifetime of the token") },
   },
   "token list": {
     syntax: "server",
     summary: "List the join tokens",
-    example: "token list --data-dir /var/lib/quorlet",
+    example: "token list",
     flags: directory,
   },
   "token revoke": {
     syntax: "server",
     usage: "ID",
     summary: "Revoke a join token",
-    example: "token revoke 1f0c9a7e52b4 --data-dir /var/lib/quorlet",
+    example: "token revoke 1f0c9a7e52b4",
     flags: directory,
   },
   credentials: {
     syntax: "server",
     usage: "NAME",
     summary: "Write a client certificate for a user",
-    example: "credentials alice --out alice --data-dir /var/lib/quorlet",
+    example: "credentials app --prefix /app/ --out app",
     topic: "Access",
     flags: {
       ...anyMember,
       out: flag("", "directory for ca.crt, client.crt and client.key (required)"),
+      prefix: flag("", "also create the user, with a role that can read and write these keys"),
       ttl: flag("8760h", "lifetime of the certificate"),
       renewable: flag(true, "whether credentials renew can extend the access beyond --ttl"),
     },
   },
+  "credentials env": {
+    syntax: "server",
+    usage: "DIR",
+    summary: "Print the ETCDCTL_ variables for a directory of credentials",
+    example: "credentials env app",
+    flags: {},
+  },
   "credentials list": {
     syntax: "server",
     summary: "List the client certificates",
-    example: "credentials list --data-dir /var/lib/quorlet",
+    example: "credentials list",
     flags: anyMember,
   },
   "credentials renew": {
@@ -144,13 +150,13 @@ export const setupCommands = {
     syntax: "server",
     usage: "NAME|SERIAL",
     summary: "Revoke a user's certificates, or one certificate",
-    example: "credentials revoke alice --data-dir /var/lib/quorlet",
+    example: "credentials revoke alice",
     flags: anyMember,
   },
   "ca rotate": {
     syntax: "server",
     summary: "Start to replace the certificate authorities",
-    example: "ca rotate --data-dir /var/lib/quorlet",
+    example: "ca rotate",
     flags: {
       ...directory,
       overlap: flag("168h", "how long the old client CA stays valid; ca finish ends this early"),
@@ -160,21 +166,21 @@ export const setupCommands = {
   "ca status": {
     syntax: "server",
     summary: "Show the certificate authorities and the state of a rotation",
-    example: "ca status --data-dir /var/lib/quorlet",
+    example: "ca status",
     flags: directory,
   },
   "ca finish": {
     syntax: "server",
     summary: "Stop accepting the certificates of the old client CA",
-    example: "ca finish --data-dir /var/lib/quorlet",
+    example: "ca finish",
     flags: directory,
   },
   probe: {
     syntax: "server",
     summary: "Check the health of this host's member, without credentials",
-    example: "probe --data-dir /var/lib/quorlet",
+    example: "probe",
     topic: "Diagnosis",
-    flags: { "data-dir": flag("", "data directory of the member on this host") },
+    flags: directory,
   },
 } satisfies CommandTable<ServerRow>;
 

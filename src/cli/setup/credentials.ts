@@ -2,11 +2,13 @@
 
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
+import { escapeControls } from "../../base/controlCharacters.ts";
 import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
+import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
-import { type Json, listOf } from "../../server/enrollment/protocol.ts";
+import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";
 import { completeBlocks } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
@@ -14,8 +16,9 @@ import { CredentialFiles } from "../../setup/credentialFiles.ts";
 import { LocalMember, voterUrls } from "../../setup/localMember.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { variableOf } from "../globals.ts";
 import { printWarning } from "../serve/print.ts";
-import { isRemote, withRemote } from "./remoteAccess.ts";
+import { isRemote, withLocal, withRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 
@@ -23,6 +26,7 @@ interface Order {
   readonly name: string;
   readonly ttlMs: number;
   readonly isRenewable: boolean;
+  readonly prefix: string | undefined;
 }
 
 interface Issued {
@@ -41,9 +45,14 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       `NAME must have 1 to 64 printable characters; received ${JSON.stringify(name)}`,
     );
   }
+  const prefix = line.given.get("prefix");
+  // An unset variable in a script must not grant all keys.
+  if (prefix === "") throw usageError("--prefix must not be empty");
+  if (prefix && name === "root") throw usageError("--prefix cannot restrict the user root");
   const files = new CredentialFiles(required(settings, "out"));
   const order = {
     name,
+    prefix,
     ttlMs: lifetimeMs(settings, "ttl"),
     isRenewable: settings.bool("renewable"),
   };
@@ -57,24 +66,32 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       `no user is named ${JSON.stringify(name)}, so the cluster rejects this certificate${when}: check the spelling, or run quorlet user add`,
     );
   }
-  const variables = {
-    ENDPOINTS: endpoints,
-    CACERT: files.file("ca"),
-    CERT: files.file("cert"),
-    KEY: files.file("key"),
-  };
-  for (const [variable, value] of Object.entries(variables)) {
-    process.stdout.write(`export ETCDCTL_${variable}=${shellWord(value)}\n`);
-  }
+  printVariables(files.path, endpoints);
+}
+
+export function printVariables(directory: string, endpoints: string | undefined): void {
+  for (const [flag, value] of Object.entries(directoryFlags(directory, endpoints)))
+    process.stdout.write(`export ${variableOf(flag)}=${shellWord(value)}\n`);
+}
+
+async function grant(remote: RemoteCredentials, name: string, prefix: string): Promise<void> {
+  // Standard output has only the variables, for `eval`.
+  const report = (text: string): void => void process.stderr.write(`${escapeControls(text)}\n`);
+  const hasCertificates = listOf((await remote.call("List", { name })).certificates)
+    .map(fieldsOf)
+    .some((one) => one.name === name && !one.revoked && Number(one.expiresMs) > Date.now());
+  if ((await remote.provisioner(report).grantPrefix(name, prefix)) && hasCertificates)
+    report(`Warning: earlier certificates for ${name} are valid, and have this access too.`);
 }
 
 async function issueRemotely(
   remote: RemoteCredentials,
-  order: Order,
+  { prefix, ...order }: Order,
   files: CredentialFiles,
 ): Promise<Issued> {
   const fingerprints = listOf((await remote.call("Authorities")).fingerprints);
   checkReplaceable(files, order.name, (fingerprint) => fingerprints.includes(fingerprint));
+  if (prefix) await grant(remote, order.name, prefix);
   const { credentials, endpoints, response } = await remote.obtain("Issue", { ...order });
   await files.write(credentials);
   return { endpoints, user: response };
@@ -82,12 +99,13 @@ async function issueRemotely(
 
 async function issueLocally(
   local: LocalMember,
-  { name, ttlMs, isRenewable }: Order,
+  { name, ttlMs, isRenewable, prefix }: Order,
   files: CredentialFiles,
 ): Promise<Issued> {
   await local.localUrl();
   const { pki } = local;
   checkReplaceable(files, name, (fingerprint) => pki.hasHadAuthority(fingerprint));
+  if (prefix) await withLocal(local.dataDir, (remote) => grant(remote, name, prefix));
   const { rotation } = pki.readTrust();
   const pair = pki.issueClientCertificate(name, ttlMs, hostsFor({ isRenewable, origins: [] }));
   const validFromMs = Date.parse(new X509Certificate(pair.cert).validFrom);

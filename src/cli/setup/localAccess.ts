@@ -1,6 +1,9 @@
 // `--data-dir` on a client command: connects to the member on this host with the directory's keys.
 
+import { X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
 import { StartError } from "../../base/startError.ts";
+import { dial } from "../../protocol/net/dial.ts";
 import { localCommandHost } from "../../server/enrollment/clientCertificate.ts";
 import { yearMs } from "../../server/tls/issue.ts";
 import { isHttpsUrl } from "../../setup/joinToken.ts";
@@ -10,6 +13,27 @@ import { readTextFile } from "../../storage/jsonFile.ts";
 import type { ClusterSettings } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
+
+const defaultUrl = "https://127.0.0.1:2379";
+const handshakeMsMax = 5_000;
+
+/**
+ * False also if the directory cannot be read. While the member is stopped, a development cluster may
+ * have its port, so the server must prove its identity.
+ */
+export async function servesDefaultEndpoint(dataDir: string): Promise<boolean> {
+  try {
+    const { endpoints, tls } = await localAccess(dataDir);
+    if (endpoints[0]?.replace("localhost", "127.0.0.1") !== defaultUrl) return false;
+    const own = new X509Certificate(readTextFile(new LocalMember(dataDir).pki.file("server.pem")));
+    const socket = await dial(new URL(defaultUrl), { tls, timeoutMs: handshakeMsMax });
+    const presented = (socket as TLSSocket).getPeerX509Certificate();
+    socket.end().resume().unref();
+    return presented?.subject === own.subject;
+  } catch {
+    return false;
+  }
+}
 
 /** The CA's key gives full access anyway, so the certificate is for root. It is not stored. */
 export async function localAccess(

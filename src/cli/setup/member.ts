@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
 import { shellWord } from "../../base/shellWord.ts";
+import { StartError } from "../../base/startError.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
@@ -17,8 +18,10 @@ import type { ServerCommand } from "../serve/command.ts";
 import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
+import { findHostMember } from "../target.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { initRecovery } from "./recoveryRequest.ts";
+import { withLocal } from "./remoteAccess.ts";
 import { reporter } from "./reporter.ts";
 import { urlsOf } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
@@ -31,13 +34,27 @@ export async function initMember(
   request: RecoveryRequest | undefined = initRecovery(line),
 ): Promise<ServerCommand> {
   const ttlMs = lifetimeMs(line.settings, "token-ttl", 0);
+  const isProduction = line.given.has("production") && line.settings.bool("production");
   const { command, member } = validateFlags(local, line);
   if (request) await prepareRecovery(local, { request, member }, reporter);
   const action = await prepareInit(local, member, reporter);
   // Under systemd, standard output is a log.
   const isLogged = process.env.JOURNAL_STREAM !== undefined && !process.stdout.isTTY;
   const tokenMs = action === "restart" || isLogged ? 0 : ttlMs;
-  return { ...command, printNextSteps: () => printNextSteps(local, line, tokenMs) };
+  const finish = async (): Promise<void> => {
+    if (isProduction) await prepareProduction(local);
+    await printNextSteps(local, line, tokenMs);
+  };
+  return { ...command, printNextSteps: finish };
+}
+
+async function prepareProduction({ dataDir }: LocalMember): Promise<void> {
+  try {
+    await withLocal(dataDir, (remote) => remote.provisioner(printInfo).prepareProduction());
+  } catch (cause) {
+    const message = `--production is incomplete (${reasonOf(cause)}): repeat the command`;
+    throw new StartError(message, { cause });
+  }
 }
 
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
@@ -118,18 +135,22 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
 /** @param tokenMs lifetime of the join token to print; 0 for none. */
 async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: number): Promise<void> {
   const quorlet = ownName(process.env);
-  const directory = `--data-dir ${shellWord(local.dataDir)}`;
+  const directory = ` --data-dir ${shellWord(local.dataDir)}`;
+  const isFound =
+    !line.settings.isSet("data-dir") && (await findHostMember(new Map(), process.env));
+  const own = isFound ? "" : directory;
   try {
     if (tokenMs > 0) {
       const token = await local.createToken(tokenMs);
       printInfo("To add a member, run this on another host. Keep the token secret.");
       // Without --data-dir, the other hosts also run their members as a service.
-      const place = line.settings.isSet("data-dir") ? ` ${directory}` : "";
+      const place = line.settings.isSet("data-dir") ? directory : "";
       const shared = sharedFlags((await local.record()).config?.flags ?? {});
       printInfo([`  ${quorlet} join ${token}${place}`, ...shared, "--advertise HOST"].join(" "));
-    } else printInfo(`To add a member, create a token:\n  ${quorlet} token create ${directory}`);
+    } else printInfo(`To add a member, create a token:\n  ${quorlet} token create${own}`);
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);
   }
-  printInfo(`To connect a client:\n  ${quorlet} credentials NAME ${directory} --out DIR\n`);
+  const prefix = line.given.has("production") ? " --prefix PREFIX" : "";
+  printInfo(`To connect a client:\n  ${quorlet} credentials NAME${prefix}${own} --out DIR\n`);
 }

@@ -26,3 +26,12 @@ export async function withRemote<T>(
   const remote = await openRemote(flags, process.env);
   return use(remote).finally(() => remote.close());
 }
+
+/** Connects as root to the member in a data directory. */
+export async function withLocal<T>(
+  dataDir: string,
+  use: (remote: RemoteCredentials) => Promise<T>,
+): Promise<T> {
+  const remote = await openRemote(new Map([["data-dir", dataDir]]), {});
+  return use(remote).finally(() => remote.close());
+}

@@ -1,5 +1,6 @@
-// Calls the methods of protocol/credentials.ts, for `credentials` without a data directory.
+// The setup commands' connection to the client port, mainly for the methods of protocol/credentials.ts.
 // This is a bundle of its own, so other modules must not recognize its errors with `instanceof`.
+
 import { createPublicKey, sign, X509Certificate } from "node:crypto";
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
@@ -17,6 +18,7 @@ import { Failure } from "../failure.ts";
 import { globalsOf } from "../globals.ts";
 import { StandardOutput } from "../output/standardOutput.ts";
 import { processIo } from "../processIo.ts";
+import { Provisioner } from "./provisioning.ts";
 
 /** Longer than a member needs to report that it has no quorum. */
 const commandTimeout = "15s";
@@ -44,7 +46,7 @@ export class RemoteCredentials {
     this.#endpoints = settings.endpoints;
   }
 
-  /** @param flags global flags of the client commands. The variables supply the others. */
+  /** @param flags global flags of the client commands, or --data-dir. The variables supply the others. */
   static async open(
     flags: ReadonlyMap<string, string>,
     environment: NodeJS.ProcessEnv,
@@ -52,7 +54,14 @@ export class RemoteCredentials {
     const variables = { ETCDCTL_COMMAND_TIMEOUT: commandTimeout, ...environment };
     const globals = globalsOf(flags, variables, { isStrict: false });
     const io = processIo(new StandardOutput());
-    return new RemoteCredentials(await settingsOf(globals, { tool: "quorlet", io }));
+    const dataDir = flags.get("data-dir");
+    const local = dataDir === undefined ? undefined : { dataDir, given: flags };
+    return new RemoteCredentials(await settingsOf(globals, { tool: "quorlet", io, local }));
+  }
+
+  provisioner(report: (message: string) => void): Provisioner {
+    this.#connection ??= new ClusterConnection({ ...this.#settings, endpoints: this.#endpoints });
+    return new Provisioner(this.#connection, report);
   }
 
   /** @throws {EtcdError | Failure} */

@@ -16,10 +16,11 @@ import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { usageOf } from "../serve/help.ts";
 import { printInfo, printWarning, table } from "../serve/print.ts";
+import { findHostMember } from "../target.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
-import { writeCredentials } from "./credentials.ts";
+import { printVariables, writeCredentials } from "./credentials.ts";
 import { initMember, joinMember } from "./member.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
@@ -50,6 +51,8 @@ const handlers: Readonly<Record<SetupName, Handler>> = {
   "token list": (line) => listTokens(localOf(line)),
   "token revoke": (line) => revokeToken(localOf(line), line.operands[0] ?? ""),
   credentials: writeCredentials,
+  "credentials env": async ({ operands: [directory = ""], given }) =>
+    printVariables(directory, given.get("endpoints")),
   "credentials list": listCredentials,
   "credentials renew": renewCredentials,
   "credentials revoke": (line) => revokeCredentials(line, line.operands[0] ?? ""),
@@ -76,6 +79,11 @@ export async function runSetup(
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
     if (operands.length < countMin || operands.length > expected.length)
       throw usageError(`invalid arguments; usage: ${usageOf(name)}`);
+    const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
+    if (callsMember && !line.settings.isSet("data-dir")) {
+      const text = (await findHostMember(line.given, process.env)) ?? "";
+      line.settings.set("data-dir", { text, source: "--data-dir" });
+    }
     return (await handlers[name]({ ...line, operands })) ?? undefined;
   } catch (error) {
     if (!isError(error)) throw error;
@@ -89,7 +97,7 @@ export async function runSetup(
 
 function nameOf(word: string, { operands: [second], given }: SetupLine): SetupName {
   const name = `${word} ${second}`;
-  // With --out, "list", "renew" and "revoke" are the names of users.
+  // With --out, "env", "list", "renew" and "revoke" are the names of users.
   if (isSetupName(name) && !given.get("out")) return name;
   if (isSetupName(word)) return word;
   const place = { tool: "quorlet", table: setupCommands, group: word };

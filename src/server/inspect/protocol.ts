@@ -149,6 +149,8 @@ export interface LeaseEntry {
 
 export interface WatcherList {
   readonly watchers: readonly WatcherEntry[];
+  /** Whether a backup watches this member, listed or not. Releases up to 0.8.0 omit it. */
+  readonly hasBackup?: boolean;
   readonly isComplete: boolean;
 }
 

@@ -25,7 +25,7 @@ export interface SceneMember {
   readonly storage?: StorageView | undefined;
   /** Set if the page does not reach the member, but a peer does. */
   readonly indirect?: { readonly leaderInTerm: number | undefined };
-  /** When the page last received a sample of a silent member. */
+  /** When the page last received a sample of a member that is not up. */
   readonly lastSeenAtMs?: number | undefined;
   /** When a leader was elected, by the page's clock. */
   readonly electedAtMs?: number | undefined;

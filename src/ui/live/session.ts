@@ -194,8 +194,10 @@ export class Session {
 
   #stateOf(id: Id): Omit<SceneMember, "id" | "name"> {
     const { sample: own, isResponsive = false, electedAtMs, sampleAtMs } = this.links.of(id) ?? {};
-    if (this.#activeFaults.down.includes(id)) return { health: "down", raft: own?.raft };
-    if (this.#activeFaults.paused.includes(id)) return { health: "paused", raft: own?.raft };
+    if (this.#activeFaults.down.includes(id))
+      return { health: "down", raft: own?.raft, lastSeenAtMs: sampleAtMs };
+    if (this.#activeFaults.paused.includes(id))
+      return { health: "paused", raft: own?.raft, lastSeenAtMs: sampleAtMs };
     const state = memberState(id, { own, isResponsive, all: this.links.currentSamples() });
     return isResponsive ? { ...state, electedAtMs } : { ...state, lastSeenAtMs: sampleAtMs };
   }

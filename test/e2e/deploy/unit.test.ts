@@ -9,7 +9,7 @@ import { projectRoot } from "../../support/paths.ts";
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 
-for (const name of ["quorlet.service", "quorlet-backup.service"]) {
+for (const name of ["quorlet.service", "quorlet-backup.service", "quorlet-renew@.service"]) {
   test(`systemd-analyze accepts ${name}`, {
     skip: hasSystemd ? false : "systemd-analyze is not installed",
   }, () => {

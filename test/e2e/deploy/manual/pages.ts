@@ -13,14 +13,18 @@ export interface Step {
   readonly script: string;
 }
 
+/** The directory of an earlier release's pages, whose commands must keep working. */
+const releasedGuide = process.env.QUORLET_GUIDE;
+const guides = [join(projectRoot, "src/docs/guide"), ...(releasedGuide ? [releasedGuide] : [])];
+
 const blockOrLink = /^( *)```sh\n([\s\S]*?)^\1```$|\]\((production\.md#[\w-]+)\)/gm;
 const hostsComment = /^# On (.+?)(?:, with a copy of (\S+))?\n/;
 
 /** The text of both pages, by page and anchor. */
 export const sections: ReadonlyMap<string, string> = new Map(
   ["production.md", "recovery.md"].flatMap((page) =>
-    readFileSync(join(projectRoot, "src/docs/guide", page), "utf8")
-      .split(/^##+ /m)
+    guides
+      .flatMap((guide) => readFileSync(join(guide, page), "utf8").split(/^##+ /m))
       .map((text) => {
         const heading = text.slice(0, text.indexOf("\n")).toLowerCase();
         return [`${page}#${heading.replace(/[^\w -]/g, "").replaceAll(" ", "-")}`, text] as const;

@@ -55,7 +55,7 @@ class Operator {
 
   /** Runs a command with the application's certificate. */
   asClient(line: string): Promise<string> {
-    return this.#hosts.run("client", `. ./app.env; quorlet ${line}`);
+    return this.#hosts.run("client", `quorlet ${line} --credentials app`);
   }
 
   async #run({ section, hosts, copiedFile, script }: Step): Promise<string> {
@@ -112,6 +112,7 @@ class Operator {
     assert.match(report, new RegExp(`revision ${header.revision}\\b`));
     assert.match(report, /No problems found/);
     assert.match(report, /survive/);
+    assert.match(report, /A\s+backup\s+is\s+following/);
     assert.doesNotMatch(report, /config set/);
   }
 }
@@ -148,7 +149,8 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     const output = await operator.follow(
       walkthrough.slice(0, walkthrough.indexOf(checkSection) + 1).flatMap(stepsOf),
     );
-    assert.match(output, /^Renewed the certificate of app /m);
+    const renewal = await hosts.run("client", "cat /run/units/quorlet-renew*/log");
+    assert.match(renewal, /^Keeping the certificate in \S+app renewed\.$/);
     assert.match(output, /"user":"app".*"method":"KV\/Put"/);
   });
   // Taken before the drill, because members know the time of a write only to within a second.

@@ -1,0 +1,117 @@
+// The requests of `init --production` and `credentials --prefix`. Both do only what is missing, so
+// repeating an interrupted command completes it.
+import { utf8Bytes } from "../../base/bytes.ts";
+import { prefixEnd } from "../../client/requests.ts";
+import { normalizeSetting, requireSetting } from "../../protocol/config/settings.ts";
+import { configPaths, settingRequest } from "../../protocol/proto/configCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { callMethod } from "../callMethod.ts";
+import { callConfig, listConfig } from "../clusterConfig.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
+import { Failure } from "../failure.ts";
+import type { Fields, Message } from "../message.ts";
+
+const productionSettings = [
+  ["storage-quota", "2GiB"],
+  ["retention", "72h"],
+  ["retention-min", "1h"],
+] as const;
+/** A larger store, as from a backup, would soon exceed that quota. */
+const storeBytesMax = 2 ** 30;
+const readWrite = 2;
+
+export class Provisioner {
+  readonly #cluster: ClusterConnection;
+  readonly #report: (message: string) => void;
+
+  constructor(cluster: ClusterConnection, report: (message: string) => void) {
+    this.#cluster = cluster;
+    this.#report = report;
+  }
+
+  async prepareProduction(): Promise<void> {
+    if (!(await this.#auth("AuthStatus")).flag("enabled")) {
+      if (!(await this.#hasRole("root"))) await this.#auth("RoleAdd", { name: "root" });
+      await this.#addUserWithRole("root");
+      await this.#auth("AuthEnable");
+      this.#report("Enabled authentication.");
+    }
+    const { settings, overrides } = await listConfig(this.#cluster);
+    const { message: status } = await callMethod(this.#cluster, "/etcdserverpb.Maintenance/Status");
+    for (const [name, value] of productionSettings) {
+      if (settings.some((one) => one.name === name && !one.isDefault)) continue;
+      if (overrides.some(({ flag }) => flag === requireSetting(name).flag)) continue;
+      if (name === "storage-quota" && status.number("dbSize") > storeBytesMax) {
+        this.#report(`The store is too large for ${value}. Choose a ${name} with config set.`);
+        continue;
+      }
+      const request = settingRequest.encode(new Writer(), {
+        name,
+        text: normalizeSetting(name, value),
+      });
+      await callConfig(this.#cluster, configPaths.set, request);
+      this.#report(`Set ${name} to ${value}.`);
+    }
+  }
+
+  /**
+   * Gives a user a role of the same name, with access to a prefix.
+   * @returns whether the user has gained access.
+   * @throws {Failure} before any change, if that role exists for another purpose.
+   */
+  async grantPrefix(name: string, prefix: string): Promise<boolean> {
+    const key = utf8Bytes(prefix);
+    const perm = { permType: readWrite, key, range_end: prefixEnd(key) };
+    const isWanted = (one: Message): boolean =>
+      one.number("permType") === readWrite &&
+      Buffer.compare(one.bytes("key"), key) === 0 &&
+      Buffer.compare(one.bytes("range_end"), perm.range_end) === 0;
+    const exists = await this.#hasRole(name);
+    const granted = exists ? (await this.#auth("RoleGet", { role: name })).parts("perm") : [];
+    const roles = (await this.#rolesOf(name)) ?? [];
+    const isGranted = granted.some(isWanted);
+    const conflicts = isGranted
+      ? granted.length > 1 && !roles.includes(name)
+      : granted.length > 0 || (exists && (await this.#isAssigned(name)));
+    if (conflicts) {
+      throw new Failure(
+        `the role ${name} exists with other permissions, so nothing was changed.\nUse role grant-permission and user grant-role, or omit --prefix.`,
+      );
+    }
+    if (!exists) await this.#auth("RoleAdd", { name });
+    if (!isGranted) await this.#auth("RoleGrantPermission", { name, perm });
+    await this.#addUserWithRole(name);
+    this.#report(`The user ${name} can read and write the keys under ${prefix}.`);
+    if (granted.length > 1 || roles.some((role) => role !== name))
+      this.#report("Warning: this user also has other permissions; see user get --detail.");
+    if (!(await this.#auth("AuthStatus")).flag("enabled"))
+      this.#report("Warning: authentication is off, so every certificate has full access.");
+    return !roles.includes(name);
+  }
+
+  async #addUserWithRole(name: string): Promise<void> {
+    const roles = await this.#rolesOf(name);
+    if (roles === undefined) await this.#auth("UserAdd", { name, options: { no_password: true } });
+    if (!roles?.includes(name)) await this.#auth("UserGrantRole", { user: name, role: name });
+  }
+
+  /** @returns undefined if the user does not exist. */
+  async #rolesOf(name: string): Promise<readonly string[] | undefined> {
+    const exists = (await this.#auth("UserList")).texts("users").includes(name);
+    return exists ? (await this.#auth("UserGet", { name })).texts("roles") : undefined;
+  }
+
+  async #hasRole(name: string): Promise<boolean> {
+    return (await this.#auth("RoleList")).texts("roles").includes(name);
+  }
+
+  async #isAssigned(role: string): Promise<boolean> {
+    for (const name of (await this.#auth("UserList")).texts("users"))
+      if ((await this.#auth("UserGet", { name })).texts("roles").includes(role)) return true;
+    return false;
+  }
+
+  async #auth(method: string, fields: Fields = {}): Promise<Message> {
+    return (await callMethod(this.#cluster, `/etcdserverpb.Auth/${method}`, fields)).message;
+  }
+}

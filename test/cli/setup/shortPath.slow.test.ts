@@ -1,0 +1,131 @@
+// `init --production`, `credentials --prefix`, a client's directory, and finding this host's member.
+import assert from "node:assert/strict";
+import { existsSync, renameSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Child, Environment } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { connectFromDirectory } from "../../../src/client.ts";
+import { Lab, noLabReason } from "../../e2e/hosts/lab.ts";
+import { serverEntry } from "../../support/paths.ts";
+import { exportedVariables, fails, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import { retryTransient } from "../../support/turns.ts";
+import { ownCtl, runPrinted } from "../testEnvironment.ts";
+
+test("a production cluster gives an application access with one command", async (t) => {
+  const host = new SetupHost();
+  t.after(() => host.kill());
+  const [clientPort, peerPort] = await freePorts(2);
+  const init =
+    `init --production --advertise=127.0.0.1 --client-port=${clientPort} --peer-port=${peerPort} --quota-backend-bytes=900000000`.split(
+      " ",
+    );
+  const first = await ready(host.quorlet(init));
+  const asRoot = (line: string) => runPrinted(`quorlet ${line} --data-dir ${host.dataDir}`);
+  const folder = tempDir();
+  const issue = (name: string, prefix: string): Child =>
+    host.quorlet(["credentials", name, `--prefix=${prefix}`, "--out", join(folder, name)]);
+  const moved = join(folder, "moved");
+
+  await t.test("init sets only what neither a flag nor the operator has set", async () => {
+    assert.equal(await asRoot("config get retention"), "72h\n");
+    assert.doesNotMatch(first.output, /Set storage-quota/);
+    await asRoot("config set retention off");
+    await first.stop();
+    assert.doesNotMatch((await ready(host.quorlet(init))).output, /^(Set|Enabled) /m);
+    assert.equal(await asRoot("config get retention"), "off\n");
+  });
+
+  await t.test("repeating credentials changes nothing, and no role is widened", async () => {
+    await succeeds(issue("app", "/app/"));
+    for (const line of ["role add shared", "user grant-role root shared"]) await asRoot(line);
+    const before = await asRoot("auth status");
+    assert.doesNotMatch(await succeeds(issue("app", "/app/")), /Warning/);
+    await fails(issue("app", "/"), /exists with other permissions/);
+    await fails(issue("shared", "/"), /exists with other permissions/);
+    await fails(issue("other", ""), /must not be empty/);
+    await fails(issue("root", "/a"), /cannot restrict/);
+    assert.equal(await asRoot("auth status"), before);
+    assert.equal(existsSync(join(folder, "shared")), false);
+  });
+
+  await t.test("the directory serves every client after it is moved", async () => {
+    renameSync(join(folder, "app"), moved);
+    await runPrinted(`quorlet --credentials ${moved} put /app/a 1`);
+    using client = connectFromDirectory(moved);
+    assert.equal((await client.get("/app/a"))?.text(), "1");
+    await assert.rejects(client.get("/other"), /permission denied/);
+    const printed = await succeeds(
+      host.spawn([process.execPath, serverEntry, "credentials", "env", moved]),
+    );
+    const environment = exportedVariables(printed) as Record<string, string>;
+    assert.ok(environment.ETCDCTL_ENDPOINTS);
+    assert.equal((await ownCtl({ args: ["get", "/app/a"], environment })).stdout, "/app/a\n1\n");
+  });
+
+  await t.test("doctor says whether a backup is following", async () => {
+    const args = ["doctor", "-w=json", "--data-dir", host.dataDir];
+    const reports = (note: RegExp) =>
+      retryTransient(async () => {
+        const { notes, problems } = JSON.parse((await ownCtl({ tool: "quorlet", args })).stdout);
+        assert.match(notes.join(), note);
+        assert.doesNotMatch(JSON.stringify(problems), /backup/);
+      }, `${note}`);
+    await reports(/No backup is following/);
+    const backup = host.quorlet(["backup", "run", "--to", join(folder, "backup")]);
+    await reports(/A backup is following/);
+    await backup.stop();
+    await reports(/No backup is following/);
+  });
+
+  await t.test(
+    "credentials warns of earlier certificates, and without authentication",
+    async () => {
+      for (const line of ["user delete app", "auth disable"]) await asRoot(line);
+      assert.match(
+        await succeeds(issue("app", "/app/")),
+        /authentication is off.*earlier certificates/s,
+      );
+    },
+  );
+});
+
+test("a command finds this host's member only at the default endpoint", {
+  skip: noLabReason(),
+}, async (t) => {
+  // In its own network namespace, port 2379 belongs to this test.
+  await using lab = await Lab.start(1);
+  const host = new SetupHost(lab.on(1, []));
+  t.after(() => host.kill());
+  const run = (line: string, env: Environment = {}): Child =>
+    host.spawn([process.execPath, serverEntry, ...line.split(" ")], {
+      ETCD_DATA_DIR: host.dataDir,
+      ...env,
+    });
+  const member = await ready(run("init --production --advertise=127.0.0.1"));
+  await succeeds(run("put where production"));
+  assert.match(await succeeds(run("defrag")), /https:/);
+  const soon = { ETCDCTL_COMMAND_TIMEOUT: "500ms" };
+  for (const line of [
+    "ctl get where",
+    "get where --endpoints=:2379",
+    "get where --user=a:b",
+    "check perf",
+  ])
+    await fails(run(line, soon), /deadline exceeded|no response/);
+  await fails(run("get where", { ...soon, ETCDCTL_ENDPOINTS: "" }), /no response/);
+
+  await member.stop();
+  const etcd = join(tempDir(), "etcd");
+  symlinkSync(serverEntry, etcd);
+  // Plain etcd, without flags or variables, takes over the port.
+  await ready(host.spawn(["env", "-C", tempDir(), process.execPath, etcd]));
+  await succeeds(run("put where development"));
+  await ready(
+    run(
+      "serve --listen-client-urls=https://127.0.0.1:3379 --listen-peer-urls=https://127.0.0.1:3380",
+    ),
+  );
+  assert.match(await succeeds(run("get where")), /development/);
+});
