@@ -399,10 +399,17 @@ async function bundle(options) {
  */
 function writeTracedFiles() {
   const threads = readdirSync(folder).filter((name) => /^(member(-\w+)?\.cjs|(fetchRows|passwords|storeCheck|traceExporter)\.js)$/.test(name));
-  const names = [...threads.map((name) => `./${name}`), ...installed];
+  // The tracer skips the binaries that are not installed.
+  const binaries = ["linux", "darwin", "win32"].flatMap((os) =>
+    ["x64", "arm64"].flatMap((cpu) => [
+      ...["index.js", "node.napi.node", "node.napi.glibc.node", "node.napi.musl.node"].map((file) => `@lmdb/lmdb-${os}-${cpu}/${file}`),
+      ...[os, "musl"].map((abi) => `@koromix/koffi-${os}-${cpu}/${abi}_${cpu}/koffi.node`),
+    ]),
+  );
+  const names = [...threads.map((name) => `./${name}`), ...installed, ...binaries];
   writeFileSync(join(folder, "tracedFiles.cjs"), names.map((name) => `try { require("${name}"); } catch {}\n`).join(""));
   writeFileSync(join(folder, "tracedFiles.js"), 'import "./tracedFiles.cjs";\n');
-  for (const name of ["quorlet", "testing"]) appendFileSync(join(folder, `${name}.js`), '() => new URL("./tracedFiles.js", import.meta.url);\n');
+  for (const name of ["quorlet", "testing"]) appendFileSync(join(folder, `${name}.js`), 'function tracedFiles() { new URL("./tracedFiles.js", import.meta.url); }\n');
 }
 
 /** Copies the declarations that the entry points import. They reference the library that `await using` needs. */

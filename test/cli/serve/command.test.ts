@@ -179,7 +179,7 @@ test("--cors=* is the server's default, and opens /v1/ws only in dev", () => {
 test("every flag that dev shares with the server produces the same option", () => {
   const samples: Readonly<Record<string, readonly [value: string, option: keyof DevConfig]>> = {
     "data-dir": ["d", "dataDir"],
-    ui: ["write", "ui"],
+    ui: ["read", "ui"],
     cors: ["http://page.example", "cors"],
     "log-level": ["FATAL", "logLevel"],
     "wal-dir": ["w", "walDir"],

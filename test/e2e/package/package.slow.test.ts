@@ -78,6 +78,7 @@ test("the package contains only code, types, the manual and the listed files", (
     ".build/bundle/ui/simulator.js.gz",
     ".deploy/alerts.yml",
     ".deploy/quorlet-backup.service",
+    ".deploy/quorlet-renew@.service",
     ".deploy/quorlet.service",
     "LICENSE",
     "README.md",
