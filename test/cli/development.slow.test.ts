@@ -193,7 +193,7 @@ test("the command of dev ignores the TLS variables of another cluster", () => {
   assert.deepEqual([status, stdout], [0, "OK\n"]);
 });
 
-test("--rtt with one member is an error, unless the dashboard can add members", async () => {
+test("--rtt with one member is an error, unless --ui write is given for adding members", async () => {
   const { scenario } = devConfig(["--rtt=80ms"]);
   const options = { members: 1, warmUp: false, signal: new AbortController().signal };
   await assert.rejects(
@@ -201,7 +201,8 @@ test("--rtt with one member is an error, unless the dashboard can add members", 
     /--rtt .* only one member/,
   );
   const lines: string[] = [];
-  await using _ = await startDevCluster({ ...options, ui: "write" }, scenario, (line) =>
+  const growing = devConfig(["--rtt=80ms", "--ui=write"]).scenario;
+  await using _ = await startDevCluster({ ...options, ui: "write" }, growing, (line) =>
     lines.push(line),
   );
   assert.match(lines.join(), /round-trip time of 80 ms/);

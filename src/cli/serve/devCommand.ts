@@ -1,11 +1,9 @@
 // `quorlet dev -- COMMAND`: runs a program against a temporary cluster.
-
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import spawn from "cross-spawn";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
-import { stopSignals } from "../hangup.ts";
 import type { DevScenario } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
 
@@ -52,7 +50,7 @@ function runProgram(
   const inherited = Object.entries(process.env).filter(([name]) => !otherCluster.test(name));
   const env = { ...Object.fromEntries(inherited), ...variables };
   // The cluster keeps running while the program cleans up.
-  for (const signal of stopSignals()) {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
       // A terminal sends Ctrl-C to the program too.
       if (signal !== "SIGINT" || !isatty(0)) child.kill(signal);
