@@ -114,12 +114,18 @@ test("a partitioned leader is replaced and catches up after the partition heals"
 
 test("a one-way partition leaves the other direction open and survives restarts", () =>
   play(async ({ cluster, leader, followers: [mute, other], at }) => {
+    await soon(() => at(mute).put("k", "t"));
     cluster.faults.partition(mute, leader, "oneWay");
     cluster.faults.partition(mute, other, "oneWay");
+    // It still receives the leader's entries.
+    await soon(() => at(leader).put("k", "u"));
+    await soon(async () => {
+      const request = { method: "POST", body: '{"key":"aw==","serializable":true}' };
+      const url = `http://${handleOf(cluster, mute).endpoint}/v3/kv/range`;
+      assert.match(await (await fetch(url, request)).text(), /"value":"dQ=="/);
+    });
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
-    // It receives from the leader, since only the leader can have announced itself.
-    await soon(async () => assert.equal(await at(mute).leader(), (await cluster.leader()).id));
     await soon(() => at(leader).put("k", "v"));
     // Its messages are dropped: with the third member down, the leader has no majority.
     await cluster.faults.kill(other);
