@@ -1,8 +1,9 @@
 #!/usr/bin/env node
-import { disableFastApiCalls } from "./base/fastApiCalls.ts";
-import { clientLine, isKeyValueLine } from "./cli/clientLine.ts";
 // Entry point of the process. It runs either a client command or a server, and loads only the
 // modules for it, since scripts wait for every call.
+
+import { disableFastApiCalls } from "./base/fastApiCalls.ts";
+import { clientLine, isKeyValueLine } from "./cli/clientLine.ts";
 import { ignoresHangup } from "./cli/hangup.ts";
 import { isLongRunning } from "./cli/longRunning.ts";
 

@@ -25,7 +25,10 @@ async function startDev(t: TestContext, program: string, storage: string) {
 }
 
 test("without a terminal, a server and a watch survive a hangup", async (t) => {
-  const link = join(tempDir(), "quorlet");
+  const link = "./quorlet";
+  const previous = process.cwd();
+  process.chdir(tempDir());
+  t.after(() => process.chdir(previous));
   symlinkSync(serverEntry, link);
   const { dev, endpoint } = await startDev(t, link, "--memory");
   const status = await fetch(`http://${endpoint}/v3/maintenance/status`, {
@@ -41,7 +44,7 @@ test("without a terminal, a server and a watch survive a hangup", async (t) => {
   }
   if (process.platform !== "linux") return;
   assert.equal(readFileSync(`/proc/${dev.pid}/comm`, "utf8"), "quorlet\n");
-  assert.match(readFileSync(`/proc/${dev.pid}/cmdline`, "utf8"), /quorlet dev .* --memory/);
+  assert.match(readFileSync(`/proc/${dev.pid}/cmdline`, "utf8"), /^\.\/quorlet dev .* --memory/);
 });
 
 test(".quorlet ignores itself in git, and dev fails if it disappears", async (t) => {
