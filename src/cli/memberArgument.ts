@@ -5,13 +5,16 @@ import type { Call } from "./command.ts";
 import { badArguments, type Failure } from "./failure.ts";
 import { hexId, parseHexId, quoted } from "./goText.ts";
 
+/** Needs no list of members, which a learner does not serve. A container's name has 12 such digits. */
+const completeId = /^[\da-f]{13,16}$/i;
+
 /** @param invalid the error of etcdctl, which accepts only IDs. */
 export async function resolveMember(
   call: Pick<Call, "tool" | "cluster">,
   text: string,
   invalid: (reason: string) => Failure,
 ): Promise<bigint> {
-  if (call.tool !== "quorlet") return parseHexId(text, invalid);
+  if (call.tool !== "quorlet" || completeId.test(text)) return parseHexId(text, invalid);
   const { message } = await callMethod(await call.cluster(), "/etcdserverpb.Cluster/MemberList");
   const members = message
     .parts("members")

@@ -1,7 +1,7 @@
 // A member can be selected by its name or its ID.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { selectMember } from "../../src/cli/memberArgument.ts";
+import { resolveMember, selectMember } from "../../src/cli/memberArgument.ts";
 
 test("a name selects a member only if it is unambiguous", () => {
   const members = ["db1", "twin", "twin", "1", ""].map((name, at) => ({
@@ -16,4 +16,9 @@ test("a name selects a member only if it is unambiguous", () => {
   assert.throws(() => selectMember(members, "1"), /several members.* 1, 4$/);
   for (const text of ["", "other"])
     assert.throws(() => selectMember(members, text), /unknown member/);
+});
+
+test("a complete ID needs no request", async () => {
+  const call = { tool: "quorlet", cluster: () => assert.fail("connected") } as const;
+  assert.equal(await resolveMember(call, "8e9e05c52164694d", assert.fail), 0x8e9e05c52164694dn);
 });
