@@ -13,7 +13,7 @@ import { unreachable } from "../base/assert.ts";
 import { errorCode, errorMessage } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
 import { StartError } from "../base/startError.ts";
-import { credentialNames as names } from "../client/credentialDirectory.ts";
+import { credentialNames as names, parseEndpoints } from "../client/credentialDirectory.ts";
 import { type Json, listOf } from "../server/enrollment/protocol.ts";
 import { readTextFile, writeFileDurably } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncHandle } from "../storage/syncDirectory.ts";
@@ -56,7 +56,7 @@ export class CredentialFiles {
   /** The members' client URLs as last reported, separated by commas; "" if unknown. */
   get endpoints(): string {
     const file = path.join(this.path, "endpoints");
-    return existsSync(file) ? readTextFile(file).trim() : "";
+    return existsSync(file) ? parseEndpoints(readTextFile(file)) : "";
   }
 
   async saveEndpoints(endpoints: string): Promise<void> {
