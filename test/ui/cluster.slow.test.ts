@@ -15,7 +15,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
   after(() => browser.close());
 
   test("dev prints the URL of a small, read-only dashboard that fits a phone screen", async () => {
-    await using server = await Server.start();
+    await using server = await Server.start({ flags: ["--ui=read"] });
     const url = /Dashboard: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
     const byName = url.replace("127.0.0.1", "localhost");
     await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });

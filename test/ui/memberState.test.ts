@@ -34,6 +34,12 @@ test("one reachable follower reports the leader and the state of the other membe
   assert.equal(leaderOf(sceneOf(0, ...seenByFollower("down"))), undefined);
 });
 
+test("a member with a different history is shown as isolated", () => {
+  const own = { raft, agreement: { isIsolated: true } } as unknown as ActivitySample;
+  const state = memberState("1", { own, isResponsive: true, all: [own] });
+  assert.equal(statusOf({ id: "1", name: "m1", ...state }), "isolated");
+});
+
 test("a member is unreachable from the time of its last sample", () => {
   const member = { id: "1", name: "m1", raft };
   const up = sceneOf(2_000, { ...member, health: "up" });

@@ -23,6 +23,8 @@ export interface SceneMember {
   readonly raft: RaftView | undefined;
   readonly routes?: Routes | undefined;
   readonly storage?: StorageView | undefined;
+  /** Whether it serves no data, because its history differs. */
+  readonly isIsolated?: boolean | undefined;
   /** Set if the page does not reach the member, but a peer does. */
   readonly indirect?: { readonly leaderInTerm: number | undefined };
   /** When the page last received a sample of a member that is not up. */

@@ -60,10 +60,11 @@ export function leaderOf({ members }: Scene): SceneMember | undefined {
 }
 
 /** One word for a member: its role, or why it has none. */
-export function statusOf({ health, raft, indirect }: SceneMember): string {
+export function statusOf({ health, raft, indirect, isIsolated }: SceneMember): string {
   if (health === "silent") return "unreachable";
   if (indirect?.leaderInTerm !== undefined) return "leader";
   if (health !== "up" || raft === undefined) return health;
+  if (isIsolated) return "isolated";
   return raft.role === "preCandidate" ? "pre-vote" : raft.role;
 }
 
