@@ -4,11 +4,11 @@
 // Two members compare their histories on each new connection. A member also compares its history with
 // the log of each new leader before it follows. Frames that arrive meanwhile wait for the result.
 
-import type { Membership } from "../../raft/types.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { everyMember } from "../../raft/membership.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";
+import type { Membership } from "../../raft/types.ts";
 import type { MemberContext } from "../context.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
 import {

@@ -96,8 +96,8 @@ export class MemberDirectory {
   }
 
   /** Reverts `peerStatus` for a log that has turned out to belong to another history. */
-  forgetReportedLogId(id: MemberId): void {
-    if (this.#peerLogIds.get(id) !== undefined) this.#peerLogIds.delete(id);
+  forgetReportedLogId(id: MemberId, logId = this.#peerLogIds.get(id)): void {
+    if (logId !== undefined && logId === this.#peerLogIds.get(id)) this.#peerLogIds.delete(id);
   }
 
   /**

@@ -35,7 +35,7 @@ export class Exclusions {
     if (!this.#isAccepted && applier.restored === undefined) return "stop";
     this.#foreignLogIds.set(peer, peerLogId);
     // The peer has never voted in this history, so it may still be restored and join.
-    directory.forgetReportedLogId(peer);
+    directory.forgetReportedLogId(peer, peerLogId);
     divergence.set(peer, { index: 0, isLeader: false });
     return "continue";
   }
