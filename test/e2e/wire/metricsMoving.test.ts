@@ -65,6 +65,8 @@ const constantReasons: Readonly<Record<string, string>> = {
   etcd_server_slow_apply_total: "no disk is slow enough: test/member/slowRequests.test.ts",
   quorlet_setting_info: "settings",
   quorlet_disk_full: "no disk is full: test/cli/doctor.test.ts",
+  quorlet_history_isolated: "no history differs: agreement.slow.test.ts",
+  quorlet_peer_state_differs: "no state differs: test/member/agreement",
   quorlet_disk_size_bytes: "constant",
   quorlet_disk_available_bytes: "depends on the file system",
   quorlet_feature_level: "no cluster setting is used",
@@ -151,6 +153,8 @@ test("every metric family changes under load, or has a listed reason to stay con
     (name) => !pages.seen.has(name),
   );
   assert.deepEqual(absent, [], "not on any page");
+  // It is either 1 or absent, and a page may miss it.
+  pages.seen.delete("quorlet_peer_state_uncompared");
   const still = [...pages.seen].filter(
     (name) => !pages.changed.has(name) && !(name in constantReasons),
   );

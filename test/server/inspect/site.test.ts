@@ -34,7 +34,7 @@ test("the dashboard is disabled unless it is requested or dev listens on loopbac
   assert.equal((await responseTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
   const lines = [[], ["--host=::1"], ["--host=0.0.0.0"], ["--host=0.0.0.0", "--ui=write"]];
   const modes = lines.map((args) => devConfig(args).ui);
-  assert.deepEqual(modes, ["read", "read", "off", "write"]);
+  assert.deepEqual(modes, ["write", "write", "off", "write"]);
 });
 
 test("a member started with etcd's flags rejects dashboard actions and logs the requester", async (t) => {
