@@ -17,6 +17,8 @@ export interface HistoryDifference {
 
 /** A member that cannot reach all of its peers is isolated after so many election timeouts without a leader. */
 const leaderlessTimeoutsMax = 3;
+/** The peers must find the difference too, or they would reject the member after a second restore. */
+const stopDelayTimeouts = 2;
 
 const remedy = `save its data, and replace it: see ${runbookText}`;
 
@@ -26,6 +28,7 @@ export class Divergence {
   isIsolated = false;
   readonly #context: MemberContext;
   readonly #listeners: (() => void)[] = [];
+  #isolatedSinceTick = 0;
   #leaderlessSinceTick: number | undefined;
 
   constructor(context: MemberContext) {
@@ -66,24 +69,32 @@ export class Divergence {
 
   /** Call it in each tick while there are differences. */
   update(): void {
-    const { settings, ports, raft, state, turns } = this.#context;
+    const { settings, ports, raft, turns } = this.#context;
     const hasLeader = raft.leader !== noMember && !this.differences.has(raft.leader);
     if (hasLeader || this.differences.size === 0) this.#leaderlessSinceTick = undefined;
     else this.#leaderlessSinceTick ??= turns.tickCount;
     const isIsolated =
       settings.historyCheck === "enforce" && (this.#isQuorumImpossible || this.#isLeaderDifferent);
+    if (isIsolated && this.isIsolated) this.#stopIfJustRestored();
     if (isIsolated === this.isIsolated) return;
     this.isIsolated = isIsolated;
     if (!isIsolated) {
       ports.log.info("serving data again: a quorum may share this member's history", {});
       return;
     }
+    this.#isolatedSinceTick = turns.tickCount;
     for (const listener of this.#listeners) listener();
-    // Its file has all the data of a restored member that has never had a leader.
-    if (state.current.restored !== undefined && state.current.historyId === undefined) {
-      const message = `${this.reason}; stop all members, and restore them from the same file with the same --bump-revision, or remove this member from the cluster and add it again`;
-      ports.fail(new RestoreMismatchError(message));
-    } else ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
+    ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
+  }
+
+  /** Its file has all the data of a restored member that has never had a leader. */
+  #stopIfJustRestored(): void {
+    const { settings, ports, state, turns } = this.#context;
+    if (state.current.restored === undefined || state.current.historyId !== undefined) return;
+    const ticks = turns.tickCount - this.#isolatedSinceTick;
+    if (ticks < stopDelayTimeouts * settings.timing.electionTicks) return;
+    const message = `${this.reason}; stop all members, and restore them from the same file with the same --bump-revision, or remove this member from the cluster and add it again`;
+    ports.fail(new RestoreMismatchError(message));
   }
 
   get #isQuorumImpossible(): boolean {
