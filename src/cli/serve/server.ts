@@ -63,7 +63,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   const { startDevCluster } = await import("./devCluster.ts");
   const { manager, shutdown } = asServer();
   const exitIfAllFailed = async (): Promise<void> => {
-    // The process also ends by itself if the other members were killed.
+    // The process also exits if the other members were killed.
     process.exitCode = 1;
     const cluster = await starting.catch(() => undefined);
     if (cluster?.members.every(({ state }) => state === "failed"))

@@ -86,7 +86,7 @@ function checkNothingIsHeld(cluster: SimCluster): void {
   );
   for (const member of members) {
     const describe = (): string => `a request that has ended holds a revision at m${member.id}`;
-    // The hold of a response would expire during the wait. That of a corruption check ends by itself.
+    // The hold of a response would expire during the wait. That of a corruption check ends with the check.
     check(member.applier?.store.expireHolds(0) === 0, name, describe);
     waitFor(cluster, serveUs, describe, () => member.applier?.store.isCompactionHeld === false);
   }
