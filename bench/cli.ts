@@ -1,8 +1,8 @@
 // The commands of `quorlet bench`.
 import { Argument, Command, Option } from "commander";
-import { keepFreedMemory } from "../src/base/allocator.ts";
-import { parseDuration } from "../src/base/duration.ts";
+import { keepFreedMemory } from "../src/base/memory/allocator.ts";
 import { tuneThreads } from "../src/base/system.ts";
+import { parseDuration } from "../src/base/time/duration.ts";
 import { runInProcess } from "../src/cli/process.ts";
 import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";

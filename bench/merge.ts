@@ -1,5 +1,5 @@
 // bench merge: combines the results of generators that loaded one cluster at the same time.
-import { maxOf, minOf } from "../src/base/extremes.ts";
+import { maxOf, minOf } from "../src/base/collections/extremes.ts";
 import { failuresOf } from "./failures.ts";
 import { coarseBuckets, latencyMs, restore, store, sumOf } from "./load/histogram.ts";
 import { TimelineRecorder } from "./load/timeline.ts";

@@ -1,6 +1,6 @@
 // The benchmark's options. Flags that etcd's benchmark tool also has keep its names.
 import { InvalidArgumentError, Option } from "commander";
-import { parseDuration } from "../src/base/duration.ts";
+import { parseDuration } from "../src/base/time/duration.ts";
 import type { Credentials } from "../src/client/connection/channel.ts";
 import type { Access } from "./load/grpcConnection.ts";
 import type { Workload } from "./workloads/workload.ts";

@@ -1,5 +1,5 @@
 // What a run has to write before it starts, and how much it writes in all.
-import { storedBytes } from "../src/cli/storeQuota.ts";
+import { storedBytes } from "../src/cli/commands/check/storeQuota.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { warmUpMsMax } from "./warmUp.ts";
 import type { OperationType, Workload } from "./workloads/workload.ts";

@@ -1,7 +1,7 @@
 // The result of one run, which --json prints as one line. Optional fields can be missing,
 // because the files of all releases must remain readable.
 
-import { maxOf } from "../src/base/extremes.ts";
+import { maxOf } from "../src/base/collections/extremes.ts";
 import type { Explanation } from "./explain/explanation.ts";
 import type { LatencyMs, StoredLatencies } from "./load/histogram.ts";
 import type { Timeline } from "./load/timeline.ts";

@@ -1,7 +1,7 @@
 // The targets and generator threads of one command. Two targets are measured alternately, so that
 // changes in the machine's speed affect both.
 import { setTimeout as delay } from "node:timers/promises";
-import { minOf } from "../src/base/extremes.ts";
+import { minOf } from "../src/base/collections/extremes.ts";
 import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";

@@ -1,6 +1,6 @@
 // Combines the generators' measurements into the result of a run.
 
-import { maxOf, minOf } from "../src/base/extremes.ts";
+import { maxOf, minOf } from "../src/base/collections/extremes.ts";
 import { coarseBuckets, latencyMs, store, sumOf } from "./load/histogram.ts";
 import type { LoadResult } from "./load/loadTask.ts";
 import { TimelineRecorder } from "./load/timeline.ts";

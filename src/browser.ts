@@ -13,7 +13,7 @@ export { EtcdError, StatusCode } from "./base/errors.ts";
 export { CallError, type FailureReason } from "./client/callError.ts";
 export { Client } from "./client/client.ts";
 export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
-export { type Codec, json, type StandardSchema } from "./client/codec.ts";
+export { type Codec, json, type StandardSchema } from "./client/codecs/codec.ts";
 export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
 export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
@@ -34,16 +34,13 @@ export type {
 } from "./client/connection/channel.ts";
 export type { WaitOptions } from "./client/connection/retry.ts";
 export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
-export type { FollowBatch, FollowOptions } from "./client/follow.ts";
 export type { HelperOptions } from "./client/helpers/backgroundTask.ts";
 export type { LeaderLoop, LeaderTerm, LeadOptions } from "./client/helpers/leaderLoop.ts";
 export type { LiveView, ViewEvents, ViewOptions } from "./client/helpers/liveView.ts";
 export type { RegisterOptions, Registration } from "./client/helpers/registration.ts";
 export type { ViewChange } from "./client/helpers/viewContents.ts";
-export type { HistoryEvent, HistoryOptions } from "./client/history.ts";
-export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
-export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
-export type { PageOptions } from "./client/pages.ts";
+export type { HistoryEvent, HistoryOptions } from "./client/kv/history.ts";
+export type { PageOptions } from "./client/kv/pages.ts";
 export type {
   Bytes,
   DeleteOptions,
@@ -51,7 +48,7 @@ export type {
   PutOptions,
   RangeOptions,
   WriteOptions,
-} from "./client/requests.ts";
+} from "./client/kv/requests.ts";
 export {
   type DeleteResult,
   type Header,
@@ -61,21 +58,24 @@ export {
   type RangeResult,
   type TxnOpResult,
   type TxnResult,
-} from "./client/results.ts";
+} from "./client/kv/results.ts";
 export type {
   RevertChange,
   RevertOptions,
   RevertResult,
   RevertToTimeOptions,
-} from "./client/revert.ts";
-export type { ScanOptions } from "./client/scan.ts";
-export type { PointInTime, TimedRevision, TimeOptions } from "./client/times.ts";
+} from "./client/kv/revert.ts";
+export type { ScanOptions } from "./client/kv/scan.ts";
+export type { PointInTime, TimedRevision, TimeOptions } from "./client/kv/times.ts";
+export { type Comparison, compare, op, type Txn } from "./client/kv/txn.ts";
+export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
+export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
 export type { ModifyOptions } from "./client/transaction/modify.ts";
 export type { TransactionOptions } from "./client/transaction/runTransaction.ts";
 export type { Transaction } from "./client/transaction/transaction.ts";
-export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
-export type { Watch, WatchOptions } from "./client/watch.ts";
-export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watchEvent.ts";
+export type { FollowBatch, FollowOptions } from "./client/watch/follow.ts";
+export type { Watch, WatchOptions } from "./client/watch/watch.ts";
+export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watch/watchEvent.ts";
 export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
 
 /**

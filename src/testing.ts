@@ -1,8 +1,8 @@
 // biome-ignore-all lint/performance/noBarrelFile: this is an entry point of the package.
 // The package's exports for tests, with any test runner.
 
-export type { ProxyOptions } from "./cluster/clientProxies.ts";
-export type { ClientProxy } from "./cluster/clientProxy.ts";
+export type { ProxyOptions } from "./cluster/faults/clientProxies.ts";
+export type { ClientProxy } from "./cluster/faults/clientProxy.ts";
 export {
   fixtures,
   inKeySpace,

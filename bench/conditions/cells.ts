@@ -1,5 +1,5 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
-import { minOf } from "../../src/base/extremes.ts";
+import { minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
 import { pairedRatios, ratioOfMedians, type Spread, spreadOf } from "../pairs.ts";
 import { type BenchResult, generatorBusyMax } from "../result.ts";

@@ -109,7 +109,7 @@ function stacksOf(
  */
 function ownerOf(frames: readonly Frame[]): Frame {
   // Observers decode a request a second time, which must not count for the request path's decoder.
-  const observer = frames.find(({ file }) => file === "server/api/requestSummary.ts");
+  const observer = frames.find(({ file }) => file === "server/api/observers/requestSummary.ts");
   if (observer !== undefined) return observer;
   const at = frames.findLastIndex(({ file }) => file !== "" && !file.startsWith("node:"));
   const [caller, callee] = [frames[at], frames[at + 1]];

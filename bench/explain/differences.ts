@@ -1,5 +1,5 @@
 // Finds the member that differs from the others, and the events that disrupted a run.
-import { minOf } from "../../src/base/extremes.ts";
+import { minOf } from "../../src/base/collections/extremes.ts";
 import { digits, percentText } from "../report/table.ts";
 import { type Evidence, most } from "./evidence.ts";
 import type { MemberEvidence } from "./explanation.ts";

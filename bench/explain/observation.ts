@@ -3,7 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import { errorMessage } from "../../src/base/builtins.ts";
-import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { failedShareOf, stallsOf } from "../failures.ts";
 import { meanAbove, restore } from "../load/histogram.ts";
 import type { LoadResult } from "../load/loadTask.ts";

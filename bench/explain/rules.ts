@@ -1,6 +1,6 @@
 // One rule for each cause of a limit. The rules are tried in order: a saturated resource lengthens every other
 // wait, so the rules for saturation come before those that look at where requests wait.
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { digits, integerText, percentText } from "../report/table.ts";
 import { achievedShareMin, generatorBusyMax } from "../result.ts";
 import { counted } from "../targets/setup.ts";

@@ -1,5 +1,5 @@
 // Divides the latency of sampled operations into stages, and finds the activities that coincided with them.
-import { minOf } from "../../src/base/extremes.ts";
+import { minOf } from "../../src/base/collections/extremes.ts";
 import type { Activity, StageSample } from "../../src/protocol/stages.ts";
 import type { SampledOperation } from "../load/operationSampler.ts";
 import {

@@ -1,6 +1,6 @@
 // bench failover: how long a client is without service after a fault.
 import { Argument, type Command } from "commander";
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { ownVersion } from "../measure/machine.ts";

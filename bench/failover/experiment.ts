@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { unreachable } from "../../src/base/assert.ts";
 import { utf8Text } from "../../src/base/bytes.ts";
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { PeerNetwork } from "../harness/peerNetwork.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";

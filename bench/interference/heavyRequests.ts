@@ -1,6 +1,6 @@
 // The expensive requests of `bench interference`.
 import type { LeaseId } from "../../src/base/brand.ts";
-import { encodeUsage, usageRequest } from "../../src/client/usage.ts";
+import { encodeUsage, usageRequest } from "../../src/client/kv/usage.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,

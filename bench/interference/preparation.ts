@@ -1,7 +1,7 @@
 // Writes the keys and leases that the expensive requests need.
 
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
-import { storedBytes } from "../../src/cli/storeQuota.ts";
+import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
 import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";

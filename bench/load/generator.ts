@@ -3,7 +3,7 @@
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
-import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
+import { failingMsMax, isPersistent } from "../../src/cli/commands/check/storeQuota.ts";
 import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
 import { interruptedReason, unsentReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";

@@ -2,8 +2,8 @@
 // caches request headers, decodes response headers only after an error, and never retries.
 import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
-import { parseEndpoint } from "../../src/cli/endpoints.ts";
-import { quotaReached, spend } from "../../src/cli/storeQuota.ts";
+import { quotaReached, spend } from "../../src/cli/commands/check/storeQuota.ts";
+import { parseEndpoint } from "../../src/cli/connection/endpoints.ts";
 import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";

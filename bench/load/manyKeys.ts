@@ -1,6 +1,6 @@
 // The keys that the scale benchmarks write, and requests that read them.
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
-import { storedBytes } from "../../src/cli/storeQuota.ts";
+import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
 import type { PutRequest, RangeRequest } from "../../src/protocol/proto/kv.ts";
 import { keysUnder, putRequest, rangeRequest } from "./requests.ts";
 

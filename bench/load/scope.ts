@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { LeaseId } from "../../src/base/brand.ts";
-import { newAllowance } from "../../src/cli/storeQuota.ts";
+import { newAllowance } from "../../src/cli/commands/check/storeQuota.ts";
 
 export interface Scope {
   /** Starts every key. Empty only in a cluster that the benchmark started. */

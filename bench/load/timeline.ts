@@ -1,5 +1,5 @@
 // Throughput, errors and latency over the time of a run.
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { addPacked, coarseWidth, newLatencies, type Packed, pack } from "./histogram.ts";
 
 export const timelineMs = 100;

@@ -1,5 +1,5 @@
 // The few figures with which an HTML report opens.
-import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount } from "../failures.ts";
 import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";

@@ -1,6 +1,6 @@
 // SVG charts: latency percentiles, throughput and latency over time, latency against throughput, and ratios.
 
-import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { stallsOf } from "../failures.ts";
 import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
 import { periodsOf } from "../load/timeline.ts";

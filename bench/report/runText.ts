@@ -1,5 +1,5 @@
 // The lines that the terminal shows after each run.
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
 import type { BenchResult } from "../result.ts";

@@ -1,6 +1,6 @@
 // Renders a table as text, Markdown or HTML.
 
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 
 export interface Table {

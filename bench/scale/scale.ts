@@ -1,6 +1,6 @@
 // The scale-* commands, which measure large numbers of keys, leases and watchers.
 import type { Command } from "commander";
-import { storedBytes } from "../../src/cli/storeQuota.ts";
+import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
 import { interrupted } from "../interrupt.ts";
 import type { Caller } from "../load/caller.ts";
 import { bytesOfPuts } from "../load/manyKeys.ts";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
-import { settingsOf } from "../../src/cli/clusterSettings.ts";
+import { settingsOf } from "../../src/cli/connection/clusterSettings.ts";
 import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
 import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";

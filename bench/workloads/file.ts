@@ -2,8 +2,8 @@
 import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
-import { parseDuration } from "../../src/base/duration.ts";
 import { namingFile } from "../../src/base/fileError.ts";
+import { parseDuration } from "../../src/base/time/duration.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
   distributions,

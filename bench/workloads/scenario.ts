@@ -2,7 +2,7 @@
 import { unreachable } from "../../src/base/assert.ts";
 import { noLease } from "../../src/base/brand.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
-import { maxOf } from "../../src/base/extremes.ts";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { encodeCompactionRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller, OnReply } from "../load/caller.ts";

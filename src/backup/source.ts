@@ -4,7 +4,7 @@ import { emptyBytes } from "../base/bytes.ts";
 import { isUnimplemented } from "../client/callError.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { retryWithin } from "../client/connection/retry.ts";
-import { parsed } from "../client/results.ts";
+import { parsed } from "../client/kv/results.ts";
 import { decodeAuthStatusResponse } from "../protocol/proto/authCodec.ts";
 import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
 import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";

@@ -1,8 +1,8 @@
 // Checks every file of a backup, and restores its latest state into a temporary file.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotFile } from "../restore/snapshotFile.ts";
-import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
-import { EtcdRows } from "../state/apply/etcdRows.ts";
+import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
+import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
 import {
   type Archive,
   damageOf,

@@ -1,5 +1,5 @@
 // Converts between the times that a backup records (timeline.ts) and those that users know.
-import { formatPointInTime } from "../base/pointInTime.ts";
+import { formatPointInTime } from "../base/time/pointInTime.ts";
 import { type ClockSpan, endTimeOf, type Manifest, spansOf } from "./format.ts";
 
 /** A clock that ran for this long without a correction counts as right. */

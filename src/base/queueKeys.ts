@@ -24,7 +24,7 @@ export function queueKey(name: Uint8Array, lease: LeaseId): Uint8Array {
 
 /**
  * No key reaches this revision. The commands of a call are tagged with a compare that always holds: that
- * the key's mod revision differs from a number of at least this size. See server/api/claim.ts.
+ * the key's mod revision differs from a number of at least this size. See server/api/locks/claim.ts.
  */
 export const callTagMin = 2 ** 51;
 

@@ -3,11 +3,11 @@
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
-import { escapeLine } from "./controlCharacters.ts";
 import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { lineWriter } from "./lineWriter.ts";
-import { supportedMemoryBytes } from "./memoryLimits.ts";
+import { supportedMemoryBytes } from "./memory/memoryLimits.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
+import { escapeLine } from "./text/controlCharacters.ts";
 
 const { uptime, versions } = process;
 

@@ -3,7 +3,7 @@ import { utf8Text } from "../base/bytes.ts";
 import { credentialsPath } from "../protocol/credentials.ts";
 import type { CertificateRecord } from "../server/enrollment/trustState.ts";
 import type { Call } from "./command.ts";
-import { connectionFlags, ownName, shellArgument } from "./printedCommand.ts";
+import { connectionFlags, ownName, shellArgument } from "./output/printedCommand.ts";
 
 /** @returns undefined if the cluster lists no valid certificate for the name, or keeps no list. */
 export async function certificateWarning(

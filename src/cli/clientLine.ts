@@ -1,6 +1,7 @@
 // Decides whether a command line is for a running cluster. All others run a server.
+
+import { isServerWord } from "./catalog/serverCommands.ts";
 import type { Tool } from "./command.ts";
-import { isServerWord } from "./serverCommands.ts";
 
 /** Names under which the program behaves like etcd's own tools. */
 export const toolNames = ["etcdctl", "etcdutl"] as const;

@@ -1,7 +1,7 @@
 // Reads a cluster's settings and quotas, and asks each member for the flags that override them.
 import { EtcdError } from "../base/errors.ts";
 import { isUnimplemented } from "../client/callError.ts";
-import { parsed } from "../client/results.ts";
+import { parsed } from "../client/kv/results.ts";
 import { findSetting } from "../protocol/config/settings.ts";
 import {
   configListResponse,
@@ -13,8 +13,8 @@ import {
 } from "../protocol/proto/configCodec.ts";
 import type { Malformed } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { callMethod } from "./callMethod.ts";
-import type { ClusterConnection } from "./clusterConnection.ts";
+import { callMethod } from "./connection/callMethod.ts";
+import type { ClusterConnection } from "./connection/clusterConnection.ts";
 import { ExitCode, Failure } from "./failure.ts";
 
 export type ConfigList = Exclude<ReturnType<typeof configListResponse.decode>, Malformed>;

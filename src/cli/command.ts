@@ -1,7 +1,7 @@
 // The definition of a command, and what it receives.
 
 import type { Client } from "../client/client.ts";
-import type { ClusterConnection } from "./clusterConnection.ts";
+import type { ClusterConnection } from "./connection/clusterConnection.ts";
 import type { CommandIo } from "./environment.ts";
 import {
   type FlagTable,
@@ -11,8 +11,8 @@ import {
 } from "./flags/clientSyntax.ts";
 import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
+import type { CommandText } from "./output/printedCommand.ts";
 import type { Report } from "./output/report.ts";
-import type { CommandText } from "./printedCommand.ts";
 
 /** "quorlet" is the short form, with more detailed messages than etcd's. */
 export type Tool = "quorlet" | "etcdctl" | "etcdutl";

@@ -1,9 +1,9 @@
 // Runs a program for the user. Its output goes to the output of this command.
 
 import spawn from "cross-spawn";
-import { bytesOf, isUtf8 } from "./byteStrings.ts";
 import { Failure } from "./failure.ts";
-import { quoted } from "./goText.ts";
+import { bytesOf, isUtf8 } from "./input/byteStrings.ts";
+import { quoted } from "./output/goText.ts";
 
 const signalTexts: Readonly<Record<string, string>> = {
   SIGABRT: "aborted",

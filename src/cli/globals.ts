@@ -1,7 +1,7 @@
 // Flags of all commands, and the environment variables for them.
 import { Failure } from "./failure.ts";
 import { type FlagTable, type FlagValues, valueErrorOf, valuesOf } from "./flags/clientSyntax.ts";
-import { quoted } from "./goText.ts";
+import { quoted } from "./output/goText.ts";
 import { formats } from "./output/report.ts";
 
 export const globalFlags = {

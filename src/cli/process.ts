@@ -2,8 +2,8 @@
 
 import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
 import { Failure } from "./failure.ts";
+import { exactArguments } from "./input/processInput.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
-import { exactArguments } from "./processInput.ts";
 import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
 

@@ -1,16 +1,16 @@
 // The streams, variables and signals of this process, as a command uses them.
 
 import type { CommandIo } from "./environment.ts";
-import type { LineReader } from "./lineReader.ts";
+import type { LineReader } from "./input/lineReader.ts";
+import { exactVariables } from "./input/processInput.ts";
 import type { StandardOutput } from "./output/standardOutput.ts";
-import { exactVariables } from "./processInput.ts";
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
 export function processIo(stdout: StandardOutput): CommandIo {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
   const reader = async (): Promise<LineReader> => {
-    const { LineReader } = await import("./lineReader.ts");
+    const { LineReader } = await import("./input/lineReader.ts");
     lines ??= new LineReader(process.stdin);
     return lines;
   };

@@ -2,14 +2,15 @@
 
 import { EtcdError } from "../base/errors.ts";
 import { FileError, isSystemError } from "../base/fileError.ts";
+import { commandsOf } from "./catalog/commandTree.ts";
+import { resolveCommand } from "./catalog/findCommand.ts";
 import type { ClientLine } from "./clientLine.ts";
-import { ClusterConnection } from "./clusterConnection.ts";
-import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
 import type { Call, Tool } from "./command.ts";
-import { commandsOf } from "./commandTree.ts";
+import { ClusterConnection } from "./connection/clusterConnection.ts";
+import { type LocalFlags, settingsOf } from "./connection/clusterSettings.ts";
+import { findHostMember, withCredentials } from "./connection/target.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
-import { resolveCommand } from "./findCommand.ts";
 import { type ParsedLine, parseLine, UsageError, warnOfRepeated } from "./flags/clientSyntax.ts";
 import {
   clientFlagsOf,
@@ -19,11 +20,10 @@ import {
   helpFlag,
   variableOf,
 } from "./globals.ts";
+import { requireUtf8 } from "./input/words.ts";
+import { commandTextOf } from "./output/printedCommand.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
-import { commandTextOf } from "./printedCommand.ts";
-import { findHostMember, withCredentials } from "./target.ts";
-import { requireUtf8 } from "./words.ts";
 
 /**
  * @param exitsProcess skips closing the connections, which the operating system does faster.
@@ -35,14 +35,14 @@ export async function run(
   { exitsProcess = false } = {},
 ): Promise<number> {
   if (args[0] === "__complete") {
-    const { completions } = await import("./complete.ts");
+    const { completions } = await import("./catalog/complete.ts");
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
   const requestsVersion = args.length === 1 && args[0] === "--version";
   const found = await resolveCommand(commandsOf(tool), requestsVersion ? ["version"] : args);
   if (found.kind === "none") {
-    const { helpFor } = await import("./help.ts");
+    const { helpFor } = await import("./catalog/help.ts");
     return helpFor(found, { tool, args, io });
   }
   const { flags: own, run: runCommand } = await found.row.load();
@@ -52,7 +52,7 @@ export async function run(
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
     if (line.given.get("help") === "true") {
-      const { commandHelp } = await import("./help.ts");
+      const { commandHelp } = await import("./catalog/help.ts");
       io.write(commandHelp(found, { tool, flags }));
     } else {
       warnOfRepeated(line, io.writeError);
@@ -68,7 +68,7 @@ export async function run(
     return ExitCode.success;
   } catch (error) {
     if (error instanceof UsageError) {
-      const { printUsageError } = await import("./help.ts");
+      const { printUsageError } = await import("./catalog/help.ts");
       printUsageError(error, { found, tool, flags, io });
     } else if (error instanceof Failure || error instanceof EtcdError) {
       if (error.message !== "") io.writeError(`Error: ${error.message}`);
@@ -76,7 +76,10 @@ export async function run(
       io.writeError(`Error: ${error.message}`);
     } else throw error;
     if (failures.size > 0) {
-      const hint = (await import("./dataDirHint.ts")).dataDirHint(failures, io.environment);
+      const hint = (await import("./connection/dataDirHint.ts")).dataDirHint(
+        failures,
+        io.environment,
+      );
       if (hint !== undefined) io.writeError(hint);
     }
     return error instanceof Failure ? error.exitCode : ExitCode.error;

@@ -13,23 +13,17 @@ import { retryWithin, withTimeout } from "./connection/retry.ts";
 import { CoordinationClient } from "./coordinationClient.ts";
 import { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { ClientParts } from "./keyClient.ts";
-import { allKeys } from "./keyScope.ts";
-import { Maintenance } from "./maintenance.ts";
-import { describe } from "./numbers.ts";
-import { callOptions, rejectCondition } from "./options.ts";
-import { type Bytes, type KeyRange, toBytes } from "./requests.ts";
-import { parsed, serializable } from "./results.ts";
+import { allKeys } from "./kv/keyScope.ts";
+import { type Bytes, type KeyRange, toBytes } from "./kv/requests.ts";
+import { parsed, serializable } from "./kv/results.ts";
 import {
   type RevertOptions,
   type RevertResult,
   type RevertToTimeOptions,
   revertOptions,
   revertRange,
-} from "./revert.ts";
-import { TimeResolver } from "./timeResolver.ts";
-import { KeyTurns } from "./transaction/keyTurns.ts";
-import { unaryCall } from "./unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+} from "./kv/revert.ts";
+import { TimeResolver } from "./kv/timeResolver.ts";
 import {
   countUsage,
   requestUsage,
@@ -38,8 +32,14 @@ import {
   type UsageResult,
   usageOptions,
   usageRequest,
-} from "./usage.ts";
-import { WatchPool } from "./watchPool.ts";
+} from "./kv/usage.ts";
+import { Maintenance } from "./maintenance.ts";
+import { describe } from "./numbers.ts";
+import { callOptions, rejectCondition } from "./options.ts";
+import { KeyTurns } from "./transaction/keyTurns.ts";
+import { unaryCall } from "./unaryCall.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { WatchPool } from "./watch/watchPool.ts";
 
 /**
  * A client. Every call may reject with a CallError, which has etcd's code and message, or with a

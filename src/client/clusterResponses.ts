@@ -1,5 +1,5 @@
 // The results of the member list and status requests.
-import type { Header } from "./results.ts";
+import type { Header } from "./kv/results.ts";
 
 export interface ClusterMember {
   readonly id: bigint;

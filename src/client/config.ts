@@ -18,10 +18,10 @@ import {
 } from "../protocol/proto/configCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
-import type { KeyScope } from "./keyScope.ts";
+import type { KeyScope } from "./kv/keyScope.ts";
+import { type Bytes, toBytes } from "./kv/requests.ts";
+import { parsed } from "./kv/results.ts";
 import { callOptions } from "./options.ts";
-import { type Bytes, toBytes } from "./requests.ts";
-import { parsed } from "./results.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 

@@ -25,11 +25,11 @@ import type { HelperStore } from "./helpers/helperStore.ts";
 import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
 import { type RegisterOptions, Registration } from "./helpers/registration.ts";
 import { type ClientParts, KeyClient } from "./keyClient.ts";
-import type { KeyScope } from "./keyScope.ts";
+import type { KeyScope } from "./kv/keyScope.ts";
+import { type Bytes, leaseIdOf } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
-import { type Bytes, leaseIdOf } from "./requests.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
-import type { WatchPool } from "./watchPool.ts";
+import type { WatchPool } from "./watch/watchPool.ts";
 
 export abstract class CoordinationClient extends KeyClient implements KeyStore {
   readonly #watches: WatchPool;

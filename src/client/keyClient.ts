@@ -1,16 +1,32 @@
 import { emptyBytes } from "../base/bytes.ts";
 import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";
 import { isUnimplemented } from "./callError.ts";
-import type { Codec } from "./codec.ts";
+import type { Codec } from "./codecs/codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { withItemTimeout, withTimeout } from "./connection/retry.ts";
-import { type FollowBatch, type FollowOptions, followOptions, followRange } from "./follow.ts";
 import { requireFunction } from "./helpers/backgroundTask.ts";
 import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
-import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
-import type { KeyScope } from "./keyScope.ts";
-import { KvCalls } from "./kvCalls.ts";
+import { type HistoryEvent, type HistoryOptions, readHistory } from "./kv/history.ts";
+import type { KeyScope } from "./kv/keyScope.ts";
+import { KvCalls } from "./kv/kvCalls.ts";
+import { type PageOptions, pageOptions, pageSizeDefault, pagesOf } from "./kv/pages.ts";
+import {
+  type Bytes,
+  type DeleteOptions,
+  type KeyRange,
+  putRequest,
+  type RangeOptions,
+  toBytes,
+  type WriteOptions,
+} from "./kv/requests.ts";
+import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./kv/results.ts";
+import { parsed } from "./kv/results.ts";
+import { type ScanOptions, scanOptions, scanRange } from "./kv/scan.ts";
+import { TimeResolver } from "./kv/timeResolver.ts";
+import type { PointInTime, TimedRevision, TimeOptions } from "./kv/times.ts";
+import { writeWithTtl } from "./kv/ttl.ts";
+import { compare, type Txn } from "./kv/txn.ts";
 import { requiredInteger } from "./numbers.ts";
 import {
   callOptions,
@@ -23,21 +39,6 @@ import {
   rejectCondition,
   updateOptions,
 } from "./options.ts";
-import { type PageOptions, pageOptions, pageSizeDefault, pagesOf } from "./pages.ts";
-import {
-  type Bytes,
-  type DeleteOptions,
-  type KeyRange,
-  putRequest,
-  type RangeOptions,
-  toBytes,
-  type WriteOptions,
-} from "./requests.ts";
-import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./results.ts";
-import { parsed } from "./results.ts";
-import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
-import { TimeResolver } from "./timeResolver.ts";
-import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
 import type { KeyTurns } from "./transaction/keyTurns.ts";
 import {
   type KeepsLiterals,
@@ -52,13 +53,17 @@ import {
   transactionOptions,
 } from "./transaction/runTransaction.ts";
 import type { Transaction } from "./transaction/transaction.ts";
-import { writeWithTtl } from "./ttl.ts";
-import { compare, type Txn } from "./txn.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
-import type { Watch, WatchOptions } from "./watch.ts";
-import { watchOptions } from "./watch.ts";
-import type { WatchPool } from "./watchPool.ts";
+import {
+  type FollowBatch,
+  type FollowOptions,
+  followOptions,
+  followRange,
+} from "./watch/follow.ts";
+import type { Watch, WatchOptions } from "./watch/watch.ts";
+import { watchOptions } from "./watch/watch.ts";
+import type { WatchPool } from "./watch/watchPool.ts";
 
 type ReadOptions = RangeOptions & TimeOptions & CallOptions;
 

@@ -22,10 +22,10 @@ import { Writer } from "../protocol/proto/writer.ts";
 import type { ClusterMember } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
+import { parsed, serializable } from "./kv/results.ts";
 import { messagesOf } from "./messages.ts";
 import { integerOf } from "./numbers.ts";
 import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
-import { parsed, serializable } from "./results.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 

@@ -9,7 +9,7 @@ import {
   type PutOptions,
   type RangeOptions,
   rangeOf,
-} from "./requests.ts";
+} from "./kv/requests.ts";
 import {
   checkWriteOptions,
   type OptionsOf,

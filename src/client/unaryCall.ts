@@ -3,10 +3,10 @@ import { copyBytes } from "../base/bytes.ts";
 import { asMaybeApplied, CallError, explained } from "./callError.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { Backoff, pause } from "./connection/retry.ts";
+import { type KeyRange, quoteKey, rangeOf } from "./kv/requests.ts";
 import { timeoutMsOf } from "./numbers.ts";
 import { isObserved, observed } from "./observe.ts";
 import { realTime } from "./platform.ts";
-import { type KeyRange, quoteKey, rangeOf } from "./requests.ts";
 
 export interface CallInfo {
   readonly path: string;

@@ -1,5 +1,5 @@
 // Reports unknown options. Most cause only a warning, because existing programs may pass them.
-import { editDistance } from "../base/editDistance.ts";
+import { editDistance } from "../base/text/editDistance.ts";
 import { describe } from "./numbers.ts";
 
 /** The valid option names. A nested table describes an option whose value has options itself. */

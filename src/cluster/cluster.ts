@@ -8,8 +8,8 @@ import { asUser } from "../client/connection/authChannel.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { type WaitOptions, within } from "../client/connection/retry.ts";
+import { parsed } from "../client/kv/results.ts";
 import { clientOptions, waitOptions } from "../client/options.ts";
-import { parsed } from "../client/results.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import {
   decodeMemberAddResponse,
@@ -17,14 +17,14 @@ import {
   encodeMemberIdRequest,
 } from "../protocol/proto/clusterCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { runDashboardAction } from "./actions.ts";
-import type { ProxyOptions } from "./clientProxies.ts";
-import type { ClientProxy } from "./clientProxy.ts";
 import { ClusterClock } from "./clusterClock.ts";
 import { type ClusterOptions, checkOptions, type MemberHandle } from "./clusterOptions.ts";
 import { startMembers } from "./clusterStartup.ts";
 import { planCluster } from "./dataLocation.ts";
-import type { Faults } from "./faults.ts";
+import { runDashboardAction } from "./faults/actions.ts";
+import type { ProxyOptions } from "./faults/clientProxies.ts";
+import type { ClientProxy } from "./faults/clientProxy.ts";
+import type { Faults } from "./faults/faults.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
 import { whileHeld } from "./heldProcess.ts";
 import { type ClusterSeed, hasAllInitialMembers } from "./identity.ts";

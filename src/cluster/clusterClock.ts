@@ -1,11 +1,11 @@
 // Advances the clock of a cluster's members, for tests that cannot wait. As in the simulator,
 // members get their clock as an argument, so everything that depends on it behaves as usual.
 
-import { parseDuration } from "../base/duration.ts";
+import { parseDuration } from "../base/time/duration.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import { describe } from "../client/numbers.ts";
 import { defaultTiming, type MemberTiming } from "../member/events.ts";
-import type { Faults } from "./faults.ts";
+import type { Faults } from "./faults/faults.ts";
 import { whileHeld } from "./heldProcess.ts";
 import type { Supervisor } from "./supervisor.ts";
 

@@ -1,6 +1,6 @@
 // The options of `Cluster.start`, their validation, and the public view of a member.
 
-import { configuredBytesMin } from "../base/memoryBudget.ts";
+import { configuredBytesMin } from "../base/memory/memoryBudget.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
 import { requestLimitsOf } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";

@@ -2,10 +2,10 @@
 // flags say. With a new directory, the member is one of the initial members according to its flags,
 // or was added to a running cluster, which then provides its id.
 import { MemberId } from "../base/brand.ts";
-import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
+import { shellWord } from "../base/text/shellWord.ts";
 import { fieldsOf, listOf } from "../server/enrollment/protocol.ts";
-import { linkUrl } from "../server/host/address.ts";
+import { linkUrl } from "../server/host/listeners/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { fetchMembers } from "../server/transport/fetchMembers.ts";
 import { outgoingHint } from "../server/transport/setupHints.ts";

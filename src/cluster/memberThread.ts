@@ -2,12 +2,12 @@
 
 import { type ResourceLimits, Worker } from "node:worker_threads";
 import { isError } from "../base/builtins.ts";
-import type { MemoryBudget } from "../base/memoryBudget.ts";
-import { supportedMemoryBytes } from "../base/memoryLimits.ts";
+import type { MemoryBudget } from "../base/memory/memoryBudget.ts";
+import { supportedMemoryBytes } from "../base/memory/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
-import { memoryBudgetOf } from "../server/host/memoryLimit.ts";
+import { memoryBudgetOf } from "../server/host/memory/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";

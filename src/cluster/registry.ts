@@ -8,7 +8,7 @@ import type { Client } from "../client/client.ts";
 import { connect } from "../client/connect.ts";
 import { retryTransient } from "../client/connection/retry.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
-import type { Pair } from "../client/results.ts";
+import type { Pair } from "../client/kv/results.ts";
 import { type MemberSeed, memberId } from "./identity.ts";
 
 export interface RegistryAddress {

@@ -6,8 +6,8 @@ import { existsSync } from "node:fs";
 import { readdir, realpath } from "node:fs/promises";
 import path from "node:path";
 import { errorMessage } from "../base/builtins.ts";
-import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
+import { shellWord } from "../base/text/shellWord.ts";
 import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directory/dataDir.ts";
 import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
 

@@ -4,13 +4,13 @@ import type { Log } from "../base/ports.ts";
 import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
-import type { Address } from "../server/host/address.ts";
 import type {
   ClientListeners,
   MemberThreadData,
   MeshAddress,
   MeshEndpoint,
 } from "../server/host/control.ts";
+import type { Address } from "../server/host/listeners/address.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import type { ServerSettings } from "../server/host/settings.ts";
 import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";

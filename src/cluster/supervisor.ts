@@ -6,13 +6,13 @@ import type { Log } from "../base/ports.ts";
 import { systemClock } from "../base/system.ts";
 import type { DashboardAction } from "../protocol/faultActions.ts";
 import type { RaftRole } from "../raft/types.ts";
-import { addressText } from "../server/host/address.ts";
 import type {
   ActionOutcome,
   FromMember,
   MemberThreadData,
   ToMember,
 } from "../server/host/control.ts";
+import { addressText } from "../server/host/listeners/address.ts";
 import { progressText } from "../server/host/startProgress.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";

@@ -7,6 +7,7 @@ import type { Entry } from "../raft/types.ts";
 import type { CommandKind } from "../state/apply/command.ts";
 import type { Divergence } from "./agreement/divergence.ts";
 import type { MemberContext } from "./context.ts";
+import type { Reads } from "./reads/reads.ts";
 import type { ProposalCompletion, ReadCompletion } from "./service.ts";
 import { Stalls } from "./stalls.ts";
 import { DiskSpace } from "./store/diskSpace.ts";
@@ -16,7 +17,6 @@ import { LeaderLoss } from "./turn/leaderLoss.ts";
 import type { Pending } from "./turn/pending.ts";
 import type { Pump } from "./turn/pump.ts";
 import { QuorumLoss } from "./turn/quorumLoss.ts";
-import type { Reads } from "./turn/reads.ts";
 import type { WriteQueue } from "./turn/writeQueue.ts";
 
 interface AdmissionParts {

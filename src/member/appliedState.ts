@@ -1,10 +1,10 @@
 // A stable handle to the state machine. Installing a snapshot replaces the state machine, so components
 // keep this handle and read `current` when they need it.
 
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
 import { ArrivingState } from "../state/apply/arrivingState.ts";
-import type { HashSeed } from "../state/mvcc/keyHash.ts";
+import type { HashSeed } from "../state/mvcc/index/keyHash.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { TxnObserver } from "./service.ts";
 

@@ -1,16 +1,16 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
 import { type MemberId, Term } from "../base/brand.ts";
-import { MemoryAccounts } from "../base/memoryAccounts.ts";
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import { MemoryAccounts } from "../base/memory/memoryAccounts.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import { largeMessagesBytes } from "../base/requestLimits.ts";
 import { RaftNode } from "../raft/node.ts";
 import { drawTermMark } from "../raft/termMark.ts";
 import type { Applier } from "../state/apply/applier.ts";
-import { defaultReadBounds } from "../state/apply/readBounds.ts";
-import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
-import { drawHashSeed } from "../state/mvcc/keyHash.ts";
+import type { IndexBuilder } from "../state/mvcc/index/indexBuilder.ts";
+import { drawHashSeed } from "../state/mvcc/index/keyHash.ts";
+import { defaultReadBounds } from "../state/read/readBounds.ts";
 import { LogFault, type RaftLog } from "../storage/wal/log.ts";
 import { AppliedState } from "./appliedState.ts";
 import type { MemberContext } from "./context.ts";
@@ -20,7 +20,7 @@ import { Member } from "./member.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
 import { openingEntry } from "./openingEntry.ts";
 import type { MemberPorts } from "./ports.ts";
-import { RowFetches } from "./rowFetches.ts";
+import { RowFetches } from "./reads/rowFetches.ts";
 import { Scheduler } from "./scheduler.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
 import { TurnRequests } from "./turn/turnRequests.ts";

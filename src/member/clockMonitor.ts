@@ -1,7 +1,7 @@
 // Detects wrong wall clocks: steps of this member's own, and timestamps of a leader that disagree with it
 // or with earlier ones. Only the times of revisions depend on them; timeouts use the monotonic clock.
 
-import { formatUtc } from "../base/pointInTime.ts";
+import { formatUtc } from "../base/time/pointInTime.ts";
 import {
   type AppliedTimestamp,
   lookUpTime,

@@ -2,8 +2,8 @@
 // outside, its Raft node and its applied state.
 
 import type { MemberId } from "../base/brand.ts";
-import type { MemoryAccounts } from "../base/memoryAccounts.ts";
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import type { MemoryAccounts } from "../base/memory/memoryAccounts.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
 import type { AppliedState } from "./appliedState.ts";
@@ -11,7 +11,7 @@ import type { MemberCounters } from "./counters.ts";
 import type { EffectiveSettings } from "./effectiveSettings.ts";
 import type { MemberInfo, PublishedAttributes } from "./membership/memberInfo.ts";
 import type { MemberPorts } from "./ports.ts";
-import type { RowFetches } from "./rowFetches.ts";
+import type { RowFetches } from "./reads/rowFetches.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { MemberSettings } from "./settings.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";

@@ -1,7 +1,7 @@
 // The counters of a member. They are plain numbers, so that no operation allocates anything for them.
 
 import type { MemberId } from "../base/brand.ts";
-import { exponentialBounds, Histogram } from "../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../base/collections/histogram.ts";
 import type { Log } from "../base/ports.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import { ApplyCounters } from "../state/apply/applyCounters.ts";

@@ -1,11 +1,11 @@
 // The values of a member from which its metrics are written.
 
 import type { MemberId } from "../base/brand.ts";
-import type { MemoryBudget } from "../base/memoryBudget.ts";
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import type { MemoryBudget } from "../base/memory/memoryBudget.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/originRecords/historyId.ts";
-import type { Rows } from "../state/mvcc/rows.ts";
+import type { Rows } from "../state/mvcc/rows/rows.ts";
 import type { HistoryDifference } from "./agreement/divergence.ts";
 import type { StateComparison } from "./agreement/stateChecks.ts";
 import type { Components } from "./components.ts";

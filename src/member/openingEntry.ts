@@ -2,8 +2,8 @@
 // a restore. Raft appends it before every proposal of the term.
 
 import type { Term } from "../base/brand.ts";
-import { isPlausibleTime } from "../base/plausibleTime.ts";
-import { formatUtc } from "../base/pointInTime.ts";
+import { isPlausibleTime } from "../base/time/plausibleTime.ts";
+import { formatUtc } from "../base/time/pointInTime.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
 import { initialHistoryId } from "../state/apply/originRecords/historyId.ts";

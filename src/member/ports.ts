@@ -1,7 +1,7 @@
 // What a member needs from its owner, and what it reports to it.
 
 import type { LeaseId } from "../base/brand.ts";
-import type { MemoryAccounts } from "../base/memoryAccounts.ts";
+import type { MemoryAccounts } from "../base/memory/memoryAccounts.ts";
 import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";

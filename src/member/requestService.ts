@@ -3,7 +3,7 @@
 import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -16,6 +16,7 @@ import { configViewOf } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
+import { guarded, rejecting } from "./reads/stateReaders.ts";
 import type {
   Completion,
   ConfigView,
@@ -29,7 +30,6 @@ import type {
   TxnObserver,
 } from "./service.ts";
 import type { DownloadRequests } from "./snapshots/downloadRequests.ts";
-import { guarded, rejecting } from "./stateReaders.ts";
 import type { Watches } from "./watches.ts";
 import { rejectsWrite } from "./writeChecks.ts";
 

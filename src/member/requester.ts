@@ -1,5 +1,5 @@
 // Who sent a request, for the queues that are shared between clients.
-import type { Client, ClientKey } from "../base/fairQueue.ts";
+import type { Client, ClientKey } from "../base/collections/fairQueue.ts";
 
 /** The call that carries a client's request. */
 export interface ClientCall {

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
-import type { RowFetches } from "./rowFetches.ts";
+import type { RowFetches } from "./reads/rowFetches.ts";
 
 /** Time for all tasks in one turn. A step always makes some progress, even after it. */
 export const backgroundBudgetMs = 5;

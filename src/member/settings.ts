@@ -1,12 +1,12 @@
 // The settings of a member and their defaults. They are resolved once, before the member starts.
 
-import { type MemoryBudget, unlimitedMemory } from "../base/memoryBudget.ts";
-import type { MemoryLimits } from "../base/memoryLimits.ts";
+import { type MemoryBudget, unlimitedMemory } from "../base/memory/memoryBudget.ts";
+import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import { defaultRequestLimits, type RequestLimits } from "../base/requestLimits.ts";
 import { type Overrides, withDefaults } from "../base/withDefaults.ts";
-import type { ReadBounds } from "../state/apply/readBounds.ts";
 import { checkpointPeriodSec } from "../state/lease/checkpoint.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
+import type { ReadBounds } from "../state/read/readBounds.ts";
 import type { WatchHubOptions } from "../state/watch/hub.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "./events.ts";
 import type { WindowBounds } from "./turn/writeWindow.ts";

@@ -1,5 +1,5 @@
 // Remembers which clients were recently delayed or rejected because they sent too much.
-import type { ClientBacklog, ClientKey } from "../base/fairQueue.ts";
+import type { ClientBacklog, ClientKey } from "../base/collections/fairQueue.ts";
 import type { Clock } from "../base/ports.ts";
 import { ownRequests } from "./requester.ts";
 

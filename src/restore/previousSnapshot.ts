@@ -2,8 +2,8 @@
 // wrong cluster would otherwise overwrite the only copy of the data.
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
-import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { fixedBump } from "../state/apply/restoredState.ts";
+import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { BoltFileError } from "../storage/bolt/fileReader.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 

@@ -4,7 +4,7 @@ import { emptyBytes } from "../base/bytes.ts";
 import { decodeKeyValue } from "../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../protocol/proto/kv.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
-import { type EtcdChange, EtcdDatabase } from "../state/apply/etcdDatabase.ts";
+import { type EtcdChange, EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { BoltFileError } from "../storage/bolt/fileReader.ts";
 import { startsLikeBoltFile } from "../storage/bolt/page.ts";
 import { lockForReading } from "../storage/directory/dataDirLock.ts";

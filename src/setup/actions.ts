@@ -3,8 +3,8 @@
 // `init` adopts existing data only if its initial membership is this member's peer URL alone. In
 // the phases `creating` and `keysLost`, it creates new CAs.
 import path from "node:path";
-import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
+import { shellWord } from "../base/text/shellWord.ts";
 import { pkiName } from "../storage/directory/dataDir.ts";
 import type { Phase } from "./phase.ts";
 

@@ -11,7 +11,7 @@ import {
   mergeTrust,
   type TrustState,
 } from "../server/enrollment/trustState.ts";
-import { parseAddress } from "../server/host/address.ts";
+import { parseAddress } from "../server/host/listeners/address.ts";
 import type { CertificatePair } from "../server/tls/certificateFiles.ts";
 import { Coordination } from "./autojoin/coordination.ts";
 import { LocalMember } from "./localMember.ts";

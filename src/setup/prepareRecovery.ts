@@ -2,8 +2,8 @@
 
 import { rm, stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
+import { shellWord } from "../base/text/shellWord.ts";
 import { isSecured } from "../cluster/securedDirectory.ts";
 import { exitOnSignal } from "../cluster/shutdownSignals.ts";
 import { isIgnored, namesIn, nestedName } from "../storage/directory/dataDir.ts";

@@ -1,6 +1,6 @@
 // Virtual time: what is to happen, ordered by (time, number). Nothing else moves the clock.
 
-import { Violation } from "./violation.ts";
+import { Violation } from "./checkers/violation.ts";
 
 /** Maximum events at one instant. More indicate a livelock. */
 const instantStepsMax = 1_000_000;

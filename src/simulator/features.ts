@@ -2,8 +2,12 @@
 // that small data takes the paths of large data.
 
 import type { MemberId } from "../base/brand.ts";
-import { unlimitedMemory } from "../base/memoryBudget.ts";
-import { fullMemoryLimits, type MemoryLimits, memoryLimitsOf } from "../base/memoryLimits.ts";
+import { unlimitedMemory } from "../base/memory/memoryBudget.ts";
+import {
+  fullMemoryLimits,
+  type MemoryLimits,
+  memoryLimitsOf,
+} from "../base/memory/memoryLimits.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";

@@ -9,8 +9,8 @@ import type { PeerLink } from "../member/peer/link.ts";
 import { decodeRelayFrame } from "../member/peer/relayFrames.ts";
 import { describeMessage } from "../raft/describe.ts";
 import type { EventQueue } from "./eventQueue.ts";
+import type { Sites } from "./faults/sites.ts";
 import type { NetworkConfig } from "./seedConfig.ts";
-import type { Sites } from "./sites.ts";
 import type { Trace } from "./trace.ts";
 
 /** Frames in flight between two members; more are dropped, as a real link's backlog is bounded. */

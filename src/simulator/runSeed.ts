@@ -5,13 +5,13 @@ import { Prng } from "../base/prng.ts";
 import { checkAvailability } from "./checkers/availability.ts";
 import { checkLoneClient } from "./checkers/loneClient.ts";
 import { checkProgress } from "./checkers/progress.ts";
+import { checkRegisters } from "./checkers/registerCalls.ts";
+import { Violation } from "./checkers/violation.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
-import { checkRegisters } from "./registerCalls.ts";
 import { checkRestores } from "./restores/restores.ts";
 import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
-import { Violation } from "./violation.ts";
 
 export interface SeedOptions {
   readonly doubles?: Doubles;

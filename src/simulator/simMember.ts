@@ -18,18 +18,18 @@ import { internalCaller } from "../state/auth/access.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
-import type { CheckerSet } from "./checkerSet.ts";
 import { checkBuiltIndex } from "./checkers/builtIndex.ts";
+import type { CheckerSet } from "./checkers/checkerSet.ts";
+import { check, Violation } from "./checkers/violation.ts";
 import { Coverage } from "./coverage.ts";
-import type { SimDisk } from "./disk.ts";
 import type { EventOwner } from "./eventQueue.ts";
+import { CrashSignal } from "./faults/sites.ts";
 import { isArbiterIn, maintenanceOf, memoryOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { SeedConfig } from "./seedConfig.ts";
-import { backendWith } from "./simBackend.ts";
 import { SimClock } from "./simClock.ts";
-import { CrashSignal } from "./sites.ts";
-import { check, Violation } from "./violation.ts";
+import type { SimDisk } from "./storage/disk.ts";
+import { backendWith } from "./storage/simBackend.ts";
 import type { World } from "./world.ts";
 
 /** Often enough for a run of seconds. */

@@ -4,8 +4,8 @@ import { unreachable } from "../base/assert.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventQueue } from "./eventQueue.ts";
+import type { Sites } from "./faults/sites.ts";
 import type { SeedConfig } from "./seedConfig.ts";
-import type { Sites } from "./sites.ts";
 import type { Trace } from "./trace.ts";
 
 export interface World {

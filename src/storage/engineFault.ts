@@ -1,5 +1,5 @@
 // Failures of a store, and stores with wrong content. The member must stop.
-import { sizeText } from "../base/sizeText.ts";
+import { sizeText } from "../base/text/sizeText.ts";
 import type { Table } from "./engine.ts";
 import { tableNames } from "./tables.ts";
 

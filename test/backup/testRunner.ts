@@ -9,7 +9,7 @@ import type { BackupSettings } from "../../src/backup/recording.ts";
 import { type BackupOptions, BackupRunner, type BackupStatus } from "../../src/backup/runner.ts";
 import { openChannel } from "../../src/client/connect.ts";
 import type { Channel } from "../../src/client/connection/channel.ts";
-import { parsed } from "../../src/client/results.ts";
+import { parsed } from "../../src/client/kv/results.ts";
 import { encodeHeaderIds } from "../../src/protocol/proto/encodeResponses.ts";
 import { historyIdPath, historyIdResponse } from "../../src/protocol/proto/historyCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";

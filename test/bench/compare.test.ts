@@ -21,8 +21,8 @@ import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { warningsOf } from "../../bench/warnings.ts";
-import { metricValues } from "../../src/cli/metricValues.ts";
-import { perfLines } from "../../src/cli/perfVerdict.ts";
+import { perfLines } from "../../src/cli/commands/check/perfVerdict.ts";
+import { metricValues } from "../../src/cli/metrics/metricValues.ts";
 import { projectRoot } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
 

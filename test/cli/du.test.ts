@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { usageLines } from "../../src/cli/usage/usageText.ts";
-import { usageRequest } from "../../src/client/usage.ts";
+import { usageRequest } from "../../src/client/kv/usage.ts";
 import { spaceAdvice } from "../../src/protocol/usage/advice.ts";
 import { emptyKeyCounts, UsageSummary } from "../../src/protocol/usage/summary.ts";
 import { type Client, Cluster, connect, type UsageResult } from "../../src/quorlet.ts";

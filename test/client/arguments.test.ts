@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
-import { rangeOf } from "../../src/client/requests.ts";
+import { rangeOf } from "../../src/client/kv/requests.ts";
 import { Client, compare, connect, type KeyRange, op } from "../../src/quorlet.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
 

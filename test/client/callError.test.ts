@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { EtcdError, errCompacted, errNoLeader, errTimeout } from "../../src/base/errors.ts";
 import type { CallError } from "../../src/client/callError.ts";
 import { Client } from "../../src/client/client.ts";
-import type { Bytes } from "../../src/client/requests.ts";
-import { compare, op } from "../../src/client/txn.ts";
+import type { Bytes } from "../../src/client/kv/requests.ts";
+import { compare, op } from "../../src/client/kv/txn.ts";
 import { turnsUntil } from "../support/turns.ts";
 import { silent, world } from "./fakeMember.ts";
 

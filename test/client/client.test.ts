@@ -5,8 +5,8 @@ import { LeaseId } from "../../src/base/brand.ts";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
 import { Client } from "../../src/client/client.ts";
 import type { CallOptions, Channel, ClientStream } from "../../src/client/connection/channel.ts";
-import { prefixEnd } from "../../src/client/requests.ts";
-import { compare, op } from "../../src/client/txn.ts";
+import { prefixEnd } from "../../src/client/kv/requests.ts";
+import { compare, op } from "../../src/client/kv/txn.ts";
 import { encodeMemberListResponse } from "../../src/protocol/proto/clusterCodec.ts";
 import {
   decodeCompactionRequest,

@@ -11,7 +11,7 @@ import type { KeyStore } from "../../src/client/concurrency/keyStore.ts";
 import type { Channel } from "../../src/client/connection/channel.ts";
 import { isPermanent } from "../../src/client/helpers/backgroundTask.ts";
 import { CleanupTimeout } from "../../src/client/helpers/cleanupTimeout.ts";
-import { type PageOptions, pagesOf } from "../../src/client/pages.ts";
+import { type PageOptions, pagesOf } from "../../src/client/kv/pages.ts";
 import { realTime } from "../../src/client/platform.ts";
 import { Client, Cluster, connect, EtcdError, json, op, StatusCode } from "../../src/quorlet.ts";
 import { turnsUntil } from "../support/turns.ts";

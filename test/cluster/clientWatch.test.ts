@@ -1,4 +1,4 @@
-// Watches of the typed client while members die and readers are slow. The rest is in test/client/watches.test.ts.
+// Watches of the typed client while members die and readers are slow. The rest is in test/client/watch/watches.test.ts.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -7,9 +7,9 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
 import type { Client } from "../../src/client/client.ts";
-import { compare, op } from "../../src/client/txn.ts";
-import type { Watch } from "../../src/client/watch.ts";
-import type { WatchEvent } from "../../src/client/watchEvent.ts";
+import { compare, op } from "../../src/client/kv/txn.ts";
+import type { Watch } from "../../src/client/watch/watch.ts";
+import type { WatchEvent } from "../../src/client/watch/watchEvent.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { projectRoot } from "../support/paths.ts";
 import { stableTiming as timing } from "../support/timing.ts";

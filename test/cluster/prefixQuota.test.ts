@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { op } from "../../src/client/txn.ts";
+import { op } from "../../src/client/kv/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 
 test("a prefix that mixes lasting and rewritten keys causes no NOSPACE after compactions", async () => {

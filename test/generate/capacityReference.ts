@@ -1,5 +1,9 @@
 // The page with the limits that a member derives from its memory budget.
-import { type MemoryLimits, memoryLimitsOf, noMemoryUse } from "../../src/base/memoryLimits.ts";
+import {
+  type MemoryLimits,
+  memoryLimitsOf,
+  noMemoryUse,
+} from "../../src/base/memory/memoryLimits.ts";
 import { defaultRequestLimits, largeMessagesBytes } from "../../src/base/requestLimits.ts";
 
 const mib = 2 ** 20;

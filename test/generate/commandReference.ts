@@ -1,7 +1,8 @@
 // Generates the manual's list of commands from the tree that `--help` also uses.
+
+import { commandDetails, type Detail } from "../../src/cli/catalog/commandDetails.ts";
+import { treeOf } from "../../src/cli/catalog/commandTree.ts";
 import type { CommandRow } from "../../src/cli/command.ts";
-import { commandDetails, type Detail } from "../../src/cli/commandDetails.ts";
-import { treeOf } from "../../src/cli/commandTree.ts";
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import { blocks, code, codeList, flagTable, plain, table } from "./markdown.ts";
 

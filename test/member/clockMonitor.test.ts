@@ -8,7 +8,7 @@ import { encodeLeaseGrantRequest } from "../../src/protocol/proto/leaseCodec.ts"
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { followerOf } from "./changeSupport.ts";
+import { followerOf } from "./membership/changeSupport.ts";
 import { kindOf, propose, put, watchAll } from "./support.ts";
 
 const startMs = Date.UTC(2027, 0);

@@ -13,7 +13,7 @@ import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvc
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { followerOf, started } from "./changeSupport.ts";
+import { followerOf, started } from "./membership/changeSupport.ts";
 import { assertEqualStates, kindOf, propose, put, watchAll } from "./support.ts";
 
 const nowMs = Date.UTC(2027, 0);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { addLearner, addVoter, change, listOf, memberId, put } from "./changeSupport.ts";
+import { addLearner, addVoter, change, listOf, memberId, put } from "./membership/changeSupport.ts";
 
 const stepCount = 40;
 

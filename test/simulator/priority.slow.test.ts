@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { scenarios } from "../../src/simulator/faults/scenarios.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
-import { scenarios } from "../../src/simulator/scenarios.ts";
 import { drawConfig } from "../../src/simulator/seedConfig.ts";
-import { memberId, started, transfer } from "../member/changeSupport.ts";
+import { memberId, started, transfer } from "../member/membership/changeSupport.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { checkRegister, type RegisterCall } from "../../src/simulator/checkers/registers.ts";
-import type { Operation } from "../../src/simulator/operation.ts";
-import { Violation } from "../../src/simulator/violation.ts";
+import { Violation } from "../../src/simulator/checkers/violation.ts";
+import type { Operation } from "../../src/simulator/clients/operation.ts";
 
 const never = Number.POSITIVE_INFINITY;
 

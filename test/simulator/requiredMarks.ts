@@ -2,8 +2,8 @@
 // marks and every fault and crash point must also occur.
 
 import { activities, pairsOf } from "../../src/simulator/coverage.ts";
+import { crashSites } from "../../src/simulator/faults/sites.ts";
 import { faultKinds, scenarioNames } from "../../src/simulator/seedConfig.ts";
-import { crashSites } from "../../src/simulator/sites.ts";
 
 /** Marks that a standard run must reach. */
 export const coverageMarks: readonly string[] = [

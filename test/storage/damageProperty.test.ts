@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";

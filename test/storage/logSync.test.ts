@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
 import { DiskCounters } from "../../src/server/metrics/diskCounters.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { syncWaitersMax } from "../../src/storage/wal/logFile.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex, MemberId, noMember, Term } from "../../src/base/brand.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { batchHeadBytes, RecordBuilder, recordHeadBytes } from "../../src/storage/wal/record.ts";

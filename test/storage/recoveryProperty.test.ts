@@ -5,7 +5,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { LogIndex } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
 import { contentsOf, entries, hardState, membership, options } from "./logFixture.ts";

@@ -7,7 +7,7 @@ import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { encodeChange, type MembershipChange } from "../../src/raft/membership.ts";
 import { EntryKind } from "../../src/raft/types.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
 import { entries, entry, hardState, never, options } from "./logFixture.ts";

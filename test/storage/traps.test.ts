@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import { isPermanent } from "../../src/server/host/permanent.ts";
-import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
+import { FaultyDisk, sector } from "../../src/simulator/storage/faultyDisk.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";

@@ -1,7 +1,7 @@
 // The views of keys, watches, leases, locks and users in a real browser.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { op } from "../../src/client/txn.ts";
+import { op } from "../../src/client/kv/txn.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { retryTransient } from "../support/turns.ts";

@@ -2,7 +2,7 @@
 import { STATUS_CODES } from "node:http";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import { errorMessage } from "../../base/builtins.ts";
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import type { DestinationFault } from "./destination.ts";
 
 /** Codes of S3 and of compatible services that the SDK does not retry. */

@@ -32,7 +32,7 @@ import {
 import { namingScratchDirectory } from "../../backup/snapshots.ts";
 import { verifyBackup } from "../../backup/verify.ts";
 import { timeText, WallClock } from "../../backup/wallClock.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
@@ -40,7 +40,7 @@ import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
-import { parseTimeFlag } from "../timeFlag.ts";
+import { parseTimeFlag } from "../input/timeFlag.ts";
 import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
 

@@ -1,8 +1,8 @@
 // The commands config list, get, set and unset: the settings that a cluster replicates.
 import { isRangeError } from "../../base/builtins.ts";
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { toSetting } from "../../client/config.ts";
-import { parsed } from "../../client/results.ts";
+import { parsed } from "../../client/kv/results.ts";
 import { normalizeSetting, requireSetting } from "../../protocol/config/settings.ts";
 import {
   configPaths,

@@ -1,16 +1,16 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
 
-import { durationText } from "../../base/duration.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
-import { sizeText } from "../../base/sizeText.ts";
-import { alarmName, callMethod, headerOf, type MethodResult } from "../callMethod.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { durationText } from "../../base/time/duration.ts";
 import { command } from "../command.ts";
-import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
+import { alarmName, callMethod, headerOf, type MethodResult } from "../connection/callMethod.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { clusterFlag, endpointsOf } from "../connection/eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId } from "../goText.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
+import { hexId } from "../output/goText.ts";
 
 interface Health {
   readonly endpoint: string;

@@ -6,9 +6,9 @@ import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
-import { settingsOf } from "../clusterSettings.ts";
 import { type Call, type Command, command } from "../command.ts";
-import { parseEndpoint } from "../endpoints.ts";
+import { settingsOf } from "../connection/clusterSettings.ts";
+import { parseEndpoint } from "../connection/endpoints.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 

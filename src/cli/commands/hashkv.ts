@@ -2,7 +2,7 @@
 // responses of an etcd. It leaves out what a compaction removes, whether that has happened yet or not.
 import { crc32c } from "../../base/crc.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
-import type { EtcdChange, EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
+import type { EtcdChange, EtcdDatabase } from "../../state/etcdFormat/etcdDatabase.ts";
 import { command } from "../command.ts";
 import { Failure, onlyArgument } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";

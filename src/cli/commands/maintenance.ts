@@ -1,16 +1,16 @@
 // The commands alarm list and disarm, defrag and move-leader.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { callMethod, headerOf } from "../callMethod.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Command, command } from "../command.ts";
-import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
+import { callMethod, headerOf } from "../connection/callMethod.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { clusterFlag, endpointsOf } from "../connection/eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId } from "../goText.ts";
-import { resolveMember } from "../memberArgument.ts";
-import { callWithProgress } from "../operations.ts";
+import { resolveMember } from "../input/memberArgument.ts";
+import { callWithProgress } from "../metrics/operations.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
+import { hexId } from "../output/goText.ts";
 
 const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"];
 const AlarmAction = { get: 0, deactivate: 2 } as const;

@@ -1,7 +1,7 @@
 // defrag --data-dir: gives the free pages of a stopped member back to the disk.
 
 import { isError } from "../../base/builtins.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import { defragmentDataDir } from "../../restore/defragment.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";

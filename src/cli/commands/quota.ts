@@ -1,7 +1,7 @@
 // The commands quota list, set and remove: the limits of prefixes.
 import { toLatin1 } from "../../base/bytes.ts";
 import { limitsOf, toQuota } from "../../client/config.ts";
-import { parsed } from "../../client/results.ts";
+import { parsed } from "../../client/kv/results.ts";
 import {
   type QuotaRequest,
   quotaPaths,
@@ -9,11 +9,11 @@ import {
   quotaResponse,
 } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { bytesOf } from "../byteStrings.ts";
 import { callConfig, listQuotas, type QuotaList } from "../clusterConfig.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
+import { bytesOf } from "../input/byteStrings.ts";
 import { nameText, quotaLines, quotaTable } from "../usage/usageText.ts";
 import { checked, warn } from "./config.ts";
 

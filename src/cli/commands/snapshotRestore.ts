@@ -13,7 +13,7 @@ import { EngineFault } from "../../storage/engineFault.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
-import { quoted } from "../goText.ts";
+import { quoted } from "../output/goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";

@@ -10,13 +10,13 @@ import {
   type LoadRequest,
   mergeLoad,
 } from "../../server/inspect/loadReport.ts";
-import { alarmName, callMethod } from "../callMethod.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
-import { endpointsOf } from "../eachEndpoint.ts";
+import { alarmName, callMethod } from "../connection/callMethod.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { endpointsOf } from "../connection/eachEndpoint.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
-import { hexId } from "../goText.ts";
+import { hexId } from "../output/goText.ts";
 import { HotPrefixes } from "../top/hotPrefixes.ts";
 import { jsonLine } from "../top/json.ts";
 import { loadLines, type Size, sortedLoad } from "../top/loadScreen.ts";

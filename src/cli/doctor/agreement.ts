@@ -1,12 +1,12 @@
 // Reports members whose history or state differs, from the comparisons that the members make themselves.
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import {
   differenceSentences,
   type PeerDifference,
   runbookText,
   uncomparedReasons,
 } from "../../protocol/agreementText.ts";
-import type { CommandText } from "../printedCommand.ts";
+import type { CommandText } from "../output/printedCommand.ts";
 import type { Problem } from "./comparison.ts";
 import type { Agreement, MemberState } from "./memberState.ts";
 

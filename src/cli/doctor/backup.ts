@@ -1,7 +1,7 @@
 // Finds out whether `backup run` is watching any member.
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { inspectPath, type WatcherList } from "../../server/inspect/protocol.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { isDrill } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";

@@ -2,7 +2,7 @@
 
 import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
-import type { CommandText } from "../printedCommand.ts";
+import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";

@@ -1,6 +1,6 @@
 // Reports a disk that is nearly full.
-import { sizeText } from "../../base/sizeText.ts";
-import type { MetricValues } from "../metricValues.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import type { MetricValues } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
 import type { DiskState, MemberState } from "./memberState.ts";
 

@@ -3,7 +3,7 @@
 import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { timerMsMax } from "../../client/numbers.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { ExitCode, Failure } from "../failure.ts";
 
 /** Checks that could not be made. */

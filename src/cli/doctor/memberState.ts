@@ -2,8 +2,8 @@
 
 import type { PeerDifference } from "../../protocol/agreementText.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
-import type { OperationState } from "../operations.ts";
-import type { SlowedClient } from "../slowedClients.ts";
+import type { OperationState } from "../metrics/operations.ts";
+import type { SlowedClient } from "../metrics/slowedClients.ts";
 
 export const linkStates = ["direct", "relayed", "down"] as const;
 export const writeObstacles = [

@@ -1,11 +1,11 @@
 // Reports the memory budgets of the members, an index that is about to outgrow one, a flood of leases, and
 // clients that wait for memory.
 
-import { escapeControls } from "../../base/controlCharacters.ts";
 import { reasonIndexFull } from "../../base/errors.ts";
-import { sizeText } from "../../base/sizeText.ts";
-import { labelValue, type MetricValues } from "../metricValues.ts";
-import type { CommandText } from "../printedCommand.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
+import type { CommandText } from "../output/printedCommand.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState, MemoryState } from "./memberState.ts";
 

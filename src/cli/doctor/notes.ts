@@ -1,8 +1,8 @@
 // Finds what an operator should know although the cluster works: a drill, an arbiter, slowed clients, and default
 // settings that will fill the disk unless an application compacts.
-import { escapeControls } from "../../base/controlCharacters.ts";
-import type { CommandText } from "../printedCommand.ts";
-import { slowedText } from "../slowedClients.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { slowedText } from "../metrics/slowedClients.ts";
+import type { CommandText } from "../output/printedCommand.ts";
 import { acceptsEntries, isDrill } from "./diagnosis.ts";
 import type { MemberState } from "./memberState.ts";
 

@@ -1,8 +1,8 @@
 // Reads a member's /metrics and /readyz. A proxy may cut a page short or replace it, and missing
 // values would look like a healthy member, so such a page counts as not read.
-import type { ClusterConnection } from "../clusterConnection.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import type { Page } from "../connection/page.ts";
 import { Failure } from "../failure.ts";
-import type { Page } from "../page.ts";
 import type { Skipped } from "./inquiry.ts";
 
 export interface Pages {

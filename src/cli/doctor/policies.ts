@@ -1,8 +1,9 @@
 // Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly full,
 // and a retention that the store cannot hold. Without the role root, only readable quotas are checked.
-import { escapeControls } from "../../base/controlCharacters.ts";
-import { durationText } from "../../base/duration.ts";
+
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { durationText } from "../../base/time/duration.ts";
 import { settingTable } from "../../protocol/config/settings.ts";
 import { retention } from "../../protocol/config/values.ts";
 import { isShareOfKeys, quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
@@ -14,9 +15,9 @@ import {
   overridesText,
   type QuotaList,
 } from "../clusterConfig.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
-import type { CommandText } from "../printedCommand.ts";
+import type { CommandText } from "../output/printedCommand.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";

@@ -1,7 +1,7 @@
 // Formats a diagnosis for a terminal of 80 columns.
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { wrap } from "../flags/helpLayout.ts";
-import { operationText } from "../operations.ts";
+import { operationText } from "../metrics/operations.ts";
 import { alignedLines } from "../output/columns.ts";
 import type { Problem } from "./comparison.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";

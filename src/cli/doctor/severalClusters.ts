@@ -1,7 +1,7 @@
 // The report for endpoints that lead to several clusters. It omits all other problems, because their
 // remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
 
-import { escapeControls } from "../../base/controlCharacters.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { idsText } from "../../setup/clusterIds.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";

@@ -1,7 +1,7 @@
 // Asks the member with the fullest store what fills it.
 
-import { sizeText } from "../../base/sizeText.ts";
-import { encodeUsage, reportIn } from "../../client/usage.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { encodeUsage, reportIn } from "../../client/kv/usage.ts";
 import {
   adviceRequest,
   nearlyFullShare,

@@ -1,6 +1,7 @@
 // `doctor --data-dir` for a member that is not running: its state, and the remedy for its phase.
-import { escapeControls } from "../../base/controlCharacters.ts";
+
 import { StartError } from "../../base/startError.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { type Phase, phaseDescriptions } from "../../setup/phase.ts";
 import {
   readStoppedDirectory,

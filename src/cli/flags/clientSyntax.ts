@@ -1,8 +1,8 @@
 // Parses flags by etcdctl's rules: they may appear anywhere, and `--` ends them.
 import { errorMessage } from "../../base/builtins.ts";
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import { Failure } from "../failure.ts";
-import { parseInt64, quoted } from "../goText.ts";
+import { parseInt64, quoted } from "../output/goText.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
 import { repeatedFlagWarning } from "./repeated.ts";

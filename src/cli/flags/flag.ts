@@ -1,5 +1,5 @@
 // The definition of a flag, from which parsing, help, completion and the reference page derive.
-import { editDistance } from "../../base/editDistance.ts";
+import { editDistance } from "../../base/text/editDistance.ts";
 
 export interface Flag {
   /** A `bool` needs no value. A `list` is comma-separated. */

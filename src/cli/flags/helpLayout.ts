@@ -1,6 +1,6 @@
 // Lays out help text for a terminal of 80 columns.
 
-import { maxOf } from "../../base/extremes.ts";
+import { maxOf } from "../../base/collections/extremes.ts";
 import type { FlagTable } from "./flag.ts";
 
 const columns = 80;

@@ -1,5 +1,5 @@
 // Parses the values of settings: Go's numbers and bools, and YAML's spellings of them.
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import type { ServerFlag } from "./serverFlag.ts";
 
 const switches: Readonly<Record<string, boolean>> = {

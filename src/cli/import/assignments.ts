@@ -1,8 +1,8 @@
 // Parses .env and Java properties files. What other tools would skip or change without notice is
 // rejected or reported here.
 import type { Pair } from "dot-properties";
+import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { loadProperties } from "../../server/libraries.ts";
 import { lineAt, located, type ParsedFile } from "./textFile.ts";
 

@@ -2,8 +2,8 @@
 // every value. A syntax tree takes 40 times the size of its text, so the entries are taken from the
 // parser in batches.
 import type { CST, Scalar } from "yaml";
+import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { bufferedMiBMax, lineAt, located } from "./textFile.ts";
 

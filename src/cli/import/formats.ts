@@ -1,7 +1,7 @@
 // Recognizes and parses the file formats that can be imported.
 
+import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { parseEnv, parseProperties } from "./assignments.ts";
 import { mapPairs } from "./flatMap.ts";
 import type { FormatName } from "./formatNames.ts";

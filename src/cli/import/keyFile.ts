@@ -1,18 +1,18 @@
 // Validates a whole file of keys, and then writes them.
 
 import { emptyBytes, equalBytes, joinBytes } from "../../base/bytes.ts";
-import { escapeControls } from "../../base/controlCharacters.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import type { Client } from "../../client/client.ts";
-import { quoteKey } from "../../client/requests.ts";
+import { quoteKey } from "../../client/kv/requests.ts";
 import {
   type FilePair,
   type ImportCounts,
   importPairs,
   leasedWarning,
   withoutLeased,
-} from "../../client/transfer.ts";
-import { compare, op } from "../../client/txn.ts";
+} from "../../client/kv/transfer.ts";
+import { compare, op } from "../../client/kv/txn.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import type { CommandIo } from "../environment.ts";
 import { ExitCode, Failure } from "../failure.ts";

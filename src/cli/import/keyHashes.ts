@@ -1,7 +1,7 @@
 // Finds duplicate keys with eight bytes per key. A Set of the keys would need ten times as much, and
 // holds at most 16 million.
 import { toLatin1 } from "../../base/bytes.ts";
-import type { FilePair } from "../../client/transfer.ts";
+import type { FilePair } from "../../client/kv/transfer.ts";
 
 export class KeyHashes {
   #hashes = new Float64Array(1_024);

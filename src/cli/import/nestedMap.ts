@@ -1,7 +1,7 @@
 // Parses nested YAML or JSON. The path of each value, joined with slashes, becomes its key.
 import type { Alias, Document, Node, YAMLMap } from "yaml";
+import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { checkJsonScalar, multipleDocuments, yamlErrorAt } from "./flatMap.ts";
 import { bufferedMiBMax, lineAt, located, type ParsedFile } from "./textFile.ts";

@@ -2,9 +2,9 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { type FilePair, groupsOf, type ImportCounts } from "../../client/transfer.ts";
+import { type FilePair, groupsOf, type ImportCounts } from "../../client/kv/transfer.ts";
 import type { CommandIo } from "../environment.ts";
-import { quoted } from "../goText.ts";
+import { quoted } from "../output/goText.ts";
 import { shownValue } from "../output/shownValue.ts";
 
 /** Prints one line for each key, in the order of the file. Yields the counts so far. */

@@ -1,7 +1,7 @@
 // Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
-import type { FilePair } from "../../client/transfer.ts";
+import type { FilePair } from "../../client/kv/transfer.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
 import { unpackingAdvice } from "./packaging.ts";
 

@@ -1,5 +1,5 @@
 // Fits text into the columns of a terminal.
-import { maxOf } from "../../base/extremes.ts";
+import { maxOf } from "../../base/collections/extremes.ts";
 
 /**
  * Aligns the cells of a table, with two spaces between them.

@@ -2,7 +2,7 @@
 
 import { isUint8Array } from "../../base/builtins.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
-import { quoted } from "../goText.ts";
+import { quoted } from "./goText.ts";
 
 export type FieldValue = bigint | number | boolean | string | Uint8Array;
 

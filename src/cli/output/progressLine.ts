@@ -1,7 +1,7 @@
 // Shows the progress of a long command in one line, only in a terminal.
 
-import { percentText, remainingMsOf } from "../../base/remainingTime.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { percentText, remainingMsOf } from "../../base/time/remainingTime.ts";
 import type { CommandIo } from "../environment.ts";
 
 const everyMs = 200;

@@ -1,9 +1,9 @@
 // The permissions of a role, as printed by `role get` and `user get --detail`.
 
 import { equalBytes } from "../../base/bytes.ts";
-import { prefixEnd } from "../../client/requests.ts";
-import { stringOf } from "../byteStrings.ts";
-import { headerOf, type MethodResult } from "../callMethod.ts";
+import { prefixEnd } from "../../client/kv/requests.ts";
+import { headerOf, type MethodResult } from "../connection/callMethod.ts";
+import { stringOf } from "../input/byteStrings.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "./fieldLines.ts";
 import type { Report } from "./report.ts";

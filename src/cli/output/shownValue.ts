@@ -1,5 +1,5 @@
 // Formats a value for a list of changes.
-import { quoted } from "../goText.ts";
+import { quoted } from "./goText.ts";
 
 /** Longer values are cut. */
 const shownBytesMax = 60;

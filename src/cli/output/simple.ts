@@ -1,7 +1,7 @@
 // The format "simple": lines for people and scripts.
 
 import { joinBytes } from "../../base/bytes.ts";
-import { bytesOf } from "../byteStrings.ts";
+import { bytesOf } from "../input/byteStrings.ts";
 import type { Report } from "./report.ts";
 
 const lineEnd = bytesOf("\n");

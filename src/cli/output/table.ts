@@ -1,6 +1,6 @@
 // The format "table", drawn in ASCII as by the official etcdctl 3.5, or with boxes as by Debian's.
 
-import { maxOf } from "../../base/extremes.ts";
+import { maxOf } from "../../base/collections/extremes.ts";
 import { Failure } from "../failure.ts";
 import type { Report } from "./report.ts";
 

@@ -1,7 +1,7 @@
 // Settings for logging in: the cost of hashing a password, and the kind of tokens.
 
-import { parseDuration } from "../../base/duration.ts";
 import { type JwtMethod, jwtMethods } from "../../base/jwtMethods.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";

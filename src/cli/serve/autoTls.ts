@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import path from "node:path";
 import type { SoloOptions } from "../../cluster/solo.ts";
-import type { Address } from "../../server/host/address.ts";
+import type { Address } from "../../server/host/listeners/address.ts";
 import type { CertificatePair } from "../../server/tls/certificateFiles.ts";
 import { makeCertificate } from "../../server/tls/selfSigned.ts";
 import type { AutoTls } from "../../server/tls/tlsAcceptor.ts";

@@ -1,7 +1,7 @@
 // etcd's flags for clients: addresses, TLS, origins and host names.
 import { canReusePort } from "../../base/system.ts";
-import type { Address } from "../../server/host/address.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
+import type { Address } from "../../server/host/listeners/address.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { corsOf } from "./sharedOptions.ts";

@@ -1,7 +1,8 @@
 // The flags that the commands with the server's syntax accept.
+
+import { serverCommands } from "../catalog/serverCommands.ts";
 import type { CommandRow, CommandTable } from "../command.ts";
 import type { ServerFlagTable } from "../flags/serverFlag.ts";
-import { serverCommands } from "../serverCommands.ts";
 import { devFlags, serverFlags } from "./flags.ts";
 
 const baseTables = { server: serverFlags, dev: devFlags };

@@ -1,7 +1,7 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
 import type { YAMLError } from "yaml";
 import { fileErrorReason } from "../../base/fileError.ts";
-import { decodeText } from "../../base/text.ts";
+import { decodeText } from "../../base/text/text.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { nearestFlag } from "../flags/flag.ts";
 import { resolveFlag } from "../flags/serverFlag.ts";

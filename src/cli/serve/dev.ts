@@ -1,9 +1,9 @@
 // Converts the flags of `quorlet dev` to the options of a cluster.
 
-import { parseDuration } from "../../base/duration.ts";
 import { isLoopback } from "../../base/loopback.ts";
-import type { ProxyOptions } from "../../cluster/clientProxies.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import type { ProxyOptions } from "../../cluster/faults/clientProxies.ts";
 import { parseLine, valuesByFlag } from "../flags/serverSyntax.ts";
 import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";

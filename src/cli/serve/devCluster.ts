@@ -1,10 +1,10 @@
 // Starts the cluster of `quorlet dev` with its seed data and its faults.
 import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
-import { runChaos } from "../../cluster/chaos.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
-import { requireLinks } from "../../cluster/faultOptions.ts";
+import { runChaos } from "../../cluster/faults/chaos.ts";
+import { requireLinks } from "../../cluster/faults/faultOptions.ts";
 import type { DevScenario } from "./dev.ts";
 
 type Print = (line: string) => void;

@@ -1,11 +1,11 @@
 // The help of the commands with the server's flag syntax.
 
+import { detailSections } from "../catalog/commandDetails.ts";
+import { commandList, groupHelp } from "../catalog/commandGroups.ts";
+import { serverCommands } from "../catalog/serverCommands.ts";
 import type { CommandRow, CommandTable } from "../command.ts";
-import { detailSections } from "../commandDetails.ts";
-import { commandList, groupHelp } from "../commandGroups.ts";
 import { flagSection, wrap } from "../flags/helpLayout.ts";
 import { splitOperands } from "../flags/serverSyntax.ts";
-import { serverCommands } from "../serverCommands.ts";
 import { flagsOfCommand } from "./commandFlags.ts";
 import { devFlags, memberAliasFlags, serverFlagGroups } from "./flags.ts";
 

@@ -1,6 +1,7 @@
 // etcd's --peer-… flags for TLS between members.
-import { addressText } from "../../server/host/address.ts";
+
 import type { MeshEndpoint } from "../../server/host/control.ts";
+import { addressText } from "../../server/host/listeners/address.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";

@@ -1,5 +1,5 @@
 // Prints the messages of the server commands.
-import { escapeControls, escapeLine } from "../../base/controlCharacters.ts";
+import { escapeControls, escapeLine } from "../../base/text/controlCharacters.ts";
 import { alignedLines } from "../output/columns.ts";
 
 export const table = (rows: readonly (readonly string[])[]): string =>

@@ -2,7 +2,7 @@
 // defaults. As in etcd, a configuration file replaces all other sources. An empty value counts as
 // missing.
 
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import type { Overrides } from "../../base/withDefaults.ts";
 import type { ServerSettings } from "../../server/host/settings.ts";
 import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";

@@ -1,9 +1,9 @@
 // Reads the flags that the server and `quorlet dev` share, so that they mean the same in both.
 
-import { parseDuration } from "../../base/duration.ts";
-import { configuredBytesMin } from "../../base/memoryBudget.ts";
+import { configuredBytesMin } from "../../base/memory/memoryBudget.ts";
 import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { LogLevel } from "../../base/system.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { AutoCompaction } from "../../member/settings.ts";
 import { ConfigError } from "./configError.ts";

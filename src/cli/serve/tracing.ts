@@ -1,6 +1,6 @@
 // Reads etcd's flags for distributed tracing.
 
-import { parseAddress } from "../../server/host/address.ts";
+import { parseAddress } from "../../server/host/listeners/address.ts";
 import type { TracingSettings } from "../../server/tracing/traceRecord.ts";
 import type { Settings } from "./settings.ts";
 

@@ -1,7 +1,7 @@
 // URLs in etcd's flags: a scheme and host:port. Advertised peer URLs may also have a path.
 
 import { withoutPath } from "../../server/api/peerUrls.ts";
-import { type Address, parseAddress } from "../../server/host/address.ts";
+import { type Address, parseAddress } from "../../server/host/listeners/address.ts";
 import { parseUnixUrl } from "../../server/transport/unixSocket.ts";
 import { ConfigError } from "./configError.ts";
 

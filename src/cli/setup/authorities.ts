@@ -1,8 +1,8 @@
 // `quorlet ca`: rotates the certificate authorities and reports the progress.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
 import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";
 import { Phase } from "../../server/enrollment/trustState.ts";

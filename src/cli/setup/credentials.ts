@@ -2,9 +2,9 @@
 
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { escapeControls } from "../../base/controlCharacters.ts";
-import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";

@@ -1,10 +1,10 @@
 // Derives the configuration of a member whose `init` or `join` stored only its URLs.
 
 import { X509Certificate } from "node:crypto";
-import { parseDuration } from "../../base/duration.ts";
-import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
-import type { Address } from "../../server/host/address.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
+import { parseDuration } from "../../base/time/duration.ts";
+import type { Address } from "../../server/host/listeners/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { httpsUrl, listenHost, localNames } from "../../setup/hostName.ts";
@@ -12,7 +12,7 @@ import { isHttpsUrl } from "../../setup/joinToken.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import type { MemberConfig } from "../../setup/setupRecord.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
-import { ownName } from "../printedCommand.ts";
+import { ownName } from "../output/printedCommand.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { setupCommands } from "./commandTable.ts";
 

@@ -10,7 +10,7 @@ import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
-import type { ClusterSettings } from "../clusterConnection.ts";
+import type { ClusterSettings } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
 

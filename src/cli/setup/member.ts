@@ -2,23 +2,23 @@
 
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
-import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
-import { parseAddress } from "../../server/host/address.ts";
+import { parseAddress } from "../../server/host/listeners/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/prepare.ts";
 import { prepareRecovery } from "../../setup/prepareRecovery.ts";
 import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
+import { findHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { ownName } from "../printedCommand.ts";
+import { ownName } from "../output/printedCommand.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
-import { findHostMember } from "../target.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import { withLocal } from "./remoteAccess.ts";

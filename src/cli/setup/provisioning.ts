@@ -1,13 +1,13 @@
 // The requests of `init --production` and `credentials --prefix`. Both do only what is missing, so
 // repeating an interrupted command completes it.
 import { utf8Bytes } from "../../base/bytes.ts";
-import { prefixEnd } from "../../client/requests.ts";
+import { prefixEnd } from "../../client/kv/requests.ts";
 import { normalizeSetting, requireSetting } from "../../protocol/config/settings.ts";
 import { configPaths, settingRequest } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { callMethod } from "../callMethod.ts";
 import { callConfig, listConfig } from "../clusterConfig.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
+import { callMethod } from "../connection/callMethod.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import type { Fields, Message } from "../message.ts";
 

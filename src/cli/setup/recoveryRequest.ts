@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { isRangeError } from "../../base/builtins.ts";
-import { parsePointInTime } from "../../base/pointInTime.ts";
+import { parsePointInTime } from "../../base/time/pointInTime.ts";
 import type { RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { Settings } from "../serve/settings.ts";

@@ -12,8 +12,8 @@ import {
 import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
 import { newPrivateKey, privateKeyText } from "../../server/tls/issue.ts";
 import { type Credentials, endpointsIn } from "../../setup/credentialFiles.ts";
-import { ClusterConnection, type ClusterSettings } from "../clusterConnection.ts";
-import { settingsOf } from "../clusterSettings.ts";
+import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
+import { settingsOf } from "../connection/clusterSettings.ts";
 import { Failure } from "../failure.ts";
 import { globalsOf } from "../globals.ts";
 import { StandardOutput } from "../output/standardOutput.ts";

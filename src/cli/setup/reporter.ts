@@ -1,6 +1,6 @@
 // Prints the messages of the module `setup`.
 
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import type { Reporter } from "../../setup/reporter.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 

@@ -1,8 +1,8 @@
 // `quorlet credentials list` and `quorlet credentials revoke`.
 import { errorCode, errorMessage } from "../../base/builtins.ts";
-import { escapeControls } from "../../base/controlCharacters.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { type CertificateRecord, isTrustState } from "../../server/enrollment/trustState.ts";
 import { LocalMember } from "../../setup/localMember.ts";

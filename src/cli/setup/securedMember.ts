@@ -8,7 +8,7 @@ import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
-import { addressText } from "../../server/host/address.ts";
+import { addressText } from "../../server/host/listeners/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { keysLost, unfinished } from "../../setup/actions.ts";
 import { localNames } from "../../setup/hostName.ts";

@@ -1,5 +1,5 @@
 // The flags of a member that a joining member should repeat.
-import { shellWord } from "../../base/shellWord.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { sharedSettings } from "../../server/metrics/doctorFamilies.ts";
 import type { Flags } from "../../setup/setupRecord.ts";

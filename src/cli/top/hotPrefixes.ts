@@ -2,7 +2,7 @@
 
 import { errorMessage } from "../../base/builtins.ts";
 import type { Client } from "../../client/client.ts";
-import { stringOf } from "../byteStrings.ts";
+import { stringOf } from "../input/byteStrings.ts";
 
 const shownMax = 10;
 /** Most prefixes counted between two reads. Further ones are counted together. */

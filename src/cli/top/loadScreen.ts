@@ -1,12 +1,12 @@
 // The lower part of the screen of `top`: clients, prefixes, slow requests and lagging watchers.
 
 import { fromLatin1 } from "../../base/bytes.ts";
-import { withPrefix } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
-import { quoted } from "../goText.ts";
 import { alignedLines, truncated } from "../output/columns.ts";
+import { quoted } from "../output/goText.ts";
 import type { Table } from "../output/report.ts";
 
 /** Most rows of a table, if the terminal has room for them. */

@@ -4,9 +4,9 @@ import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts";
 import { inspectPath } from "../../server/inspect/protocol.ts";
-import { callMethod, headerOf } from "../callMethod.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
-import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
+import { callMethod, headerOf } from "../connection/callMethod.ts";
+import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { type SlowedClient, slowedClientsOf } from "../metrics/slowedClients.ts";
 import { releaseOf, type Samples, samplesOf } from "./samples.ts";
 
 export interface MemberStatus {

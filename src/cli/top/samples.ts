@@ -1,5 +1,5 @@
 // The numbers on a member's page of metrics, and how they changed between two looks.
-import { type MetricValues, metricValues } from "../metricValues.ts";
+import { type MetricValues, metricValues } from "../metrics/metricValues.ts";
 
 export interface Samples {
   readonly atMs: number;

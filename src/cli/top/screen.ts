@@ -1,12 +1,12 @@
 // The screen of `top`: members, alarms and the load.
 
-import { durationText } from "../../base/duration.ts";
-import { maxOf } from "../../base/extremes.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { maxOf } from "../../base/collections/extremes.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { durationText } from "../../base/time/duration.ts";
 import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
-import { hexId, quoted } from "../goText.ts";
+import { slowedText } from "../metrics/slowedClients.ts";
 import { alignedLines } from "../output/columns.ts";
-import { slowedText } from "../slowedClients.ts";
+import { hexId, quoted } from "../output/goText.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
 import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";

@@ -4,8 +4,8 @@ import { equalBytes, fromLatin1, spanOf } from "../../base/bytes.ts";
 import type { UsageReport, UsageRequest } from "../../protocol/usage/report.ts";
 import { emptyKeyCounts, UsageSummary } from "../../protocol/usage/summary.ts";
 import type { SnapshotKeys } from "../../restore/snapshotKeys.ts";
-import { KeyTable } from "../../state/mvcc/keyTable.ts";
-import { sortByKey } from "../../state/mvcc/sortByKey.ts";
+import { KeyTable } from "../../state/mvcc/index/keyTable.ts";
+import { sortByKey } from "../../state/mvcc/index/sortByKey.ts";
 
 /** Places among the numbers of one key. */
 const Field = { liveBytes: 0, historyBytes: 1, revisions: 2 } as const;

@@ -1,8 +1,8 @@
 // Formats a usage report for a terminal.
 
 import { fromLatin1 } from "../../base/bytes.ts";
-import { maxOf } from "../../base/extremes.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { maxOf } from "../../base/collections/extremes.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import { size } from "../../protocol/config/values.ts";
 import { type QuotaStatus, quotaShare } from "../../protocol/proto/configCodec.ts";
 import {
@@ -12,8 +12,8 @@ import {
   type UsageReport,
   unlistedUsage,
 } from "../../protocol/usage/report.ts";
-import { quoted } from "../goText.ts";
 import { alignedLines, shortened } from "../output/columns.ts";
+import { quoted } from "../output/goText.ts";
 import type { Table } from "../output/report.ts";
 
 /** A name is not shortened below this, however narrow the terminal is. */

@@ -13,12 +13,12 @@ import {
 } from "../connection/retry.ts";
 import type { HelperStore } from "../helpers/helperStore.ts";
 import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leaderLoop.ts";
+import { type Bytes, toBytes } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { op } from "../kv/txn.ts";
 import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
-import { type Bytes, toBytes } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
-import { op } from "../txn.ts";
 import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
-import { CompactedError } from "../watchEvent.ts";
+import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { type LockOptions, lockOptions, withQueueEntry } from "./lock.ts";

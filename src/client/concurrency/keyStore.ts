@@ -1,9 +1,9 @@
 // The part of the client that locks and elections use.
 import type { CallOptions } from "../connection/channel.ts";
-import type { Bytes, DeleteOptions, KeyRange, RangeOptions } from "../requests.ts";
-import type { DeleteResult, KeyValue, RangeResult } from "../results.ts";
-import type { Txn } from "../txn.ts";
-import type { Watch, WatchOptions } from "../watch.ts";
+import type { Bytes, DeleteOptions, KeyRange, RangeOptions } from "../kv/requests.ts";
+import type { DeleteResult, KeyValue, RangeResult } from "../kv/results.ts";
+import type { Txn } from "../kv/txn.ts";
+import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { Lease, LeaseOptions } from "./lease.ts";
 
 export interface KeyStore {

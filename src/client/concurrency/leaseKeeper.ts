@@ -16,10 +16,10 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
 import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
+import { leaseIdOf } from "../kv/requests.ts";
+import { parsed, serializable } from "../kv/results.ts";
 import { timerMsMax, ttlSecOf } from "../numbers.ts";
 import { quietTimer, realTime, timer } from "../platform.ts";
-import { leaseIdOf } from "../requests.ts";
-import { parsed, serializable } from "../results.ts";
 import { unaryCall } from "../unaryCall.ts";
 import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
 

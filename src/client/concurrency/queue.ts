@@ -4,10 +4,10 @@
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import { retryTransient } from "../connection/retry.ts";
-import type { Bytes } from "../requests.ts";
-import { toBytes } from "../requests.ts";
-import type { RangeResult } from "../results.ts";
-import { CompactedError } from "../watchEvent.ts";
+import type { Bytes } from "../kv/requests.ts";
+import { toBytes } from "../kv/requests.ts";
+import type { RangeResult } from "../kv/results.ts";
+import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 

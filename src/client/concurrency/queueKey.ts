@@ -9,16 +9,16 @@
 // 3. A call that fails deletes only a key that this process created and no longer uses.
 // 4. A call whose key was written while it waited writes it again once it is the first.
 //
-// The members recognize these transactions by their form; see server/api/claim.ts.
+// The members recognize these transactions by their form; see server/api/locks/claim.ts.
 import { toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import { callTagMin, exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { CallError } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
-import type { Bytes } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
-import { compare, op } from "../txn.ts";
+import type { Bytes } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { compare, op } from "../kv/txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { predecessorOf, type QueueEntry } from "./queue.ts";

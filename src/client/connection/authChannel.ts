@@ -11,10 +11,10 @@ import {
 import { decodeToken, encodePairRequest } from "../../protocol/proto/authCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { explained } from "../callError.ts";
+import { parsed } from "../kv/results.ts";
 import { timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { realTime } from "../platform.ts";
-import { parsed } from "../results.ts";
 import { UserStream } from "./authStream.ts";
 import type {
   CallOptions,

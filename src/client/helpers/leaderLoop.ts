@@ -5,10 +5,10 @@ import { isClosed } from "../callError.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
+import { type Bytes, toBytes } from "../kv/requests.ts";
+import { op } from "../kv/txn.ts";
 import { ttlSecOf } from "../numbers.ts";
-import { type Bytes, toBytes } from "../requests.ts";
 import { anyOf, onAbort } from "../signals.ts";
-import { op } from "../txn.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,

@@ -2,14 +2,14 @@
 import { copyBytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, reasonTooManyWatchers, StatusCode } from "../../base/errors.ts";
 import { isCompacted, isTooLarge } from "../callError.ts";
-import type { Codec } from "../codec.ts";
+import type { Codec } from "../codecs/codec.ts";
 import { Backoff, isTransient, pause, type WaitOptions } from "../connection/retry.ts";
-import { snapshotOf } from "../follow.ts";
+import { type Bytes, toBytes } from "../kv/requests.ts";
 import { describe, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
-import { type Bytes, toBytes } from "../requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
-import { CompactedError, type WatchBatch } from "../watchEvent.ts";
+import { snapshotOf } from "../watch/follow.ts";
+import { CompactedError, type WatchBatch } from "../watch/watchEvent.ts";
 import {
   BackgroundTask,
   type HelperOptions,

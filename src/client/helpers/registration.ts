@@ -6,12 +6,12 @@ import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { isLeaseGone, reasonOf } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
+import { type Bytes, quoteKey, toBytes } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { compare, op } from "../kv/txn.ts";
 import { ttlSecOf } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
-import { type Bytes, quoteKey, toBytes } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
 import { anyOf } from "../signals.ts";
-import { compare, op } from "../txn.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,

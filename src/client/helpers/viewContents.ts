@@ -1,9 +1,9 @@
 // The decoded keys and values of a live view.
 import { fromLatin1, toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import type { Codec } from "../codec.ts";
-import { quoteKey } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
-import type { WatchEvent } from "../watchEvent.ts";
+import type { Codec } from "../codecs/codec.ts";
+import { quoteKey } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import type { WatchEvent } from "../watch/watchEvent.ts";
 
 export interface ViewChange<T> {
   /** The key without the view's prefix. */

@@ -1,13 +1,13 @@
 // The transaction of `client.modify`: it replaces the value of one key.
 import { noLease } from "../../base/brand.ts";
 import { toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import type { Codec } from "../codec.ts";
-import { warnIfConvertedTwice } from "../conversions.ts";
+import type { Codec } from "../codecs/codec.ts";
+import { warnIfConvertedTwice } from "../codecs/conversions.ts";
+import { checkRounding } from "../codecs/jsonFields.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
-import { checkRounding } from "../jsonFields.ts";
-import { type Bytes, quoteKey, toBytes } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
-import { checkTtl } from "../ttl.ts";
+import { type Bytes, quoteKey, toBytes } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { checkTtl } from "../kv/ttl.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { Turn } from "./keyTurns.ts";
 import { type TransactionOptions, transactionOptions } from "./runTransaction.ts";

@@ -15,11 +15,11 @@ import {
   withTimeout,
 } from "../connection/retry.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
+import { quoteKey } from "../kv/requests.ts";
+import type { TxnResult } from "../kv/results.ts";
+import { writeWithTtl } from "../kv/ttl.ts";
+import { checkCondition, op, type Txn } from "../kv/txn.ts";
 import { waitOptions } from "../options.ts";
-import { quoteKey } from "../requests.ts";
-import type { TxnResult } from "../results.ts";
-import { writeWithTtl } from "../ttl.ts";
-import { checkCondition, op, type Txn } from "../txn.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import { Transaction } from "./transaction.ts";
 

@@ -1,19 +1,19 @@
 // What the function of `client.transaction` receives. It reads at one revision, keeps the writes
 // until the commit, and collects the conditions under which its reads are still valid.
 import { copyBytes, toLatin1 } from "../../base/bytes.ts";
+import { contains } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { contains } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
+import { pageSizeDefault, pagesOf } from "../kv/pages.ts";
+import { type Bytes, type KeyRange, leaseIdOf, toBytes } from "../kv/requests.ts";
+import { KeyValue } from "../kv/results.ts";
+import { checkTtl } from "../kv/ttl.ts";
+import { compare } from "../kv/txn.ts";
 import { boundOf, integerOf } from "../numbers.ts";
 import { checkDeleteOptions, filterOptions } from "../options.ts";
-import { pageSizeDefault, pagesOf } from "../pages.ts";
 import { afterTurn } from "../platform.ts";
-import { type Bytes, type KeyRange, leaseIdOf, toBytes } from "../requests.ts";
-import { KeyValue } from "../results.ts";
-import { checkTtl } from "../ttl.ts";
-import { compare } from "../txn.ts";
 import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import { after, intervalOf, isSingleKey, rangeOfInterval, WriteSet } from "./writeSet.ts";
 

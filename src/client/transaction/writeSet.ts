@@ -1,12 +1,12 @@
 // The writes of a transaction that has not committed yet. Keys are Latin-1 text, which sorts in byte
 // order and can be the key of a map.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import { contains } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import { contains } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
-import { type KeyRange, rangeOf } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
-import { op } from "../txn.ts";
+import { type KeyRange, rangeOf } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { op } from "../kv/txn.ts";
 
 export const after = (key: string): string => `${key}\0`;
 

@@ -4,7 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { CallError } from "../../client/callError.ts";
 import type { Client } from "../../client/client.ts";
-import type { Bytes } from "../../client/requests.ts";
+import type { Bytes } from "../../client/kv/requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
 import { printLog } from "./clusterLog.ts";
 import { type Fault, fillQuota } from "./namedFaults.ts";

@@ -1,12 +1,12 @@
 // Named faults of a cluster. A test selects one by its name and need not know how it is caused.
 
 import type { Client } from "../../client/client.ts";
+import type { Bytes } from "../../client/kv/requests.ts";
+import { toBytes } from "../../client/kv/requests.ts";
 import { describe } from "../../client/numbers.ts";
-import type { Bytes } from "../../client/requests.ts";
-import { toBytes } from "../../client/requests.ts";
 import type { Cluster } from "../cluster.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
-import { requireLinks } from "../faultOptions.ts";
+import { requireLinks } from "../faults/faultOptions.ts";
 
 const faults = {
   /** The leader's thread crashes, and the others elect a new leader. */

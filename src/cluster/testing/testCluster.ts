@@ -5,14 +5,14 @@ import { randomUUID } from "node:crypto";
 import type { Client } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
+import { toBytes } from "../../client/kv/requests.ts";
 import { describe } from "../../client/numbers.ts";
-import { toBytes } from "../../client/requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
-import type { ProxyOptions } from "../clientProxies.ts";
-import type { ClientProxy } from "../clientProxy.ts";
 import { Cluster } from "../cluster.ts";
 import type { ClusterClock } from "../clusterClock.ts";
 import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
+import type { ProxyOptions } from "../faults/clientProxies.ts";
+import type { ClientProxy } from "../faults/clientProxy.ts";
 import { ClusterLog, type LogPart, logEndOf, printLog } from "./clusterLog.ts";
 import {
   type Fault,

@@ -1,6 +1,6 @@
 // Users of a test cluster, with their permissions.
 import type { Channel } from "../../client/connection/channel.ts";
-import { rangeOf } from "../../client/requests.ts";
+import { rangeOf } from "../../client/kv/requests.ts";
 import { PermissionKind } from "../../protocol/proto/auth.ts";
 import {
   encodePairRequest,

@@ -12,7 +12,7 @@ import {
   type UncomparedReason,
 } from "../../protocol/agreementText.ts";
 import { everyMember } from "../../raft/membership.ts";
-import { finished, mixInteger } from "../../state/mvcc/digest.ts";
+import { finished, mixInteger } from "../../state/mvcc/checksums/digest.ts";
 import type { MemberContext } from "../context.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
 import {

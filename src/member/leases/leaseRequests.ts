@@ -1,7 +1,7 @@
 // The member's interface for leases that api/ uses, except for the commands of the log.
 import type { LeaseId, Revision } from "../../base/brand.ts";
+import type { SortSteps } from "../../base/collections/sortSteps.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { SortSteps } from "../../base/sortSteps.ts";
 
 /** Receives the results of renewals, possibly within the call that requests them. */
 export interface RenewSink {

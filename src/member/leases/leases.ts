@@ -5,6 +5,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { LeaseId, type MemberId, noLease, noMember } from "../../base/brand.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
+import { SortSteps } from "../../base/collections/sortSteps.ts";
 import {
   type EtcdError,
   errLeaderChanged,
@@ -13,7 +14,6 @@ import {
   errTimeout,
   errTooManyRequests,
 } from "../../base/errors.ts";
-import { SortSteps } from "../../base/sortSteps.ts";
 import type { Lessor } from "../../state/lease/lessor.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";

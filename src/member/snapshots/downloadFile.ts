@@ -6,7 +6,7 @@
 // rows to another thread would cost more than it saves.
 
 import { assert } from "../../base/assert.ts";
-import { EtcdFile } from "../../state/apply/etcdFile.ts";
+import { EtcdFile } from "../../state/etcdFormat/etcdFile.ts";
 import { DbFileWriter, type FileShape, headPages } from "../../storage/bolt/dbFile.ts";
 import { pageBytes } from "../../storage/bolt/page.ts";
 import type { PinnedRows } from "../../storage/engine.ts";

@@ -1,7 +1,7 @@
 // Pinned rows that are fetched before they are read, while the store is cold.
 import { copyBytes } from "../../base/bytes.ts";
-import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
-import type { Rows } from "../../state/mvcc/rows.ts";
+import type { ReadAhead } from "../../state/mvcc/rows/readAhead.ts";
+import type { Rows } from "../../state/mvcc/rows/rows.ts";
 import { type PinnedRows, Table, type TableRow } from "../../storage/engine.ts";
 
 const lowestKey = Uint8Array.of(0);

@@ -1,6 +1,6 @@
 // Counts and durations of the snapshots that a member sends and receives, by peer.
 import type { MemberId } from "../../base/brand.ts";
-import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 
 const transferBoundsSec: readonly number[] = exponentialBounds(0.1, 2, 10);
 const pinBoundsSec: readonly number[] = exponentialBounds(0.01, 2, 17);

@@ -4,8 +4,8 @@
 //
 // These are estimates of one member. They cause warnings, and reject requests before they enter the log.
 import type { MemberId } from "../../base/brand.ts";
+import { minOf } from "../../base/collections/extremes.ts";
 import { errTooManyLeases } from "../../base/errors.ts";
-import { minOf } from "../../base/extremes.ts";
 import type { MemberContext } from "../context.ts";
 import { encodeIndexLimitFrame } from "../leadership/probeFrames.ts";
 import { supportsVersion2 } from "../peer/link.ts";

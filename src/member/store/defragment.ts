@@ -11,11 +11,11 @@
 // - After an incoming snapshot, the copy restarts.
 import { AssertionFailure } from "../../base/assert.ts";
 import { isError } from "../../base/builtins.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/errors.ts";
-import type { Histogram } from "../../base/histogram.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Task } from "../../base/task.ts";
-import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
+import type { ReadAhead } from "../../state/mvcc/rows/readAhead.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";

@@ -2,7 +2,7 @@
 // hashing.
 import { EtcdError, errStopped, errTooManyRequests } from "../../base/errors.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
-import type { HashKind, HashRun } from "../../state/mvcc/hash.ts";
+import type { HashKind, HashRun } from "../../state/mvcc/checksums/hash.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";

@@ -1,6 +1,6 @@
 // The progress of a long operation on the store, as the metrics report it.
 import type { MemberId } from "../../base/brand.ts";
-import type { Progress } from "../../base/remainingTime.ts";
+import type { Progress } from "../../base/time/remainingTime.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 
 export interface Operation extends Progress {

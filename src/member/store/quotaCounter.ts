@@ -6,9 +6,9 @@
 import type { EtcdError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { defaultReadBounds } from "../../state/apply/readBounds.ts";
 import { countQuota, type QuotaCount, quotaCounts } from "../../state/config/quotaCounts.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
+import { defaultReadBounds } from "../../state/read/readBounds.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 

@@ -11,9 +11,9 @@
 // cancelled, and crashes the process if its thread dies.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
-import { sizeText } from "../../base/sizeText.ts";
 import { started, type Task } from "../../base/task.ts";
-import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import type { ReadAhead } from "../../state/mvcc/rows/readAhead.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";

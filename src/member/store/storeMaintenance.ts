@@ -3,7 +3,7 @@
 import { errNoLeader } from "../../base/errors.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { Entry } from "../../raft/types.ts";
-import type { HashKind } from "../../state/mvcc/hash.ts";
+import type { HashKind } from "../../state/mvcc/checksums/hash.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";

@@ -1,5 +1,5 @@
 // Writes applied changes to the store in batches, one at a time, after the responses were sent.
-import type { Histogram } from "../../base/histogram.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engine.ts";
 

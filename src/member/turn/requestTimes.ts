@@ -1,11 +1,11 @@
 // Logs slow requests as etcd does, with the request, its duration and the size of the response.
 // Values are never logged, and the number of lines per second is limited.
 
-import { PacedLog } from "../../base/pacedLog.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import type { RequestCounters } from "../../state/apply/requestCounters.ts";
 import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
 import type { ReadTimes, RequestDetails } from "../service.ts";
+import { PacedLog } from "./pacedLog.ts";
 
 const message = "apply request took too long";
 

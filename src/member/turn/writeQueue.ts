@@ -6,9 +6,9 @@
 // left of the request timeout or the client's deadline. When it leaves the queue, the quota, the
 // disk space and the leader are checked again.
 
+import { type ClientBacklog, type ClientKey, FairQueue } from "../../base/collections/fairQueue.ts";
 import { type EtcdError, errCanceled, errTooManyRequests } from "../../base/errors.ts";
-import { type ClientBacklog, type ClientKey, FairQueue } from "../../base/fairQueue.ts";
-import type { MemoryLimits } from "../../base/memoryLimits.ts";
+import type { MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import { wouldTakeSpace } from "../../state/apply/alarms.ts";
 import type { CommandKind } from "../../state/apply/command.ts";
 import { clientOf } from "../requester.ts";

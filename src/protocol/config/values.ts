@@ -1,6 +1,6 @@
 // Sizes, counts and amounts of history, as people write them. Members store the text that `format`
 // returns, so every later release must parse it to the same value.
-import { parseDuration } from "../../base/duration.ts";
+import { parseDuration } from "../../base/time/duration.ts";
 
 export interface ValueType<T> {
   /** Completes "… must be". */

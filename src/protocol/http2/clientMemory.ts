@@ -1,6 +1,6 @@
 // The accounts that the client connections of all protocols share, for requests and for responses.
-import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
-import { SharedBudget } from "../../base/sharedBudget.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
+import { SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { CreditPool } from "./creditPool.ts";
 import { framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
 import type { Http2Limits } from "./limits.ts";

@@ -3,7 +3,7 @@
 
 import { hostOfAddress } from "../../base/addressOf.ts";
 import { uint32BeAt } from "../../base/integers.ts";
-import type { Account } from "../../base/sharedBudget.ts";
+import type { Account } from "../../base/memory/sharedBudget.ts";
 import { bytesPerCall, bytesPerStreamCall, reducedWindowBytes } from "./clientMemory.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import {

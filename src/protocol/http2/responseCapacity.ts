@@ -3,7 +3,7 @@
 // A response waits unless it leaves memory free for others: more if it is large, and as much again as its
 // connection already uses. So slow clients can fill the account only for responses like their own, and
 // smaller ones still pass. A client that reads nothing while others wait for it loses its responses.
-import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import {
   type CapacityWaiter,
   fitsConnection,

@@ -2,7 +2,7 @@
 // allow. The rest is queued by stream, and the streams take turns.
 
 import { totalBytes } from "../../base/bytes.ts";
-import { Fifo } from "../../base/fifo.ts";
+import { Fifo } from "../../base/collections/fifo.ts";
 import { ByteQueue } from "./byteQueue.ts";
 import type { ClientMemory } from "./clientMemory.ts";
 import {

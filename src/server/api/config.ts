@@ -1,9 +1,9 @@
 // The services quorlet.Config and quorlet.Quota, which manage the replicated settings and quotas.
 import { isRangeError } from "../../base/builtins.ts";
 import { copyBytes } from "../../base/bytes.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
 import { EtcdError, errLearnerRejects, errMalformed, StatusCode } from "../../base/errors.ts";
 import type { FeatureName } from "../../base/features.ts";
-import { withPrefix } from "../../base/intervals.ts";
 import type { MemberService } from "../../member/service.ts";
 import {
   normalizeSetting,

@@ -1,6 +1,6 @@
 // The warnings about quotas of prefixes that do not fit into the storage quota or the memory.
-import { memoryLimitsOf, supportedMemoryBytes } from "../../base/memoryLimits.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { memoryLimitsOf, supportedMemoryBytes } from "../../base/memory/memoryLimits.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import type { MemberService } from "../../member/service.ts";
 import { size } from "../../protocol/config/values.ts";
 

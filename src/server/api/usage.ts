@@ -1,25 +1,25 @@
 // Inspect.Usage: reports the stored bytes by prefix, for the keys that the caller may read.
 
 import { fromLatin1, utf8Bytes } from "../../base/bytes.ts";
+import { clip, withPrefix } from "../../base/collections/intervals.ts";
 import {
   EtcdError,
   errLearnerRejectsStream,
   errPermissionDenied,
   StatusCode,
 } from "../../base/errors.ts";
-import { clip, withPrefix } from "../../base/intervals.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import {
   type UsageReport,
   type UsageRequest,
   usageRequestProblem,
 } from "../../protocol/usage/report.ts";
-import { defaultReadBounds } from "../../state/apply/readBounds.ts";
-import { ReadTask } from "../../state/apply/readTask.ts";
+import { defaultReadBounds } from "../../state/read/readBounds.ts";
+import { ReadTask } from "../../state/read/readTask.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { readableQuotas } from "./config.ts";
 import { JsonRequest } from "./jsonRequest.ts";
-import { rejectionOf } from "./read.ts";
+import { rejectionOf } from "./reads/read.ts";
 
 export class UsageStream implements StreamHandler, ReadCompletion {
   readonly isScan = true;

@@ -3,6 +3,7 @@
 // message differs.
 
 import { copyBytes } from "../../base/bytes.ts";
+import type { Client } from "../../base/collections/fairQueue.ts";
 import {
   EtcdError,
   errCompacted,
@@ -16,7 +17,6 @@ import {
   reasonTooManyWatchers,
   statusNames,
 } from "../../base/errors.ts";
-import type { Client } from "../../base/fairQueue.ts";
 import { clientOf as queueClientOf } from "../../member/requester.ts";
 import type { MemberService, ReadTimes } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
@@ -38,18 +38,18 @@ import type { Access } from "../../state/auth/access.ts";
 import type { WatchFlags } from "../../state/watch/flags.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { CreateRejection, WatchSink } from "../../state/watch/stream.ts";
-import { bufferedBytesMax, bufferedMessagesMax } from "./bufferedStream.ts";
+import { bufferedBytesMax, bufferedMessagesMax } from "./auth/bufferedStream.ts";
+import { needsConfirmation } from "./auth/denials.ts";
+import type { UserLimits } from "./auth/userLimits.ts";
 import {
   noopStreamHandler,
   type StreamCall,
   type StreamHandler,
   type StreamMethod,
 } from "./call.ts";
-import { type CallObservers, clientOf } from "./callObservers.ts";
-import type { ClientId } from "./clientId.ts";
-import { needsConfirmation } from "./denials.ts";
 import type { Headers } from "./header.ts";
-import type { UserLimits } from "./userLimits.ts";
+import { type CallObservers, clientOf } from "./observers/callObservers.ts";
+import type { ClientId } from "./observers/clientId.ts";
 
 /** Watch id for messages about the whole stream. */
 const allWatchesId = -1;

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
-import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { type ClientMemory, reducedWindowBytes } from "../../protocol/http2/clientMemory.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import type { GatewayLimits, HttpReply } from "./exchange.ts";

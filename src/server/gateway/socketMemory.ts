@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
-import type { Account } from "../../base/sharedBudget.ts";
+import type { Account } from "../../base/memory/sharedBudget.ts";
 import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";

@@ -1,7 +1,7 @@
 // The messages of a stream that are not converted to JSON yet: a long one, and those behind it. A
 // turn converts a few parts, as fast as the client reads.
 import { totalBytes } from "../../base/bytes.ts";
-import { Fifo } from "../../base/fifo.ts";
+import { Fifo } from "../../base/collections/fifo.ts";
 import type { JsonParts } from "./jsonWriter.ts";
 
 /** A step ends with the part that reaches this size. */

@@ -1,4 +1,4 @@
-// Sends a response whose end is read as the client receives it (server/api/streamedResponse.ts).
+// Sends a response whose end is read as the client receives it (server/api/reads/streamedResponse.ts).
 import { emptyBytes } from "../../base/bytes.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";

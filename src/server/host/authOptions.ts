@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
-import { fullMemoryLimits } from "../../base/memoryLimits.ts";
-import { JwtTokens } from "../api/jwtTokens.ts";
+import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
+import { JwtTokens } from "../api/auth/jwtTokens.ts";
+import { SimpleTokens } from "../api/auth/simpleTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
-import { SimpleTokens } from "../api/simpleTokens.ts";
 import { bcryptCostDefault, PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
 import type { AuthSettings, JwtSettings } from "./settings.ts";
 

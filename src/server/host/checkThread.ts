@@ -2,7 +2,7 @@
 // the member's thread (storeSurvey.ts).
 import { equalBytes } from "../../base/bytes.ts";
 import { systemClock } from "../../base/system.ts";
-import { type RowHeads, RowHeadsWriter } from "../../state/mvcc/rowHeads.ts";
+import { type RowHeads, RowHeadsWriter } from "../../state/mvcc/index/rowHeads.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { Table } from "../../storage/engine.ts";
 import { checkLmdbFile } from "../../storage/lmdb/lmdbCheck.ts";

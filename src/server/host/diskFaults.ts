@@ -1,7 +1,7 @@
 // Makes a member's log behave as on a slow, hung or full disk. It overrides methods of the open log
 // at the first fault, so that members without faults pay for no wrapper.
 
-import type { Histogram } from "../../base/histogram.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import { replaceMethod } from "../tracing/replaceMethod.ts";
 import { DelayQueue } from "../transport/delayQueue.ts";

@@ -8,8 +8,8 @@ import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import { AccessFileError } from "./accessFile.ts";
 import { AuthKeyError } from "./authOptions.ts";
-import { BindError } from "./bindError.ts";
 import type { MemberThreadData } from "./control.ts";
+import { BindError } from "./listeners/bindError.ts";
 
 /** The member cannot rejoin its cluster, because it lost data that it had acknowledged. */
 export class LostDataError extends Error {

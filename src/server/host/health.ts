@@ -6,8 +6,8 @@ import { EtcdError, errTimeout } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
-import { requestFor } from "../../state/apply/range.ts";
 import { internalCaller } from "../../state/auth/access.ts";
+import { requestFor } from "../../state/read/range.ts";
 import { type Fields, type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
 import type { Page } from "../gateway/server.ts";
 

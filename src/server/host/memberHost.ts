@@ -6,7 +6,7 @@ import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
 import { isEnvironmentError, messageOf } from "./failure.ts";
-import { MemberProxy } from "./memberProxy.ts";
+import { MemberProxy } from "./listeners/memberProxy.ts";
 import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
 import { HostResources } from "./resources.ts";

@@ -5,17 +5,17 @@ import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
 import { hostOfAddress } from "../../base/addressOf.ts";
+import { FairQueue } from "../../base/collections/fairQueue.ts";
 import {
   type EtcdError,
   errCanceled,
   errPasswordTooLong,
   errTooManyRequests,
 } from "../../base/errors.ts";
-import { FairQueue } from "../../base/fairQueue.ts";
 import { systemClock } from "../../base/system.ts";
 import { workerFile } from "../../base/workerFile.ts";
 import { clientOf } from "../../member/requester.ts";
-import type { PasswordCheck, Passwords, Requester } from "../api/passwords.ts";
+import type { PasswordCheck, Passwords, Requester } from "../api/auth/passwords.ts";
 
 export interface HashTask {
   readonly password: string;

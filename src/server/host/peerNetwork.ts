@@ -35,9 +35,9 @@ import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
 import { reject, SocketLink } from "../transport/socket.ts";
-import { linkUrl } from "./address.ts";
-import { bindEvery } from "./bindEvery.ts";
 import type { MeshEndpoint } from "./control.ts";
+import { linkUrl } from "./listeners/address.ts";
+import { bindEvery } from "./listeners/bindEvery.ts";
 
 /**
  * Longest pause before a member that comes back is dialled; below the shortest election timeout.

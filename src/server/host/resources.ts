@@ -1,7 +1,6 @@
 // What a member's thread has before its data is opened: its log, its listeners and its event loop.
 
-import { MemoryAccounts } from "../../base/memoryAccounts.ts";
-import { MovableClock } from "../../base/movableClock.ts";
+import { MemoryAccounts } from "../../base/memory/memoryAccounts.ts";
 import type { Log } from "../../base/ports.ts";
 import { largeMessagesBytes } from "../../base/requestLimits.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
@@ -16,11 +15,12 @@ import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";
 import { Listener } from "../listener/listener.ts";
 import { feedWriter } from "../logging/outputs.ts";
-import { bindClientListeners, http2LimitsOf } from "./clientListeners.ts";
 import type { FromMember, MemberThreadData } from "./control.ts";
 import { EventLoop } from "./eventLoop.ts";
-import { GarbageLimit } from "./garbageLimit.ts";
+import { bindClientListeners, http2LimitsOf } from "./listeners/clientListeners.ts";
 import { MemberPages } from "./memberPages.ts";
+import { GarbageLimit } from "./memory/garbageLimit.ts";
+import { MovableClock } from "./movableClock.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
 

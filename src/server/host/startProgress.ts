@@ -1,5 +1,5 @@
 // Progress of a member's start as text, since loading millions of keys takes time.
-import { percentText } from "../../base/remainingTime.ts";
+import { percentText } from "../../base/time/remainingTime.ts";
 
 /** The steps that may take long, in their order. */
 export type StartStep = "log" | "check" | "sort" | "convert" | "rows";

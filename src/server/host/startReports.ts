@@ -1,7 +1,7 @@
 // Reports the progress of a member's start to the main thread. The event loop may be blocked until the
 // start is over, but posted messages still arrive.
 import type { Clock, OnProgress } from "../../base/ports.ts";
-import { remainingMsOf } from "../../base/remainingTime.ts";
+import { remainingMsOf } from "../../base/time/remainingTime.ts";
 import type { StartProgress, StartStep } from "./startProgress.ts";
 
 /** Interval between two reports of one step. */

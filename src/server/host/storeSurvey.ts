@@ -6,8 +6,8 @@ import { AssertionFailure } from "../../base/assert.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
 import { workerFile } from "../../base/workerFile.ts";
-import { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
-import { drawHashSeed } from "../../state/mvcc/keyHash.ts";
+import { IndexBuilder } from "../../state/mvcc/index/indexBuilder.ts";
+import { drawHashSeed } from "../../state/mvcc/index/keyHash.ts";
 import type { CheckEvent, CheckRequest } from "./checkThread.ts";
 
 /** For a smaller file, starting a thread takes longer than it saves. */

@@ -3,9 +3,9 @@ import { readFileSync, statSync, unwatchFile, watchFile } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { Log } from "../../base/ports.ts";
-import { decodeText } from "../../base/text.ts";
+import { decodeText } from "../../base/text/text.ts";
 import type { UserLimit } from "../../state/config/clusterConfig.ts";
-import type { UserLimits } from "../api/userLimits.ts";
+import type { UserLimits } from "../api/auth/userLimits.ts";
 
 const fileBytesMax = 1 << 20;
 const pollMs = 1_000;

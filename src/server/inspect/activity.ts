@@ -2,16 +2,16 @@
 // Without a reader there is no timer and no observer.
 
 import { latin1Of, utf8Bytes } from "../../base/bytes.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
-import type { Histogram } from "../../base/histogram.ts";
+import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import type { Clock } from "../../base/ports.ts";
-import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import { differingParts } from "../../member/agreement/stateChecks.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { clientOf } from "../../member/requester.ts";
 import type { Access } from "../../state/auth/access.ts";
-import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
+import { isTombstone, StoredHead } from "../../state/mvcc/rows/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { Probe, raftViewOf } from "./probe.ts";
 import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";

@@ -1,11 +1,11 @@
 // Lists, searches and histories of keys. They walk only the intervals that the user may read, so
 // that no name, count or cursor reveals other keys.
 import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
-import { clip, laterKey, withPrefix } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import { clip, laterKey, withPrefix } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
-import type { KeyVersion } from "../../state/mvcc/keyHistory.ts";
-import type { KeyBounds } from "../../state/mvcc/sortedKeys.ts";
+import type { KeyVersion } from "../../state/mvcc/index/keyHistory.ts";
+import type { KeyBounds } from "../../state/mvcc/index/sortedKeys.ts";
 import type { KeyEntry, KeyRevision, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 

@@ -1,6 +1,6 @@
 // Lists leases, and finds the locks and elections that their keys stand in line for.
 
-import { withPrefix } from "../../base/intervals.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
 import type { GrantedLease } from "../../state/lease/lessor.ts";
 import type { LeaseEntry, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";

@@ -1,14 +1,14 @@
 // Builds a member's load report for one user. Requests are sampled only while reports are requested.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { withPrefix } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { WatchStream } from "../../state/watch/stream.ts";
 import { Pace, type Watcher } from "../../state/watch/stream.ts";
-import type { CallObservers } from "../api/callObservers.ts";
-import type { ClientId } from "../api/clientId.ts";
-import type { LeaseHolders } from "../api/leaseHolders.ts";
-import { shortened } from "../api/requestSummary.ts";
+import type { LeaseHolders } from "../api/leases/leaseHolders.ts";
+import type { CallObservers } from "../api/observers/callObservers.ts";
+import type { ClientId } from "../api/observers/clientId.ts";
+import { shortened } from "../api/observers/requestSummary.ts";
 import {
   type LaggingWatcher,
   type Load,

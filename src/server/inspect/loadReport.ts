@@ -1,7 +1,7 @@
 // The load by client and by prefix, as one member reports it, and the sum over all members.
 // `top` and the dashboard both use this module. Keys and prefixes are latin1 strings.
 
-import type { Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 
 /**
  * What forms one client. "user": a user's connections together, and others by address.

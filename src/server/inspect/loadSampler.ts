@@ -4,13 +4,13 @@
 // kept if that exceeds the threshold, and then stands for threshold / cost requests, at least one.
 // Under a light load every request is kept, and a large request is kept under any load of small ones.
 
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import { errCanceled, errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { Interval } from "../../base/rangeTree.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { EndedRequest, LoadObserver } from "../api/callObservers.ts";
-import type { ClientId } from "../api/clientId.ts";
-import { type RequestSummary, shortened } from "../api/requestSummary.ts";
+import type { EndedRequest, LoadObserver } from "../api/observers/callObservers.ts";
+import type { ClientId } from "../api/observers/clientId.ts";
+import { type RequestSummary, shortened } from "../api/observers/requestSummary.ts";
 import { listedMax } from "./loadReport.ts";
 
 export const samplesPerSliceMax = 1_024;

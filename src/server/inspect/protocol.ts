@@ -3,7 +3,7 @@
 // Keys are latin1 strings: one character for each byte. Optional fields can be missing, because
 // the members of all releases must be understood.
 
-import type { Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { MemberReport } from "../../protocol/agreementText.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodPath } from "../../protocol/methods.ts";

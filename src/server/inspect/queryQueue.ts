@@ -1,7 +1,8 @@
 // Lets the lists and searches of all pages take turns with the member's other work. A budget bounds
 // one call, but one frame may hold thousands of calls.
+
+import { type Client, FairQueue } from "../../base/collections/fairQueue.ts";
 import { errTooManyRequests } from "../../base/errors.ts";
-import { type Client, FairQueue } from "../../base/fairQueue.ts";
 
 /** A page has a few calls open at a time. Beyond this, the heaviest client's newest call is rejected. */
 export const waitingCallsMax = 1_024;

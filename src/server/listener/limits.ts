@@ -1,5 +1,5 @@
 // Derives the limits of a member's listeners from the limits of requests and from its memory.
-import type { MemoryLimits } from "../../base/memoryLimits.ts";
+import type { MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import {
   largeMessagesBytes,
   messageBytesMax,

@@ -3,10 +3,10 @@
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { remoteHostOf } from "../../base/addressOf.ts";
-import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
+import { SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-import { SharedBudget } from "../../base/sharedBudget.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";

@@ -1,6 +1,6 @@
 // Histograms of etcd that stay empty here. They exist for dashboards that refer to them;
 // each one states the reason.
-import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 import type { MetricsText } from "./text.ts";
 
 export interface ConstantFamily {

@@ -1,7 +1,7 @@
 // A peer link that counts, for each peer: bytes, frames that could not be sent, and the time from a
 // leader's frame to the next one from the peer.
 import type { MemberId } from "../../base/brand.ts";
-import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PeerLink, PeerRoute } from "../../member/peer/link.ts";
 

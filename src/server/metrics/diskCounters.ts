@@ -1,5 +1,5 @@
 // The durations of the log's writes and syncs, and the number of written bytes.
-import { Histogram } from "../../base/histogram.ts";
+import { Histogram } from "../../base/collections/histogram.ts";
 import { diskBoundsSec } from "../../member/counters.ts";
 import type { LogCounters } from "../../storage/wal/logFile.ts";
 

@@ -1,5 +1,5 @@
 // Metrics for `quorlet doctor`: the settings, instances and long operations of a member.
-import { remainingMsOf } from "../../base/remainingTime.ts";
+import { remainingMsOf } from "../../base/time/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { ServerSettings } from "../host/settings.ts";

@@ -1,7 +1,7 @@
 // Metrics of the replicated settings, and of the quotas of prefixes.
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
-import { keyText } from "../api/accessFields.ts";
+import { keyText } from "../api/observers/accessFields.ts";
 import type { MetricsText, Series } from "./text.ts";
 
 const families = [

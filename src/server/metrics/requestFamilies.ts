@@ -1,6 +1,6 @@
 // Families about the time that requests take.
 
-import type { Histogram } from "../../base/histogram.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Durations } from "../../state/apply/requestCounters.ts";

@@ -1,5 +1,5 @@
 // The Prometheus text format, 0.0.4: one family of samples after the other.
-import type { Histogram } from "../../base/histogram.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 
 export const metricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 

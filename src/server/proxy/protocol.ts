@@ -1,4 +1,4 @@
-// What the main thread and a member share about a client proxy (see cluster/clientProxy.ts).
+// What the main thread and a member share about a client proxy (see cluster/faults/clientProxy.ts).
 import type { LinkConditions } from "../transport/slowLink.ts";
 
 export interface ProxyConditions {

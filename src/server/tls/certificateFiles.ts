@@ -2,7 +2,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isError } from "../../base/builtins.ts";
-import { decodeText, TextEncodingError } from "../../base/text.ts";
+import { decodeText, TextEncodingError } from "../../base/text/text.ts";
 
 /** A file that cannot be used; the message names it. */
 export class CertificateFileError extends Error {

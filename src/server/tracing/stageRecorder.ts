@@ -12,7 +12,12 @@ import {
   type StageSample,
 } from "../../protocol/stages.ts";
 import type { CallMetadata } from "../api/call.ts";
-import type { CallObservers, CallTrace, CallTracer, EndedRequest } from "../api/callObservers.ts";
+import type {
+  CallObservers,
+  CallTrace,
+  CallTracer,
+  EndedRequest,
+} from "../api/observers/callObservers.ts";
 import { BatchTimes } from "./batchTimes.ts";
 import { replaceMethod } from "./replaceMethod.ts";
 import { phasesOf, RequestProgress, type Steps } from "./requestProgress.ts";

@@ -3,7 +3,7 @@
 import type { Clock } from "../../base/ports.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { CallMetadata } from "../api/call.ts";
-import type { CallTrace, CallTracer, EndedRequest } from "../api/callObservers.ts";
+import type { CallTrace, CallTracer, EndedRequest } from "../api/observers/callObservers.ts";
 import type { BatchTime, BatchTimes } from "./batchTimes.ts";
 import { phasesOf, RequestProgress, type Steps } from "./requestProgress.ts";
 import type { Phase, TraceParent, TraceRecord } from "./traceRecord.ts";

@@ -2,7 +2,7 @@
 
 import type { Log } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
-import type { CallObservers } from "../api/callObservers.ts";
+import type { CallObservers } from "../api/observers/callObservers.ts";
 import { BatchTimes } from "./batchTimes.ts";
 import { ExporterThread } from "./exporterThread.ts";
 import type { TracingSettings } from "./traceRecord.ts";

@@ -2,15 +2,15 @@
 // scenario's bound, and then passes the checks of service.ts while the fault continues. Churn: there are
 // no more elections than the fault requires.
 import type { Prng } from "../../base/prng.ts";
+import type { OperationState } from "../clients/operation.ts";
 import type { SimCluster } from "../cluster.ts";
+import { lastingFaults, pairRecoveryUs } from "../faults/lastingFaults.ts";
+import { type Scenario, scenarios } from "../faults/scenarios.ts";
 import { isArbiterIn } from "../features.ts";
-import { lastingFaults, pairRecoveryUs } from "../lastingFaults.ts";
-import type { OperationState } from "../operation.ts";
-import { type Scenario, scenarios } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
-import { check } from "../violation.ts";
 import { checkConverges, highestTerm } from "./progress.ts";
 import { checkService } from "./service.ts";
+import { check } from "./violation.ts";
 
 /** Not a multiple of the tick, so that writes meet all of its phases. */
 const writeGapUs = 130_000;

@@ -3,8 +3,8 @@
 import type { MemberId } from "../../base/brand.ts";
 import { Applier } from "../../state/apply/applier.ts";
 import type { Engine } from "../../storage/engine.ts";
-import { rangeOf } from "../requests.ts";
-import { check } from "../violation.ts";
+import { rangeOf } from "../clients/requests.ts";
+import { check } from "./violation.ts";
 
 const everyKey = { ...rangeOf(Uint8Array.of(0), Uint8Array.of(0), 0), keysOnly: true };
 

@@ -6,9 +6,9 @@ import type { MemberStatus } from "../../member/service.ts";
 import { applyChange, decodeChange } from "../../raft/membership.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
-import type { DurableRecord } from "../durableRecord.ts";
-import { check, Violation } from "../violation.ts";
+import type { DurableRecord } from "../storage/durableRecord.ts";
 import { isSame } from "./logMatching.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "committed";
 

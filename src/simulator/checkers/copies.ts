@@ -1,6 +1,7 @@
 // A put with `ignore_value` keeps the value. All other puts of its key write the same one.
-import { check } from "../violation.ts";
+
 import type { AppliedChange } from "./history.ts";
+import { check } from "./violation.ts";
 
 /** The keys of disturbing clients and of large deletions; no other operation touches these. */
 export const bulkKeysFrom = "z";

@@ -1,7 +1,7 @@
 // A download is a valid etcd file with the whole history from its compaction to one revision.
 import { BoltFile } from "../../storage/bolt/fileReader.ts";
-import { check } from "../violation.ts";
 import { decodeRow, type History } from "./history.ts";
+import { check } from "./violation.ts";
 
 const name = "downloads";
 

@@ -3,8 +3,8 @@
 import type { MemberId } from "../../base/brand.ts";
 import { decodeFrame, FrameKind, frameKind } from "../../member/peer/frame.ts";
 import type { Message } from "../../raft/message.ts";
-import type { DurableRecord } from "../durableRecord.ts";
-import { check, Violation } from "../violation.ts";
+import type { DurableRecord } from "../storage/durableRecord.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "durability";
 

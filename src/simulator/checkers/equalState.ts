@@ -1,6 +1,6 @@
 // Members that applied the same entries hold the same state: hash and revision at each applied index.
 import type { LogIndex, MemberId } from "../../base/brand.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "./violation.ts";
 
 const name = "equalState";
 

@@ -7,7 +7,7 @@ import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Change } from "../../state/mvcc/state.ts";
-import { check, Violation } from "../violation.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "history";
 

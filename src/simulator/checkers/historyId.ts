@@ -2,7 +2,7 @@
 // snapshots. A restored cluster raises its revision at the same time.
 import type { MemberId } from "../../base/brand.ts";
 import type { Applier } from "../../state/apply/applier.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "./violation.ts";
 
 const name = "historyId";
 

@@ -1,8 +1,8 @@
 // A lease lasts at least its TTL, counted from the request, and expires eventually. Its keys are
 // deleted with it, exactly once.
 import type { LeaseId } from "../../base/brand.ts";
-import { check } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
+import { check } from "./violation.ts";
 
 const name = "leases";
 

@@ -5,8 +5,8 @@
 // Calls that fail leave no key, unless another call may hold the lock with it. A call needs a bounded
 // number of commands, and does not fail because of another call's cleanup.
 import type { LeaseId } from "../../base/brand.ts";
-import { check } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
+import { check } from "./violation.ts";
 
 const name = "locks";
 

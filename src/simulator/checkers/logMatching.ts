@@ -5,7 +5,7 @@ import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { LogWrite, RaftLog } from "../../storage/wal/log.ts";
-import { Violation } from "../violation.ts";
+import { Violation } from "./violation.ts";
 
 const name = "logMatching";
 

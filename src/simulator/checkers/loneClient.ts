@@ -2,8 +2,8 @@
 // The cluster can finish it within a few round trips, so none of its writes may be rejected.
 import type { Prng } from "../../base/prng.ts";
 import type { SimCluster } from "../cluster.ts";
-import { check } from "../violation.ts";
 import { checkConverges } from "./progress.ts";
+import { check } from "./violation.ts";
 
 /** With the smallest window of the simulator, each of them takes a round trip. */
 const burstPuts = 100;

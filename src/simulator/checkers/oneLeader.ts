@@ -3,7 +3,7 @@
 import { type MemberId, noMember, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
 import type { HardState } from "../../raft/types.ts";
-import { check, Violation } from "../violation.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "oneLeader";
 

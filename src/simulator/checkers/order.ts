@@ -1,7 +1,7 @@
 // Checks linearizability of the whole store with a witness: the order of the revisions. Only calls,
 // returns and values decide whether that order explains every response and respects real time. A
 // valid witness is a proof that needs no search; otherwise each key is searched (registers.ts).
-import { describeOperation, type Operation } from "../operation.ts";
+import { describeOperation, type Operation } from "../clients/operation.ts";
 
 /** What an operation found and did, of all keys at once. */
 export interface StoreCall {

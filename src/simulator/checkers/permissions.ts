@@ -11,8 +11,8 @@ import { readAuthenticated } from "../../state/apply/authenticatedCommand.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../state/apply/command.ts";
 import type { AuthState } from "../../state/auth/authState.ts";
 import { type AuthChange, decodeAuthChange } from "../../state/auth/changes.ts";
-import { check, Violation } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "permissions";
 

@@ -4,7 +4,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { SimCluster } from "../cluster.ts";
 import type { SimMember } from "../simMember.ts";
-import { check } from "../violation.ts";
+import { check } from "./violation.ts";
 
 const name = "progress";
 /** Time for the pending proposals of crashed members to be applied. */

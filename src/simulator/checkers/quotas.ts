@@ -1,11 +1,11 @@
 // The use of a quota equals that in the history, and no write takes it beyond a limit.
 import type { MemberId } from "../../base/brand.ts";
 import type { Applier } from "../../state/apply/applier.ts";
-import { mixInteger } from "../../state/mvcc/digest.ts";
+import { mixInteger } from "../../state/mvcc/checksums/digest.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
-import { check } from "../violation.ts";
 import type { History } from "./history.ts";
 import { countsByKey } from "./usage.ts";
+import { check } from "./violation.ts";
 
 const name = "quotas";
 

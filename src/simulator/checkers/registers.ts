@@ -1,8 +1,8 @@
 // Linearizability without revisions: each key is a register, and its operations must have an order
 // that explains all responses (Wing and Gong, 1993; with the memo of Lowe, 2017). This checker uses
 // neither revisions nor member state, so it also finds errors on which all members agree.
-import { describeOperation, type Operation } from "../operation.ts";
-import { Violation } from "../violation.ts";
+import { describeOperation, type Operation } from "../clients/operation.ts";
+import { Violation } from "./violation.ts";
 
 const name = "registers";
 /** Orders searched for one key; beyond these it is undecided, which is a failure. */

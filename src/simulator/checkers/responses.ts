@@ -8,9 +8,15 @@
 // that any member had applied at the call, even if no client had seen it.
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import type { RangeResponse, TxnResponse } from "../../protocol/proto/responses.ts";
-import { describeOperation, type Guard, keysFrom, keysTo, type Operation } from "../operation.ts";
-import { check, Violation } from "../violation.ts";
+import {
+  describeOperation,
+  type Guard,
+  keysFrom,
+  keysTo,
+  type Operation,
+} from "../clients/operation.ts";
 import { type History, type KeyState, keyAndStateOf } from "./history.ts";
+import { check, Violation } from "./violation.ts";
 import type { Writes } from "./writes.ts";
 
 const name = "responses";

@@ -2,9 +2,9 @@
 
 import type { MemberId } from "../../base/brand.ts";
 import type { RangeResponse } from "../../protocol/proto/responses.ts";
-import { describeOperation, type Operation } from "../operation.ts";
-import { check } from "../violation.ts";
+import { describeOperation, type Operation } from "../clients/operation.ts";
 import type { ResponseChecker } from "./responses.ts";
+import { check } from "./violation.ts";
 
 const name = "serializable";
 

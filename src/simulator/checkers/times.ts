@@ -6,7 +6,7 @@ import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Applier } from "../../state/apply/applier.ts";
 import { lookUpTime, seriesMax } from "../../state/apply/revisionTimes.ts";
 import { clockSkewMsMax } from "../../state/apply/spanSeries.ts";
-import { check, Violation } from "../violation.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "times";
 /** More than the duration of a run and the ordinary skew. */

@@ -1,7 +1,7 @@
 // A usage scan counts exactly the history from its compaction to its revision.
 import type { UsageCounts, UsageLists } from "../../protocol/usage/report.ts";
-import { check } from "../violation.ts";
 import type { History } from "./history.ts";
+import { check } from "./violation.ts";
 
 const name = "usage";
 

@@ -2,7 +2,7 @@
 // it started in the past, it stopped reading, or its member needed a snapshot or completed a restore.
 import type { WatchId } from "../../protocol/proto/watch.ts";
 import type { SimMember } from "../simMember.ts";
-import { check } from "../violation.ts";
+import { check } from "./violation.ts";
 
 const name = "watches";
 const pollUs = 200_000;

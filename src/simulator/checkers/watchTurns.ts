@@ -2,8 +2,8 @@
 // stream with their backlogs only a limited number of times.
 import type { MemberId } from "../../base/brand.ts";
 import { Pace, type Watcher, type WatcherId } from "../../state/watch/stream.ts";
-import { check } from "../violation.ts";
 import type { World } from "../world.ts";
+import { check } from "./violation.ts";
 
 /**
  * A watcher passes through the queue at most twice: to try the index, and to read the history. Each

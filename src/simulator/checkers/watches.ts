@@ -3,8 +3,8 @@
 import { toLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { EventType, type WatchEventMessage } from "../../protocol/proto/watch.ts";
-import { check } from "../violation.ts";
 import type { AppliedChange, History, KeyState } from "./history.ts";
+import { check } from "./violation.ts";
 
 const name = "watches";
 

@@ -1,8 +1,8 @@
 // Every acknowledged write is in the history at its revision, and every write in the history was
 // requested. None is applied twice, before its request, or after a definite rejection.
-import { type Action, describeOperation, type Operation } from "../operation.ts";
-import { check, Violation } from "../violation.ts";
+import { type Action, describeOperation, type Operation } from "../clients/operation.ts";
 import type { AppliedChange } from "./history.ts";
+import { check, Violation } from "./violation.ts";
 
 const name = "writes";
 

@@ -15,7 +15,7 @@ import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import type { TableRow } from "../../storage/engine.ts";
 import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
 import { MemoryLog } from "../../storage/wal/memoryLog.ts";
-import { engineWith } from "../disk.ts";
+import { engineWith } from "../storage/disk.ts";
 
 export interface MachineParts {
   readonly id: MemberId;

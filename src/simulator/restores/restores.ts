@@ -7,10 +7,10 @@
 
 import { EtcdError } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
-import { requestFor } from "../../state/apply/range.ts";
 import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
+import { requestFor } from "../../state/read/range.ts";
 import { Table } from "../../storage/engine.ts";
-import { check } from "../violation.ts";
+import { check } from "../checkers/violation.ts";
 import type { World } from "../world.ts";
 import type { Image, Machine } from "./machine.ts";
 import { MachineCluster } from "./machineCluster.ts";

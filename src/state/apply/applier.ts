@@ -48,10 +48,16 @@ import { decodeAuthChange } from "../auth/changes.ts";
 import { ClusterConfig } from "../config/clusterConfig.ts";
 import { plainPutRejection, quotaRejection } from "../config/quotaChecks.ts";
 import { Lessor } from "../lease/lessor.ts";
-import type { RangeQuery } from "../mvcc/rangeQuery.ts";
-import { ReadBudget } from "../mvcc/readBudget.ts";
-import type { RangesToRead } from "../mvcc/readView.ts";
+import type { RangeQuery } from "../mvcc/queries/rangeQuery.ts";
+import { ReadBudget } from "../mvcc/queries/readBudget.ts";
+import type { RangesToRead } from "../mvcc/queries/readView.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
+import { hasLongCompares } from "../read/longCompares.ts";
+import { beginRange, type LongRange } from "../read/longRange.ts";
+import { beginTxn, type LongTxn } from "../read/longTxn.ts";
+import { range } from "../read/range.ts";
+import { defaultReadBounds, type ReadBounds } from "../read/readBounds.ts";
+import type { IncrementalRead } from "../read/readTask.ts";
 import { Alarms } from "./alarms.ts";
 import { AppliedTerms } from "./appliedTerms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
@@ -61,9 +67,6 @@ import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
 import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
-import { hasLongCompares } from "./longCompares.ts";
-import { beginRange, type LongRange } from "./longRange.ts";
-import { beginTxn, type LongTxn } from "./longTxn.ts";
 import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
 import { Members, type StageRow } from "./members.ts";
 import {
@@ -75,9 +78,6 @@ import {
 import { Origins } from "./origins.ts";
 import type { Outcome, RangeOutcome, TxnOutcome } from "./outcome.ts";
 import { PermissionGate } from "./permissionGate.ts";
-import { range } from "./range.ts";
-import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
-import type { IncrementalRead } from "./readTask.ts";
 import {
   checkRestore,
   decodeRestoreCompletion,

@@ -1,6 +1,6 @@
 // Counters of the state machine, at the cost of a few additions per command. They survive when a
 // snapshot replaces the state.
-import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 import { CommandKind } from "./command.ts";
 import type { Outcome } from "./outcome.ts";
 

@@ -3,9 +3,9 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { Table, type TableRow } from "../../storage/engine.ts";
 import { Lessor } from "../lease/lessor.ts";
-import { groupRows, IndexBuilder } from "../mvcc/indexBuilder.ts";
-import type { HashSeed } from "../mvcc/keyHash.ts";
-import { RowHeadsWriter } from "../mvcc/rowHeads.ts";
+import { groupRows, IndexBuilder } from "../mvcc/index/indexBuilder.ts";
+import type { HashSeed } from "../mvcc/index/keyHash.ts";
+import { RowHeadsWriter } from "../mvcc/index/rowHeads.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
 
 /**

@@ -9,11 +9,11 @@
 // - Otherwise, or if the results exceeded 256 KiB, the whole compare is evaluated at once.
 
 import { fromLatin1 } from "../../base/bytes.ts";
-import { contains } from "../../base/intervals.ts";
+import { contains } from "../../base/collections/intervals.ts";
 import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, TxnRequest } from "../../protocol/proto/kv.ts";
 import { intervalOf } from "../auth/keySet.ts";
-import { keyRange } from "../mvcc/rangeQuery.ts";
+import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
 import { comparesOf, holds, holdsFor, holdsForNone } from "./compare.ts";
 

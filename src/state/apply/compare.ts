@@ -11,11 +11,11 @@ import {
   type TxnRequest,
 } from "../../protocol/proto/kv.ts";
 import { rowLease, rowValue } from "../../protocol/proto/row.ts";
-import type { KeyVersion } from "../mvcc/keyHistory.ts";
-import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { StepBounds } from "../mvcc/rowCursor.ts";
+import type { KeyVersion } from "../mvcc/index/keyHistory.ts";
+import { keyRange } from "../mvcc/queries/rangeQuery.ts";
+import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
-import { requestFor } from "./range.ts";
+import { requestFor } from "../read/range.ts";
 
 /** Whether all compares hold in the present state; true without any. */
 export function allHold(store: Store, guards: readonly Compare[]): boolean {

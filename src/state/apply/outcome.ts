@@ -4,9 +4,9 @@
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { PreviousRows } from "../mvcc/previousRows.ts";
+import type { PreviousRows } from "../mvcc/queries/previousRows.ts";
+import type { StreamedRows } from "../read/streamedRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
-import type { StreamedRows } from "./streamedRows.ts";
 
 export interface RangeOutcome {
   readonly kind: "range";

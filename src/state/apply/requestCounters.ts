@@ -1,6 +1,6 @@
 // Durations of requests, for the metrics of etcd 3.6 and 3.7. Writes read the clock once a batch.
 
-import { exponentialBounds, Histogram } from "../../base/histogram.ts";
+import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 import { CommandKind, forEachCommand } from "./command.ts";
 
 const requestBoundsSec = exponentialBounds(0.001, 2, 14);

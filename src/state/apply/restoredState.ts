@@ -11,7 +11,7 @@
 // vote (member/agreement). It is a separate row, because earlier releases would reject a longer digest.
 import { asBuffer, copyBytes, utf8Bytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
-import { earliestPlausibleMs } from "../../base/plausibleTime.ts";
+import { earliestPlausibleMs } from "../../base/time/plausibleTime.ts";
 import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
 
 const rowKey = Buffer.from("restored");

@@ -12,7 +12,7 @@
 // After a clock was far ahead, times work again from the first write after its correction. If it
 // was ahead for a longer time than the size of its error, such as one minute ahead for an hour, the
 // times that it recorded keep that error.
-import { earliestPlausibleMs, isPlausibleTime } from "../../base/plausibleTime.ts";
+import { earliestPlausibleMs, isPlausibleTime } from "../../base/time/plausibleTime.ts";
 import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Engine } from "../../storage/engine.ts";
 import { clockSkewMsMax, type Span, SpanSeries, type TimedStore } from "./spanSeries.ts";

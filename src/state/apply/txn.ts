@@ -11,16 +11,16 @@ import type {
   TxnRequest,
 } from "../../protocol/proto/kv.ts";
 import { quotaRejection } from "../config/quotaChecks.ts";
-import type { ReadBudget } from "../mvcc/readBudget.ts";
-import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
+import type { ReadBudget } from "../mvcc/queries/readBudget.ts";
+import { ReadBytes, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
+import { DeferredRange } from "../read/deferredRange.ts";
+import { keysToScan } from "../read/longRange.ts";
+import { range } from "../read/range.ts";
+import type { ReadBounds } from "../read/readBounds.ts";
 import { byCompareResults, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
-import { DeferredRange } from "./deferredRange.ts";
-import { keysToScan } from "./longRange.ts";
 import type { OpOutcome, RejectedResult, TxnOutcome } from "./outcome.ts";
-import { range } from "./range.ts";
-import type { ReadBounds } from "./readBounds.ts";
 import { deleteRange, keyRejection, leaseRejection, put, putWithPrevious } from "./writes.ts";
 
 /** The chosen branch, and the plans of the nested txns in it. */

@@ -6,9 +6,9 @@ import { type EtcdError, errKeyNotFound, errLeaseNotFound } from "../../base/err
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
 import type { PlainPut } from "../../protocol/proto/plainPut.ts";
 import { pairOf } from "../../protocol/proto/row.ts";
-import { PreviousRows } from "../mvcc/previousRows.ts";
-import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { ReadBudget } from "../mvcc/readBudget.ts";
+import { PreviousRows } from "../mvcc/queries/previousRows.ts";
+import { keyRange } from "../mvcc/queries/rangeQuery.ts";
+import type { ReadBudget } from "../mvcc/queries/readBudget.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { DeleteRangeOutcome, PutOutcome } from "./outcome.ts";
 

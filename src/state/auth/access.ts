@@ -3,6 +3,7 @@
 
 import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes, toLatin1 } from "../../base/bytes.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import {
   type EtcdError,
   errAuthOldRevision,
@@ -10,7 +11,6 @@ import {
   errPermissionDenied,
   errUserEmpty,
 } from "../../base/errors.ts";
-import type { Interval } from "../../base/rangeTree.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
 import type {
   DeleteRangeRequest,

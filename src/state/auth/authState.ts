@@ -5,7 +5,7 @@ import { latin1Of } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { PermissionKind, type Role, type User } from "../../protocol/proto/auth.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import { recordDigest } from "../mvcc/digest.ts";
+import { recordDigest } from "../mvcc/checksums/digest.ts";
 import {
   readAuthRow,
   roleKey,

@@ -1,7 +1,7 @@
 // The keys that several permissions cover together, as sorted intervals without overlap. Adjacent
 // intervals are joined, so that a range is covered if the union of the permissions covers it.
 import { toLatin1 } from "../../base/bytes.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
 
 export class KeySet {

@@ -14,7 +14,7 @@ import {
 } from "../../protocol/proto/configCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import { recordDigest } from "../mvcc/digest.ts";
+import { recordDigest } from "../mvcc/checksums/digest.ts";
 import type { PrefixQuota } from "../mvcc/prefixQuotas.ts";
 import type { Store } from "../mvcc/store.ts";
 import {

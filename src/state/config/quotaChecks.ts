@@ -4,9 +4,9 @@ import { type EtcdError, errPrefixQuota } from "../../base/errors.ts";
 import { size } from "../../protocol/config/values.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
 import type { KeyValueSpans } from "../../protocol/proto/row.ts";
+import type { KeyBounds } from "../mvcc/index/sortedKeys.ts";
 import { chargeOf, type PrefixQuota } from "../mvcc/prefixQuotas.ts";
-import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { KeyBounds } from "../mvcc/sortedKeys.ts";
+import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
 
 /** Quotes a latin1 prefix for a message. */

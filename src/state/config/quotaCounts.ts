@@ -4,8 +4,8 @@ import type { Task } from "../../base/task.ts";
 import { prefixField } from "../../protocol/proto/configCodec.ts";
 import { integer, message, repeated, type ValueOf } from "../../protocol/proto/schema.ts";
 import { chargeOf, type PrefixQuota, type PrefixQuotas } from "../mvcc/prefixQuotas.ts";
+import type { UsageBounds } from "../mvcc/queries/usageScan.ts";
 import type { Store } from "../mvcc/store.ts";
-import type { UsageBounds } from "../mvcc/usageScan.ts";
 
 const quotaCount = message({
   prefix: prefixField,

@@ -10,7 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { LeaseId, LogIndex } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import { finished, mixInteger, mixWord } from "../mvcc/digest.ts";
+import { finished, mixInteger, mixWord } from "../mvcc/checksums/digest.ts";
 import { Attachments, type Holder } from "./attachments.ts";
 import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
 

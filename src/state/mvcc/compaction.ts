@@ -3,9 +3,9 @@
 // revisions. A further compaction meanwhile waits for the next pass.
 import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
-import type { Progress } from "../../base/remainingTime.ts";
-import { DeadRows } from "./deadRows.ts";
-import { noKey } from "./keyTable.ts";
+import type { Progress } from "../../base/time/remainingTime.ts";
+import { noKey } from "./index/keyTable.ts";
+import { DeadRows } from "./rows/deadRows.ts";
 import type { StoreState } from "./state.ts";
 
 /**

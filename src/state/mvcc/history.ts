@@ -1,7 +1,7 @@
 // Visits all rows in the order of revisions: first those in the engine, then the recent ones.
 import { type Engine, Table } from "../../storage/engine.ts";
-import type { RecentRows } from "./recentRows.ts";
 import { mainOfKey, revisionKeyBytes, subOfKey, writeKeyOf } from "./revision.ts";
+import type { RecentRows } from "./rows/recentRows.ts";
 
 /**
  * @param stored flag and row (see row.ts), valid only during the call.

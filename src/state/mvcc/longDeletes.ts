@@ -3,8 +3,8 @@
 // then its tombstone: in steps, or when the key is needed.
 import { assert } from "../../base/assert.ts";
 import { DeletedKeys } from "./deletedKeys.ts";
-import type { KeyTable } from "./keyTable.ts";
-import type { SortedKeys } from "./sortedKeys.ts";
+import type { KeyTable } from "./index/keyTable.ts";
+import type { SortedKeys } from "./index/sortedKeys.ts";
 
 /** Revision of a tombstone. */
 export interface PendingTombstone {

@@ -2,11 +2,11 @@
 // remove compacted rows at different times, so only a count from the log lowers it
 // (docs/internals/storage.md#quotas-of-prefixes). All members therefore have the same numbers.
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
-import { withPrefix } from "../../base/intervals.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Task } from "../../base/task.ts";
 import type { SlotList } from "./deletedKeys.ts";
-import type { Index } from "./index.ts";
-import type { KeyBounds } from "./sortedKeys.ts";
+import type { Index } from "./index/index.ts";
+import type { KeyBounds } from "./index/sortedKeys.ts";
 import { SortedPrefixes } from "./sortedPrefixes.ts";
 
 // Members decide by these numbers, so they must never change, whatever the engine's real layout is.

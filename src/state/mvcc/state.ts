@@ -2,14 +2,14 @@
 
 import type { Revision } from "../../base/brand.ts";
 import type { Engine } from "../../storage/engine.ts";
+import { mixBytes, mixInteger, mixWord } from "./checksums/digest.ts";
 import { StoreCounters } from "./counters.ts";
-import { mixBytes, mixInteger, mixWord } from "./digest.ts";
-import type { Index } from "./index.ts";
+import type { Index } from "./index/index.ts";
 import type { LeaseIndex } from "./leases.ts";
 import { PrefixQuotas } from "./prefixQuotas.ts";
 import { RevisionHolds } from "./revisionHolds.ts";
-import type { RowPlace, RowWriter } from "./row.ts";
-import type { Rows } from "./rows.ts";
+import type { RowPlace, RowWriter } from "./rows/row.ts";
+import type { Rows } from "./rows/rows.ts";
 
 /** One change of a transaction, in the order of execution. */
 export interface Change {

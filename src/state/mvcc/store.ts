@@ -7,26 +7,26 @@ import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { checkLevel } from "../../base/features.ts";
-import { fullMemoryLimits } from "../../base/memoryLimits.ts";
+import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
+import { finished } from "./checksums/digest.ts";
+import { type HashKind, HashRun } from "./checksums/hash.ts";
+import { KeyDigestRun } from "./checksums/keyDigest.ts";
 import { Compaction } from "./compaction.ts";
 import type { StoreCounters } from "./counters.ts";
-import { finished } from "./digest.ts";
-import { type HashKind, HashRun } from "./hash.ts";
 import { type VisitRevision, visitHistory } from "./history.ts";
-import type { Index } from "./index.ts";
-import { IndexBuilder } from "./indexBuilder.ts";
-import { KeyDigestRun } from "./keyDigest.ts";
-import type { HashSeed } from "./keyHash.ts";
+import type { Index } from "./index/index.ts";
+import { IndexBuilder } from "./index/indexBuilder.ts";
+import type { HashSeed } from "./index/keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
 import type { PrefixQuotas } from "./prefixQuotas.ts";
-import { ReadView } from "./readView.ts";
-import { RecentRows } from "./recentRows.ts";
+import { ReadView } from "./queries/readView.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import type { HoldingResponse } from "./revisionHolds.ts";
-import { RowWriter } from "./row.ts";
-import { Rows } from "./rows.ts";
+import { RecentRows } from "./rows/recentRows.ts";
+import { RowWriter } from "./rows/row.ts";
+import { Rows } from "./rows/rows.ts";
 import {
   type Applied,
   decodeSavedState,

@@ -7,14 +7,14 @@ import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";
 import { type KeyValueSpans, pairOf, rowValue } from "../../protocol/proto/row.ts";
 import type { SlotList } from "./deletedKeys.ts";
-import type { KeyVersion } from "./keyHistory.ts";
-import { noKey } from "./keyTable.ts";
-import type { PreviousRows } from "./previousRows.ts";
-import { rowAt } from "./row.ts";
-import { copyOverheadBytes, RowCopy } from "./rowCopy.ts";
-import type { KeyBounds } from "./sortedKeys.ts";
+import type { KeyVersion } from "./index/keyHistory.ts";
+import { noKey } from "./index/keyTable.ts";
+import type { KeyBounds } from "./index/sortedKeys.ts";
+import type { PreviousRows } from "./queries/previousRows.ts";
+import { rowAt } from "./rows/row.ts";
+import { copyOverheadBytes, RowCopy } from "./rows/rowCopy.ts";
+import { TombstoneRun } from "./rows/tombstoneRun.ts";
 import type { Change, LongChange, StoreState } from "./state.ts";
-import { TombstoneRun } from "./tombstoneRun.ts";
 
 /** Fewer keys are deleted sooner than a long deletion is set up. */
 const runKeysMin = 16;

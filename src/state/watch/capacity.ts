@@ -1,8 +1,8 @@
 // The limits of all watchers together. When one is reached, the heaviest client loses its newest
 // watchers, or cannot create more.
-import type { ClientKey } from "../../base/fairQueue.ts";
-import type { Interval } from "../../base/rangeTree.ts";
-import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import type { ClientKey } from "../../base/collections/fairQueue.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
+import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
 
 export interface WatchLimits {

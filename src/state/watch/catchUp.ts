@@ -12,10 +12,10 @@
 // revisions, 8,192 rows or 1 MiB, and serve all ranges. A long revision is also read once for all
 // ranges, and each watcher then receives its message in its own turn.
 
-import { FairQueue } from "../../base/fairQueue.ts";
-import type { RangeTree } from "../../base/rangeTree.ts";
-import type { ReadAhead } from "../mvcc/readAhead.ts";
-import type { ListRow } from "../mvcc/rowCursor.ts";
+import { FairQueue } from "../../base/collections/fairQueue.ts";
+import type { RangeTree } from "../../base/collections/rangeTree.ts";
+import type { ReadAhead } from "../mvcc/rows/readAhead.ts";
+import type { ListRow } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { EventCoding } from "./event.ts";
 import { type Chunk, HistoryChunk } from "./historyChunk.ts";

@@ -1,6 +1,6 @@
 // A change of one key, encoded at most twice: with and without the previous pair.
 import { rowCreateRevision } from "../../protocol/proto/row.ts";
-import { isTombstone, rowOfStored } from "../mvcc/row.ts";
+import { isTombstone, rowOfStored } from "../mvcc/rows/row.ts";
 
 /** Encodes an event as in a response, including the tag of its field. */
 export type EncodeEvent = (

@@ -1,11 +1,11 @@
 // Reads a limited part of the history of all keys, and collects its events for every range that has
 // a lagging watcher. A chunk ends before a long revision, which longRevision.ts reads.
-import type { RangeTree } from "../../base/rangeTree.ts";
+import type { RangeTree } from "../../base/collections/rangeTree.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import { runBytes } from "../../storage/engine.ts";
-import type { ReadAhead } from "../mvcc/readAhead.ts";
-import { rowOfStored } from "../mvcc/row.ts";
-import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
+import type { ReadAhead } from "../mvcc/rows/readAhead.ts";
+import { rowOfStored } from "../mvcc/rows/row.ts";
+import type { ListRow, RowCursor } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, eventOfStored, type KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";

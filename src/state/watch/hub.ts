@@ -8,12 +8,12 @@
 
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
+import type { ClientKey } from "../../base/collections/fairQueue.ts";
+import { type Interval, RangeTree } from "../../base/collections/rangeTree.ts";
 import { type EtcdError, errTooManyWatchers, errWatchInterrupted } from "../../base/errors.ts";
-import type { ClientKey } from "../../base/fairQueue.ts";
-import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
-import { type Interval, RangeTree } from "../../base/rangeTree.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import { defaultRequestLimits, messageBytesMax } from "../../base/requestLimits.ts";
-import { keyRange } from "../mvcc/rangeQuery.ts";
+import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
 import { defaultWatchLimits, WatchCapacity, type WatchLimits } from "./capacity.ts";

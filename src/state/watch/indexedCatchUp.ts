@@ -1,11 +1,11 @@
 // A lagging watcher of a few keys finds its events in the key index. Its cost then follows the events
 // that it receives, and not the length of the history.
 import { unreachable } from "../../base/assert.ts";
-import type { Interval } from "../../base/rangeTree.ts";
-import type { KeyChange } from "../mvcc/keyChanges.ts";
-import { rowOfStored } from "../mvcc/row.ts";
-import type { ListRow } from "../mvcc/rowCursor.ts";
-import type { KeyBounds } from "../mvcc/sortedKeys.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
+import type { KeyBounds } from "../mvcc/index/sortedKeys.ts";
+import type { KeyChange } from "../mvcc/queries/keyChanges.ts";
+import { rowOfStored } from "../mvcc/rows/row.ts";
+import type { ListRow } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import { KeyEvent } from "./event.ts";
 import type { Chunk, ChunkOptions } from "./historyChunk.ts";

@@ -1,7 +1,7 @@
 // Sends long messages part by part, as fast as their clients read them. The parts come from memory if
 // the message has kept them, and are otherwise read from the history again. A stream receives nothing
 // else meanwhile, so it counts as stalled until the last part.
-import { FairQueue } from "../../base/fairQueue.ts";
+import { FairQueue } from "../../base/collections/fairQueue.ts";
 import type { Store } from "../mvcc/store.ts";
 import { eventOfStored } from "./event.ts";
 import { Want, wantsKind } from "./flags.ts";

@@ -1,7 +1,7 @@
 // The events of a long revision for the watchers of one range with the same options. It always knows
 // the length of its fragments, and keeps the encoded events only while the memory allows it.
 import { joinBytes } from "../../base/bytes.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { EventCoding } from "./event.ts";
 import { Want } from "./flags.ts";
 import { startsFragment } from "./message.ts";

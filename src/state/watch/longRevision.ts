@@ -1,7 +1,7 @@
 // Reads a revision with very many or large changes, in several steps, and builds its message for every
 // lagging watcher. One reading serves all ranges, however many there are.
 import { Revision } from "../../base/brand.ts";
-import type { RangeTree } from "../../base/rangeTree.ts";
+import type { RangeTree } from "../../base/collections/rangeTree.ts";
 import type { Store } from "../mvcc/store.ts";
 import { eventOfStored, type KeyEvent } from "./event.ts";
 import { sharedWants, Want, wantsKind } from "./flags.ts";

@@ -1,9 +1,9 @@
 // Reads the rows of one revision in short steps, without waiting for the disk.
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import { runBytes } from "../../storage/engine.ts";
-import type { ReadAhead } from "../mvcc/readAhead.ts";
-import { rowOfStored } from "../mvcc/row.ts";
-import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
+import type { ReadAhead } from "../mvcc/rows/readAhead.ts";
+import { rowOfStored } from "../mvcc/rows/row.ts";
+import type { ListRow, RowCursor } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 
 /** Previous key-values that are fetched at once. More could leave the memory before they are read. */

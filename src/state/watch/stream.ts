@@ -1,8 +1,9 @@
 // One client stream with its watchers, and the interface to its client. A live watcher gets each change as
 // it is applied. Of a watcher that is behind, the hub keeps only the revision that it needs next.
+
+import type { Client, ClientKey } from "../../base/collections/fairQueue.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { Client, ClientKey } from "../../base/fairQueue.ts";
-import type { Interval } from "../../base/rangeTree.ts";
 import type { KeyEvent } from "./event.ts";
 import { Want, type WatchFlags } from "./flags.ts";
 import { LaggingWatchers } from "./laggingWatchers.ts";

@@ -1,7 +1,7 @@
 // Writes a log: one active segment, one write per batch, one sync for many batches.
 
 import { errorCode, errorMessage } from "../../base/builtins.ts";
-import type { Histogram } from "../../base/histogram.ts";
+import type { Histogram } from "../../base/collections/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";

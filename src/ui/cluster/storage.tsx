@@ -1,6 +1,6 @@
 // The state of each member's disk, and the size of its store against the quota.
 
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import type { Scene, StorageView } from "../../server/inspect/scene.ts";
 import { diskFaultOf } from "../drawing/story.ts";

@@ -3,8 +3,8 @@
 import { useState } from "preact/hooks";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import { rangeOf } from "../../client/requests.ts";
-import { compare, op } from "../../client/txn.ts";
+import { rangeOf } from "../../client/kv/requests.ts";
+import { compare, op } from "../../client/kv/txn.ts";
 import { Confirm, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";

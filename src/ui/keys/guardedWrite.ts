@@ -1,7 +1,7 @@
 // Writes with compare-and-swap, so that concurrent changes are not overwritten.
 import type { Client } from "../../client/client.ts";
-import type { Pair } from "../../client/results.ts";
-import { compare, op } from "../../client/txn.ts";
+import type { Pair } from "../../client/kv/results.ts";
+import { compare, op } from "../../client/kv/txn.ts";
 
 /** The version of a key that the user last saw. */
 export interface Seen {

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { fromLatin1 } from "../../base/bytes.ts";
-import type { Pair } from "../../client/results.ts";
+import type { Pair } from "../../client/kv/results.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";

@@ -1,5 +1,5 @@
 // Parses a file that was selected for import.
-import { type FilePair, pairOf } from "../../client/transfer.ts";
+import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
 import { utf8Of } from "../text/byteText.ts";
 
 export interface ParsedLines {

@@ -2,7 +2,12 @@
 
 import { useState } from "preact/hooks";
 import { fromLatin1 } from "../../base/bytes.ts";
-import { exportLines, importPairs, leasedWarning, withoutLeased } from "../../client/transfer.ts";
+import {
+  exportLines,
+  importPairs,
+  leasedWarning,
+  withoutLeased,
+} from "../../client/kv/transfer.ts";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useUnloadWarning } from "../kit/route.ts";

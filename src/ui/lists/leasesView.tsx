@@ -1,6 +1,6 @@
 // Leases with their keys and the time that the leader still gives them.
 import { useState } from "preact/hooks";
-import { durationText } from "../../base/duration.ts";
+import { durationText } from "../../base/time/duration.ts";
 import type { LeaseEntry } from "../../server/inspect/protocol.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Table } from "../kit/parts.tsx";

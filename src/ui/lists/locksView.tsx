@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { pause } from "../../client/connection/retry.ts";
-import type { RangeResult } from "../../client/results.ts";
+import type { RangeResult } from "../../client/kv/results.ts";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";

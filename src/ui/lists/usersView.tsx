@@ -1,6 +1,6 @@
 // Users, roles, and what a user may do with a key.
 import { useState } from "preact/hooks";
-import { contains } from "../../base/intervals.ts";
+import { contains } from "../../base/collections/intervals.ts";
 import type { Grant, UserList } from "../../server/inspect/protocol.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, Problem, Table } from "../kit/parts.tsx";

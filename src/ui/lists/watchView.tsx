@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import type { WatchEvent } from "../../client/watchEvent.ts";
+import type { WatchEvent } from "../../client/watch/watchEvent.ts";
 import { Field, Form } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Scroller, Table } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";

@@ -1,8 +1,8 @@
 // Bytes as text that a person can read and type, and back without loss. What is no UTF-8, or would
 // be invisible, is written as \xNN.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import { withPrefix } from "../../base/intervals.ts";
-import type { Interval } from "../../base/rangeTree.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
+import type { Interval } from "../../base/collections/rangeTree.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();

@@ -1,9 +1,9 @@
 // The load by client and prefix. Each member samples its own requests, so all are asked.
 import { useState } from "preact/hooks";
 import { errorMessage } from "../../base/builtins.ts";
-import { escapeControls } from "../../base/controlCharacters.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { sizeText } from "../../base/sizeText.ts";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import {
   type ClientGrouping,
   type ClusterLoad,

@@ -1,7 +1,7 @@
 // During a NOSPACE alarm: what fills the store, and how to free space.
 
-import { sizeText } from "../../base/sizeText.ts";
-import { requestUsage } from "../../client/usage.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { requestUsage } from "../../client/kv/usage.ts";
 import {
   adviceRequest,
   nearlyFullShare,

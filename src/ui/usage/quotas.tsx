@@ -1,6 +1,6 @@
 // The use of each prefix that has a quota, against its limits.
 
-import { sizeText } from "../../base/sizeText.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
 import {
   isShareOfKeys,
   type QuotaStatus,

@@ -1,8 +1,8 @@
 // The stored bytes below a prefix. Counting reads every row, so it is repeated only on request.
 
 import { useState } from "preact/hooks";
-import { sizeText } from "../../base/sizeText.ts";
-import { requestUsage } from "../../client/usage.ts";
+import { sizeText } from "../../base/text/sizeText.ts";
+import { requestUsage } from "../../client/kv/usage.ts";
 import {
   type KeyUsage,
   storedBytes,

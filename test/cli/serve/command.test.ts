@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";
-import { completions } from "../../../src/cli/complete.ts";
+import { completions } from "../../../src/cli/catalog/complete.ts";
 import { requestsHelp, requestsVersion, serverCommand } from "../../../src/cli/serve/command.ts";
 import { type DevConfig, devConfig } from "../../../src/cli/serve/dev.ts";
 import { devFlags, memberAliasFlags, serverFlags } from "../../../src/cli/serve/flags.ts";
 import { devHelpText, serveHelpText } from "../../../src/cli/serve/help.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
-import { addressText, parseAddress } from "../../../src/server/host/address.ts";
+import { addressText, parseAddress } from "../../../src/server/host/listeners/address.ts";
 
 const three = "m1=ws://a:1,m2=ws://[::1]:2,m3=ws://c.example:3";
 const needed = ["--name", "m2", "--data-dir", "d", "--initial-cluster", three];

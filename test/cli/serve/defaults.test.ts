@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { parseDuration } from "../../../src/base/duration.ts";
+import { parseDuration } from "../../../src/base/time/duration.ts";
 import { resolveFlag, type ServerFlag } from "../../../src/cli/flags/serverFlag.ts";
 import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";

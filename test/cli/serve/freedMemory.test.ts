@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
-import { keepFreedMemory, loadAllocatorTrim } from "../../../src/base/allocator.ts";
+import { keepFreedMemory, loadAllocatorTrim } from "../../../src/base/memory/allocator.ts";
 import { anonymousBytes } from "../../../src/base/system.ts";
 import {
   checksBetweenTrimsMax,

@@ -1,7 +1,7 @@
 // The sources of server settings: flags, variables and the configuration file.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseDuration } from "../../../src/base/duration.ts";
+import { parseDuration } from "../../../src/base/time/duration.ts";
 import { config, rejection } from "./given.ts";
 
 /** As a usual docker-compose file has it, but for the binary's name. */

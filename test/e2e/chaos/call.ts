@@ -1,5 +1,5 @@
 // One client request: its wire encoding, and the result in its response.
-import type { Action, Guard, Operation } from "../../../src/simulator/operation.ts";
+import type { Action, Guard, Operation } from "../../../src/simulator/clients/operation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 
 /** What clients of the wire ask for here: a part of what those of the simulator do. */

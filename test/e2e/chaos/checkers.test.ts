@@ -1,7 +1,7 @@
 // Runs each chaos checker on valid and invalid histories.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Violation } from "../../../src/simulator/violation.ts";
+import { Violation } from "../../../src/simulator/checkers/violation.ts";
 import { type Call, type CallAction, keySpace, type ObservedKeyValue } from "./call.ts";
 import { Members } from "./checkers/members.ts";
 import { checkRevisions } from "./checkers/revisions.ts";

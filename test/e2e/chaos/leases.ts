@@ -2,7 +2,7 @@
 // its key, and an abandoned lease must expire.
 import { setTimeout as wait } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
-import { check } from "../../../src/simulator/violation.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { bytesOf, fieldsOf, listOf } from "./call.ts";
 import { type GrpcResponse, GrpcSession } from "./grpcSession.ts";

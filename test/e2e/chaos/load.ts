@@ -2,8 +2,8 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { StatusCode } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import type { Guard } from "../../../src/simulator/operation.ts";
-import { Violation } from "../../../src/simulator/violation.ts";
+import { Violation } from "../../../src/simulator/checkers/violation.ts";
+import type { Guard } from "../../../src/simulator/clients/operation.ts";
 import { type Call, type CallAction, type KeySpace, recordResponse, wireRequest } from "./call.ts";
 import { GrpcSession } from "./grpcSession.ts";
 import type { Reachable } from "./reachable.ts";

@@ -3,7 +3,7 @@
 import { cp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { Violation } from "../../../src/simulator/violation.ts";
+import { Violation } from "../../../src/simulator/checkers/violation.ts";
 import { allMutants } from "../../simulator/mutants/all.ts";
 import type { Mutant } from "../../simulator/mutants/mutant.ts";
 import { projectRoot } from "../../support/paths.ts";

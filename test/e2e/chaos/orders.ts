@@ -1,5 +1,5 @@
 // What the test process and the process of the cluster say to each other, over the channel of a fork.
-import type { PartitionDirection } from "../../../src/cluster/faults.ts";
+import type { PartitionDirection } from "../../../src/cluster/faults/faults.ts";
 
 /** Fast enough for an election within a round, slow enough for a starved machine. */
 export const chaosTiming = { tickMs: 25, electionTicks: 10, heartbeatTicks: 1 };

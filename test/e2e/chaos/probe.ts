@@ -1,7 +1,7 @@
 // What the tester asks the members when a round is over: do they serve, where are they, what do they hold.
 import { setTimeout as wait } from "node:timers/promises";
 import { emptyBytes } from "../../../src/base/bytes.ts";
-import { check } from "../../../src/simulator/violation.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import {
   bytesOf,

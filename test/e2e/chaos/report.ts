@@ -1,6 +1,7 @@
 // The report of a failed round, with the information needed to reproduce it.
-import { describeAction } from "../../../src/simulator/operation.ts";
-import { Violation } from "../../../src/simulator/violation.ts";
+
+import { Violation } from "../../../src/simulator/checkers/violation.ts";
+import { describeAction } from "../../../src/simulator/clients/operation.ts";
 import type { Call } from "./call.ts";
 import type { RoundReport } from "./round.ts";
 

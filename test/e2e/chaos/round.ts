@@ -1,7 +1,7 @@
 // Runs one seed on the cluster: load and faults, then healing, then verification.
 import { setTimeout as wait } from "node:timers/promises";
 import { Prng } from "../../../src/base/prng.ts";
-import { check } from "../../../src/simulator/violation.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import { type Call, isSamePair, type KeySpace, keySpace } from "./call.ts";
 import type { Members } from "./checkers/members.ts";
 import type { Settled } from "./checkers/settled.ts";

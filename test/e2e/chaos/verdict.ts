@@ -1,8 +1,8 @@
 // What is asked of every history, whatever befell the cluster: it went on, kept its promises, and all members
 // hold the same.
 import { setTimeout as wait } from "node:timers/promises";
-import { checkRegisters } from "../../../src/simulator/registerCalls.ts";
-import { check } from "../../../src/simulator/violation.ts";
+import { checkRegisters } from "../../../src/simulator/checkers/registerCalls.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import type { KeySpace } from "./call.ts";
 import { checkRevisions } from "./checkers/revisions.ts";
 import type { Settled } from "./checkers/settled.ts";

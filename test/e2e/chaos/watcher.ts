@@ -2,7 +2,7 @@
 // member from the next revision.
 import { setTimeout as wait } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
-import { check } from "../../../src/simulator/violation.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { bytesOf, fieldsOf, listOf, type ObservedKeyValue, pairOf, revisionOf } from "./call.ts";
 import type { ClusterHandle } from "./clusterHandle.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type ControlGroup, ownControlGroups } from "../../../bench/conditions/controlGroups.ts";
 import { Child, type Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
-import { type MetricValues, metricValues } from "../../../src/cli/metricValues.ts";
+import { type MetricValues, metricValues } from "../../../src/cli/metrics/metricValues.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ready } from "../../support/setupHost.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
-import { compare, op } from "../../../src/client/txn.ts";
+import { compare, op } from "../../../src/client/kv/txn.ts";
 import { type ServedMember, serveMember } from "../../support/servedMember.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { makeUsers, User } from "../../support/user.ts";

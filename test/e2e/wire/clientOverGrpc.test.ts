@@ -9,8 +9,8 @@ import { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
-import { compare, op } from "../../../src/client/txn.ts";
-import { CompactedError, type WatchEvent } from "../../../src/client/watchEvent.ts";
+import { compare, op } from "../../../src/client/kv/txn.ts";
+import { CompactedError, type WatchEvent } from "../../../src/client/watch/watchEvent.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import {
   CertificateFolder,

@@ -10,7 +10,7 @@ import { WebSocket } from "ws";
 import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
-import type { WatchEvent } from "../../../src/client/watchEvent.ts";
+import type { WatchEvent } from "../../../src/client/watch/watchEvent.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { turnsUntil } from "../../support/turns.ts";

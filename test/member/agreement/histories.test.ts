@@ -13,15 +13,15 @@ import {
 import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
 import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
 import { EventQueue } from "../../../src/simulator/eventQueue.ts";
+import { Sites } from "../../../src/simulator/faults/sites.ts";
 import type { Machine } from "../../../src/simulator/restores/machine.ts";
 import {
   MachineCluster,
   type MachineClusterOptions,
 } from "../../../src/simulator/restores/machineCluster.ts";
 import { checkRestores, RestoreKind } from "../../../src/simulator/restores/restores.ts";
-import { Sites } from "../../../src/simulator/sites.ts";
 import { Trace } from "../../../src/simulator/trace.ts";
-import { requestFor } from "../../../src/state/apply/range.ts";
+import { requestFor } from "../../../src/state/read/range.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { put } from "../support.ts";
 

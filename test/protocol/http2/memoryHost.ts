@@ -1,6 +1,6 @@
 // What a single connection needs, without a server around it.
 
-import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memoryLimits.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import type { ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";

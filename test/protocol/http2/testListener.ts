@@ -1,7 +1,7 @@
 // An HTTP/2 server on a free port, with methods for protocol tests.
 import type { TestContext } from "node:test";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
-import type { MemoryLimits } from "../../../src/base/memoryLimits.ts";
+import type { MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import type {
   MethodTable,
   StreamCall,

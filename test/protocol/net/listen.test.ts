@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { remoteHostOf } from "../../../src/base/addressOf.ts";
 import { listenOn } from "../../../src/protocol/net/listen.ts";
-import { bindClientListeners } from "../../../src/server/host/clientListeners.ts";
+import { bindClientListeners } from "../../../src/server/host/listeners/clientListeners.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 
 const addresses = Object.values(networkInterfaces()).flat();

@@ -2,7 +2,7 @@
 
 import { LeaseId, LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
+import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts";
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
@@ -24,18 +24,18 @@ import type { RangeRequest, TxnRequest } from "../../../src/protocol/proto/kv.ts
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import type { AlarmRecord } from "../../../src/state/apply/alarms.ts";
 import type { CommandKind } from "../../../src/state/apply/command.ts";
-import { hasLongCompares } from "../../../src/state/apply/longCompares.ts";
-import { beginRange, type LongRange } from "../../../src/state/apply/longRange.ts";
-import { beginTxn, type LongTxn } from "../../../src/state/apply/longTxn.ts";
 import type { RangeOutcome, TxnOutcome } from "../../../src/state/apply/outcome.ts";
-import { range } from "../../../src/state/apply/range.ts";
-import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
-import type { IncrementalRead } from "../../../src/state/apply/readTask.ts";
 import { RequestCounters } from "../../../src/state/apply/requestCounters.ts";
 import type { TimeLookup } from "../../../src/state/apply/revisionTimes.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
 import { AuthState } from "../../../src/state/auth/authState.ts";
 import type { Store } from "../../../src/state/mvcc/store.ts";
+import { hasLongCompares } from "../../../src/state/read/longCompares.ts";
+import { beginRange, type LongRange } from "../../../src/state/read/longRange.ts";
+import { beginTxn, type LongTxn } from "../../../src/state/read/longTxn.ts";
+import { range } from "../../../src/state/read/range.ts";
+import { defaultReadBounds } from "../../../src/state/read/readBounds.ts";
+import type { IncrementalRead } from "../../../src/state/read/readTask.ts";
 
 export interface Proposed {
   readonly kind: CommandKind;

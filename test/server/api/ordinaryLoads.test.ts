@@ -7,7 +7,7 @@ import {
   LockstepNetwork,
   type Request,
   requestOf,
-} from "./lockstepNetwork.ts";
+} from "./locks/lockstepNetwork.ts";
 
 const mib = 2 ** 20;
 const times = <T>(count: number, make: (i: number) => T): T[] =>

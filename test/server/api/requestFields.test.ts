@@ -21,8 +21,8 @@ import {
   methodDescriptors,
 } from "../../../src/protocol/proto/descriptors.ts";
 import { decodeAlarmRequest } from "../../../src/protocol/proto/maintenanceCodec.ts";
+import type { Passwords } from "../../../src/server/api/auth/passwords.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
-import type { Passwords } from "../../../src/server/api/passwords.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { Outcome } from "../../../src/state/apply/outcome.ts";
 import { decodeAuthChange } from "../../../src/state/auth/changes.ts";

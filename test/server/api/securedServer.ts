@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { MemberId } from "../../../src/base/brand.ts";
+import { Histogram } from "../../../src/base/collections/histogram.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import { Histogram } from "../../../src/base/histogram.ts";
 import { encode } from "../../../src/cli/message.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
 import { historyIdPath } from "../../../src/protocol/proto/historyCodec.ts";
+import type { Passwords } from "../../../src/server/api/auth/passwords.ts";
 import type {
   MethodTable,
   StreamCall,
@@ -15,7 +16,6 @@ import type {
   UnaryCall,
 } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
-import type { Passwords } from "../../../src/server/api/passwords.ts";
 import { CredentialMethods } from "../../../src/server/enrollment/credentialMethods.ts";
 import { withReflection } from "../../../src/server/grpc/reflection.ts";
 import { pageMethods } from "../../../src/server/inspect/methods.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errAuthTooLarge } from "../../../src/base/errors.ts";
-import { unlimitedMemory } from "../../../src/base/memoryBudget.ts";
-import { memoryLimitsOf } from "../../../src/base/memoryLimits.ts";
+import { unlimitedMemory } from "../../../src/base/memory/memoryBudget.ts";
+import { memoryLimitsOf } from "../../../src/base/memory/memoryLimits.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
 import { LocalServer, message } from "./localServer.ts";

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errPermissionDenied, StatusCode } from "../../../src/base/errors.ts";
-import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
-import { encodeUsage, usageRequest } from "../../../src/client/usage.ts";
+import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
+import { encodeUsage, usageRequest } from "../../../src/client/kv/usage.ts";
 import type { MemberService } from "../../../src/member/service.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { UsageStream } from "../../../src/server/api/usage.ts";
-import type { ReadTask } from "../../../src/state/apply/readTask.ts";
 import type { Access } from "../../../src/state/auth/access.ts";
+import type { ReadTask } from "../../../src/state/read/readTask.ts";
 import { StoreHarness } from "../../state/mvcc/support.ts";
 
 function setUp() {

@@ -1,4 +1,4 @@
-// test/cluster/degraded.test.ts covers the effect of these faults on requests.
+// test/cluster/faults/degraded.test.ts covers the effect of these faults on requests.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DiskFaults } from "../../../src/server/host/diskFaults.ts";

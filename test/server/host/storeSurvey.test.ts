@@ -11,7 +11,7 @@ import { unreadMessagesMax } from "../../../src/server/host/checkThread.ts";
 import { surveyStore } from "../../../src/server/host/storeSurvey.ts";
 import { Applier, type ApplierOptions } from "../../../src/state/apply/applier.ts";
 import { ArrivingState } from "../../../src/state/apply/arrivingState.ts";
-import { groupKeyBytesMax } from "../../../src/state/mvcc/rowHeads.ts";
+import { groupKeyBytesMax } from "../../../src/state/mvcc/index/rowHeads.ts";
 import type { TableRow } from "../../../src/storage/engine.ts";
 import { defaultMapBytes, LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { drawCommand, smallLongDeletes as longDeletes } from "../../state/apply/drawnCommands.ts";

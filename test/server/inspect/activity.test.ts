@@ -1,7 +1,7 @@
 // A member works for the page only while one is open and keeps up.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Histogram } from "../../../src/base/histogram.ts";
+import { Histogram } from "../../../src/base/collections/histogram.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { Activity } from "../../../src/server/inspect/activity.ts";

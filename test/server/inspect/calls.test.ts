@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { op } from "../../../src/client/txn.ts";
+import { op } from "../../../src/client/kv/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { encodePairRequest } from "../../../src/protocol/proto/authCodec.ts";

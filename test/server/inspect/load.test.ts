@@ -2,14 +2,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
+import { withPrefix } from "../../../src/base/collections/intervals.ts";
 import { errNoSpace, errTooManyRequests } from "../../../src/base/errors.ts";
-import { withPrefix } from "../../../src/base/intervals.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { encode, type Fields } from "../../../src/cli/message.ts";
 import type { MemberService } from "../../../src/member/service.ts";
-import { CallObservers, type EndedRequest } from "../../../src/server/api/callObservers.ts";
-import { heldLeasesMax, LeaseHolders } from "../../../src/server/api/leaseHolders.ts";
-import { summarizers, summaryKeyBytesMax } from "../../../src/server/api/requestSummary.ts";
+import { heldLeasesMax, LeaseHolders } from "../../../src/server/api/leases/leaseHolders.ts";
+import {
+  CallObservers,
+  type EndedRequest,
+} from "../../../src/server/api/observers/callObservers.ts";
+import {
+  summarizers,
+  summaryKeyBytesMax,
+} from "../../../src/server/api/observers/requestSummary.ts";
 import {
   LoadMonitor,
   type LoadSources,

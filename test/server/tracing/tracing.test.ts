@@ -8,7 +8,7 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { encode } from "../../../src/cli/message.ts";
 import { EntryKind } from "../../../src/raft/types.ts";
-import type { EndedRequest } from "../../../src/server/api/callObservers.ts";
+import type { EndedRequest } from "../../../src/server/api/observers/callObservers.ts";
 import { BatchTimes } from "../../../src/server/tracing/batchTimes.ts";
 import { ExporterThread, pendingRecordsMax } from "../../../src/server/tracing/exporterThread.ts";
 import type { TraceRecord } from "../../../src/server/tracing/traceRecord.ts";

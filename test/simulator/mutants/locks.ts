@@ -3,9 +3,9 @@
 import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
-const file = "src/server/api/waiter.ts";
-const claim = "src/server/api/claim.ts";
-const claims = "src/server/api/claims.ts";
+const file = "src/server/api/locks/waiter.ts";
+const claim = "src/server/api/locks/claim.ts";
+const claims = "src/server/api/locks/claims.ts";
 
 /** On members with this role, a call that may have overtaken a release accepts the key that it finds. */
 const ignoresReleases = (role: string): Patch => ({
@@ -21,7 +21,7 @@ const ignoresReleases = (role: string): Patch => ({
 
 /** The transactions with which lock clients release a lock would reveal the mutant too. */
 const onlyUnlock: Patch = {
-  file: "src/simulator/lockClient.ts",
+  file: "src/simulator/clients/lockClient.ts",
   find: `random.oneIn(4) ? "txn" : "unlock"`,
   replace: `random.oneIn(4) ? "unlock" : "unlock"`,
 };

@@ -7,7 +7,7 @@ export const memoryMutants: readonly Mutant[] = [
   {
     name: "a long response is read a second time at the current revision",
     trap,
-    file: "src/state/apply/longRange.ts",
+    file: "src/state/read/longRange.ts",
     find: `open: () => store.read.steps(request, readRevision)`,
     replace: `open: () => store.read.steps(request, store.revision)`,
   },

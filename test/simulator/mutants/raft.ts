@@ -284,7 +284,7 @@ const reads: readonly Mutant[] = [
   {
     name: "all incarnations of a member use the same read IDs",
     trap: freshReads,
-    file: "src/member/turn/reads.ts",
+    file: "src/member/reads/reads.ts",
     find: `(options.incarnation % incarnationsMax) * idsPerIncarnation;`,
     replace: `(options.incarnation * 0) % incarnationsMax;`,
     focus: quickRestarts,
@@ -292,14 +292,14 @@ const reads: readonly Mutant[] = [
   {
     name: "a read is served before its index is applied",
     trap: freshReads,
-    file: "src/member/turn/reads.ts",
+    file: "src/member/reads/reads.ts",
     find: `    if (state.index <= applied) this.#makeDue(completions);`,
     replace: `    if (state.index <= applied + 3) this.#makeDue(completions);`,
   },
   {
     name: "lost reads are dropped silently",
     trap: freshReads,
-    file: "src/member/turn/reads.ts",
+    file: "src/member/reads/reads.ts",
     find: `    for (const [requestId, round] of [...this.#rounds]) {
       if`,
     replace: `    for (const [requestId, round] of this.#tick < 0 ? [...this.#rounds] : []) {

@@ -90,14 +90,14 @@ const state: readonly Mutant[] = [
   {
     name: "historical reads see the next revision",
     trap: "own",
-    file: "src/state/mvcc/keyHistory.ts",
+    file: "src/state/mvcc/index/keyHistory.ts",
     find: `      if (this.#main(middle) <= revision) low = middle + 1;`,
     replace: `      if (this.#main(middle) <= revision + 1) low = middle + 1;`,
   },
   {
     name: "compaction drops the version at its own revision",
     trap: compaction,
-    file: "src/state/mvcc/keyHistory.ts",
+    file: "src/state/mvcc/index/keyHistory.ts",
     find: `=== 0 ? visible + 1 : visible;`,
     replace: `=== 0 || visible < this.#count ? visible + 1 : visible;`,
     focus: { load: { compact: 20 } },
@@ -105,7 +105,7 @@ const state: readonly Mutant[] = [
   {
     name: "compaction drops the newest version of an unchanged key",
     trap: compaction,
-    file: "src/state/mvcc/index.ts",
+    file: "src/state/mvcc/index/index.ts",
     find: `    return this.#histories.compact(slot, revision, drop);`,
     replace: `    return this.#histories.compact(slot, revision, drop) || this.main(slot) < revision;`,
     focus: { load: { compact: 20 } },
@@ -129,14 +129,14 @@ const state: readonly Mutant[] = [
   {
     name: "a long read sees writes that came after its start",
     trap: "own",
-    file: "src/state/mvcc/rangeSteps.ts",
+    file: "src/state/mvcc/queries/rangeSteps.ts",
     find: `index.at(slot, this.#revision)`,
     replace: `index.current(slot)`,
   },
   {
     name: "a compacted revision can be read",
     trap: compaction,
-    file: "src/state/mvcc/readView.ts",
+    file: "src/state/mvcc/queries/readView.ts",
     find: `    if (revision > 0 && revision < this.#state.compacted) return errCompacted;\n`,
     replace: ``,
     focus: { load: { compact: 20 } },
@@ -144,7 +144,7 @@ const state: readonly Mutant[] = [
   {
     name: "a deleted key comes back after a restart",
     trap: compaction,
-    file: "src/state/mvcc/indexBuilder.ts",
+    file: "src/state/mvcc/index/indexBuilder.ts",
     find: `index.restoreTombstone(slot, main, sub);`,
     replace: `continue;`,
   },
@@ -162,7 +162,7 @@ const longDeletions: readonly Mutant[] = [
   {
     name: "keys of a large deletion stay visible until it reaches them",
     trap: "own",
-    file: "src/state/mvcc/index.ts",
+    file: "src/state/mvcc/index/index.ts",
     find: `    return this.#table.version(slot) > 0 && !this.#pendingDeletes.has(slot);`,
     replace: `    return this.#table.version(slot) > 0;`,
     focus: long,
@@ -170,7 +170,7 @@ const longDeletions: readonly Mutant[] = [
   {
     name: "a key that is put again loses its tombstone from a large deletion",
     trap: "own",
-    file: "src/state/mvcc/index.ts",
+    file: "src/state/mvcc/index/index.ts",
     find: `    if (!isNew) {\n      this.#settle(slot);`,
     replace: `    if (!isNew) {`,
     focus: long,
@@ -186,7 +186,7 @@ const longDeletions: readonly Mutant[] = [
   {
     name: "a partial large deletion is kept after a crash",
     trap: "own",
-    file: "src/state/mvcc/indexBuilder.ts",
+    file: "src/state/mvcc/index/indexBuilder.ts",
     find: `    while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;\n`,
     replace: ``,
     focus: long,
@@ -194,14 +194,14 @@ const longDeletions: readonly Mutant[] = [
   {
     name: "deleted keys in a snapshot count as live",
     trap: "own",
-    file: "src/state/mvcc/index.ts",
+    file: "src/state/mvcc/index/index.ts",
     find: `this.#sorted.noteDead(slot, isPut ? -1 : 1);`,
     replace: `return;`,
   },
   {
     name: "a historical read ignores a large deletion",
     trap: "own",
-    file: "src/state/mvcc/index.ts",
+    file: "src/state/mvcc/index/index.ts",
     find: `  at(slot: number, revision: number): KeyVersion | undefined {\n    this.#settle(slot);`,
     replace: `  at(slot: number, revision: number): KeyVersion | undefined {`,
     focus: long,

@@ -1,7 +1,7 @@
 // A store whose keys have a past, and bounds that let every read of it have many steps.
 
 import type { Prng } from "../../../src/base/prng.ts";
-import type { ReadBounds } from "../../../src/state/apply/readBounds.ts";
+import type { ReadBounds } from "../../../src/state/read/readBounds.ts";
 import { StoreHarness } from "../mvcc/support.ts";
 
 export const keyOf = (i: number): string => `k${String(i).padStart(6, "0")}`;

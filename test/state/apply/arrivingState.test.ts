@@ -5,7 +5,7 @@ import { noLease } from "../../../src/base/brand.ts";
 import { emptyBytes, spanOf } from "../../../src/base/bytes.ts";
 import { ArrivingState } from "../../../src/state/apply/arrivingState.ts";
 import { revisionKeyBytes, writeKeyOf } from "../../../src/state/mvcc/revision.ts";
-import { RowWriter } from "../../../src/state/mvcc/row.ts";
+import { RowWriter } from "../../../src/state/mvcc/rows/row.ts";
 import { encodeSavedState, freshState, savedStateKey } from "../../../src/state/mvcc/savedState.ts";
 import { Table, type TableRow } from "../../../src/storage/engine.ts";
 

@@ -1,4 +1,4 @@
-// Log fields of slow commands. The common cases are in test/member/slowRequests.test.ts.
+// Log fields of slow commands. The common cases are in test/member/turn/slowRequests.test.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Revision } from "../../../src/base/brand.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../../src/protocol/proto/kv.ts";
 import type { TxnOutcome } from "../../../src/state/apply/outcome.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
-import { ResponseBytes } from "../../../src/state/mvcc/responseBytes.ts";
+import { ResponseBytes } from "../../../src/state/mvcc/queries/responseBytes.ts";
 import { bytes } from "../mvcc/support.ts";
 import { command, compareOf, leasesOf, Machine, op, rangeOf, show, txnOf } from "./support.ts";
 

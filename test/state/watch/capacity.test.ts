@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonTooManyWatchers } from "../../../src/base/errors.ts";
-import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
+import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { spec, TestSink, WatchHarness } from "./support.ts";
 
 function openClient({ hub }: WatchHarness) {

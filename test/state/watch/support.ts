@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { LogIndex, noLease, Term } from "../../../src/base/brand.ts";
 import { fromLatin1 } from "../../../src/base/bytes.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memoryLimits.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { pairOf, rowKeyText, rowModRevision, rowValue } from "../../../src/protocol/proto/row.ts";
 import type { LongDeleteBounds } from "../../../src/state/mvcc/state.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
-import { FaultyDisk } from "../../../src/simulator/faultyDisk.ts";
+import { FaultyDisk } from "../../../src/simulator/storage/faultyDisk.ts";
 import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";

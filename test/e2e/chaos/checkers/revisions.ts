@@ -5,8 +5,9 @@
 // writes, and the header of a read names the state that it saw. A response must match the state at its
 // revision. That revision must be above (writes) or at least equal to (reads) every revision that any
 // client had seen when the call began. Each revision must be explained by exactly one call.
-import { describeOperation } from "../../../../src/simulator/operation.ts";
-import { check } from "../../../../src/simulator/violation.ts";
+
+import { check } from "../../../../src/simulator/checkers/violation.ts";
+import { describeOperation } from "../../../../src/simulator/clients/operation.ts";
 import {
   type Call,
   describePair,

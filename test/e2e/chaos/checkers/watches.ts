@@ -1,6 +1,6 @@
 // Checks that a watcher received each change once, in revision order. The watcher itself rejects a
 // revision that is split across messages.
-import { Violation } from "../../../../src/simulator/violation.ts";
+import { Violation } from "../../../../src/simulator/checkers/violation.ts";
 import { describePair, isSamePair, type ObservedKeyValue } from "../call.ts";
 import type { History } from "../probe.ts";
 import type { WatchedEvent, WatchRange } from "../watcher.ts";

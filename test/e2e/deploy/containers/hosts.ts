@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Child, type Environment } from "../../../../bench/harness/child.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
-import { addressText } from "../../../../src/server/host/address.ts";
+import { addressText } from "../../../../src/server/host/listeners/address.ts";
 import { serverEntry } from "../../../support/paths.ts";
 
 export const hostCount = 5;

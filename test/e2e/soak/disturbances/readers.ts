@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keepEvicting } from "../../../../bench/conditions/pageCache.ts";
 import { callOnce, inParallel, paths, range } from "../../../../bench/load/requests.ts";
-import { encodeUsage } from "../../../../src/client/usage.ts";
+import { encodeUsage } from "../../../../src/client/kv/usage.ts";
 import { SortOrder } from "../../../../src/protocol/proto/kv.ts";
 import { usageDefaults, usagePath } from "../../../../src/protocol/usage/report.ts";
 import { succeeds } from "../../../support/setupHost.ts";

@@ -1,0 +1,194 @@
+// What `COMMAND --help` and the manual's list of commands say beyond a command's summary and flags.
+import { settingTable } from "../../protocol/config/settings.ts";
+import { twoColumns, wrap } from "../flags/helpLayout.ts";
+
+/** A paragraph, or a list of terms with their meanings. */
+export type Detail = string | readonly (readonly [term: string, meaning: string])[];
+
+const check =
+  "It requires an unused prefix, and deletes its keys also after Ctrl-C. It leaves the last 10% of the storage quota free.";
+const faultMember = "A member is a name, an ID or the word leader.";
+const faultLinks = `${faultMember} Without a peer, the fault affects all links of the member.`;
+
+/** By the name of the command. */
+export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
+  "alarm list": [
+    "A member with a full disk shows the alarms that it has applied, which may be out of date.",
+  ],
+  "backup list": [
+    "Each period ends at the time up to which it is known to have every write. While the backup runs, that time can be an idle interval in the past.",
+  ],
+  "backup restore": [
+    "A moment outside of all periods is an error that names the nearest recoverable ones. A --to-time within an idle interval after the end of the backup restores the latest state, with a warning. A restored cluster can repeat revision numbers; --period then selects which one is meant.",
+    "An existing --out is replaced, unless it is the key file or belongs to a backup or a member. The file also has the history since its snapshot, so it can be larger than the cluster's store was.",
+  ],
+  "backup run": [
+    "If the cluster and this process are lost together, so are the writes of one flush interval and one upload. SIGTERM stores the remaining writes first. While nothing is written, storing the time takes four requests per idle interval.",
+    "A snapshot is taken before its interval ends if the writes since the last one exceed both its size and 256 MiB. With both --keep-for and --keep-snapshots, a file stays if either flag needs it.",
+    "--scratch-dir holds one uncompressed, unencrypted snapshot while it is stored. The file is private and has no name. Avoid a directory in memory.",
+    "--include-cas checks the CAs for changes at each flush interval. Snapshot files never contain them.",
+  ],
+  "config set": [
+    'Every setting is off by default, and accepts the value off. History is a duration such as 72h or 7d, or a count such as "10000 revisions". Sizes are written as 500MB or 2GiB.',
+    Object.entries(settingTable).map(([name, { help }]) => [name, help] as const),
+  ],
+  "quota set": [
+    "A limit that is not given stays as it is. Quotas must not overlap. Over its quota, a prefix rejects puts, but still allows reads and deletions.",
+  ],
+  "check datascale": [check],
+  "check perf": [
+    "It writes at a fixed rate, and applies etcdctl's thresholds for throughput and latency.",
+    check,
+  ],
+  compaction: [
+    "--to-time is rounded down to a full second, so the keys remain readable as they were then. An age, or a time without a date, is rejected if this machine's clock is more than a second ahead of the cluster's.",
+  ],
+  completion: [
+    "To enable the completion in your shell:",
+    [
+      ["bash", "In ~/.bashrc: source <(quorlet completion bash)"],
+      ["zsh", "In ~/.zshrc, after compinit: source <(quorlet completion zsh)"],
+      ["fish", "Save the output as ~/.config/fish/completions/quorlet.fish"],
+      ["powershell", "In $PROFILE: quorlet completion powershell | Out-String | Invoke-Expression"],
+    ],
+  ],
+  "credentials list": [
+    "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists up to 10,000 certificates, or 30,000 including renewals, and keeps 10,000 revocations; a CA rotation clears both.",
+  ],
+  "credentials renew": [
+    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists, and updates that list. Renewal fails if it would change who can read the files. The key and the certificate change together, except on Windows, or if a file is group-readable and GNU cp is missing.",
+    "The daemon retries until the certificate has expired or is denied, and then exits with 1. It repeats the command of --exec until it has succeeded for the current certificate, also after a restart or another process's renewal.",
+  ],
+  "credentials revoke": [
+    "To revoke a certificate that is not listed yet, print its serial number with: openssl x509 -noout -serial -in client.crt",
+    "A client command with --data-dir issues itself a certificate for root, which is neither stored nor listed. Revoking root also disconnects such commands.",
+  ],
+  doctor: [
+    "It exits with 1 if it finds a problem; notes and skipped checks do not affect the exit status. All requests together end within an explicit --command-timeout, or else within a minute. These columns can show a problem, and a dash marks a value that is not available:",
+    [
+      [
+        "VERSION",
+        "The Quorlet release, or else the etcd version. It must be equal on all members.",
+      ],
+      [
+        "DISK",
+        "The mean time of a log sync since the member started. The limit is 100 ms, if all syncs were slow or they total 10 s.",
+      ],
+      ["LAG", "Committed entries that the member has not applied. The limit is 5,000."],
+      [
+        "SKEW",
+        "The difference from the median clock, less the measurement error. The limit is 1 s.",
+      ],
+      [
+        "CERT",
+        "Days until the peer certificate or the client port's chain expires. The minimum is 14.",
+      ],
+      ["QUOTA", "The share of the storage quota in use. The limit is 80%."],
+    ],
+    "If no member is running in --data-dir, doctor reads the directory's files instead of connecting, unless --endpoints is given. It changes nothing, and takes about as long as a start of the member. This works for the directories of all commands and releases. A stopped member counts as a problem.",
+  ],
+  du: [
+    [
+      [
+        "KEYS, LIVE",
+        "The existing keys, and the bytes of their names and current values. The store needs about 60 more bytes per revision, and has partly empty pages.",
+      ],
+      [
+        "HISTORY",
+        "The bytes of older versions and deletions. A compaction at the current revision removes them.",
+      ],
+      ["REVISIONS", "The puts and deletions that are stored, including the current versions."],
+      ["VERSION", "The puts since the key was created, including compacted ones."],
+    ],
+    "A prefix ends at a separator, except one that starts the key or directly follows the given prefix. --depth is at most 32, and --limit at most 1,000. Keys are reported by their first 1,024 bytes. In JSON, a name that is not UTF-8 also has the field nameBase64.",
+    "The member counts the keys that the user may read, at one revision, and sends no values. etcd cannot count, so du downloads its keys and values and shows no history. --from-snapshot holds the name of every selected key in memory, plus about 100 bytes.",
+  ],
+  export: [
+    "The keys are those of one revision. Keys with a lease are marked with the field lease. An export has no end marker, so check the exit code.",
+    "--from-snapshot reads a snapshot of Quorlet or etcd, or the db file of a stopped etcd. Decompress or decrypt the file first. The output equals that of a live export at the snapshot's revision. The names of the selected keys are held in memory, but no values.",
+  ],
+  "fault flap": [faultLinks],
+  "fault kill": [faultMember],
+  "fault partition": [faultLinks],
+  "fault proxy": ["If a proxy with this name exists, only its endpoints are printed."],
+  "fault slow-link": [faultLinks],
+  history: [
+    "Puts and deletions are printed oldest first, with their times if those are known. The output formats table and json are supported.",
+  ],
+  import: [
+    "The file is an export, the output of etcdctl get -w json, or a flat JSON or YAML map; - is standard input. Other files need --format:",
+    [
+      [
+        "yaml, json",
+        "Nested maps and lists. Paths are joined with /, so db: {hosts: [a, b]} creates db/hosts/0 and db/hosts/1. Aliases and << are resolved. Empty maps and lists create no key.",
+      ],
+      [
+        "env",
+        "NAME=VALUE lines, as dotenv reads them. $NAME is not expanded. Syntax that tools read differently is an error: # within an unquoted value, an unquoted value that continues on the next line, and escapes other than \\n and \\r in double quotes.",
+      ],
+      ["properties", "Java properties in UTF-8. Keys keep their dots."],
+      [
+        "consul",
+        "The output of consul kv export. Values are decoded from base64, and flags are not imported.",
+      ],
+    ],
+    "Values keep their spelling: 007, no and 1.10 are stored as written. Duplicate keys are errors. The whole file is validated first, so an invalid file writes nothing. An import is not atomic; if the cluster fails during it, run the command again.",
+    "Leases are not copied. An imported key never expires, so a lock or an election whose key is imported stays blocked. --skip-leased leaves such keys out.",
+  ],
+  init: [
+    "The member listens on all interfaces, unless --advertise is a loopback address. With another peer port than 2380, its default name is HOST-PORT. Pass the name of a TCP load balancer in --tls-san. With a --cert-ttl below 28 days, doctor warns before each renewal.",
+    "--production creates the user root without a password, enables authentication, and sets storage-quota to 2GiB, retention to 72h and retention-min to 1h. Each run does only what is missing, and keeps the values of config set and of flags.",
+  ],
+  join: [
+    "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",
+  ],
+  probe: [
+    "If --data-dir or ETCD_DATA_DIR is a directory of init or join, the check uses the member's own keys, and fails without a quorum or while an alarm is active. Otherwise it runs endpoint health with the ETCDCTL_ variables.",
+  ],
+  revert: [
+    "--to-revision is one less than the mod_revision of the first unwanted write. To list the writes since revision M, run: quorlet watch --prefix app/ --rev M -w json",
+    "A key that has a lease, or had one at that revision, is skipped, because it can belong to a lock, an election or a service registration. Before you pass --include-leased, stop the programs that use such keys. A key whose lease has expired is restored without a lease, and never expires.",
+    "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
+  ],
+  "snapshot save": [
+    "An existing file is replaced only by a later snapshot of the same data. If the revision went back, the history differs, the cluster was restored, or the file is not a snapshot, it is kept as FILE.previous, followed by a number if that name is taken. A compaction can hide the difference between two clusters with the same members.",
+  ],
+  top: [
+    "The exit code is 1 if no member was reachable at the last update. The rates and means of members cover the time since the previous update. A narrow terminal omits some of these columns:",
+    [
+      [
+        "REQUESTS/S, LATENCY",
+        "The throughput and mean server-side latency of reads and writes on all protocols.",
+      ],
+      ["BATCH", "Writes per log entry."],
+      ["WAITING", "Pending writes and linearizable reads."],
+      ["LOOP", "The longest delay of the event loop."],
+      ["UNFLUSHED", "Bytes that are applied but not yet written to the store."],
+      ["SLOW WATCHERS", "Watchers that are behind the current revision."],
+      ["FULL IN", "The estimated time until the quota is reached."],
+    ],
+    "Four tables show the load of all members. By default, the client or prefix with the largest share of the requests or of the bytes comes first.",
+    [
+      [
+        "CLIENT",
+        "A user, or without one an address, with the leases that it last granted or renewed. HOST:* stands for many connections with one request each, and local for embedded clients and Unix sockets.",
+      ],
+      ["PREFIX", "A prefix, with the leases that have keys in it."],
+      [
+        "LAGGING WATCHER",
+        "For each watch stream that lags, the watcher furthest behind, and whether it waits for its client to read.",
+      ],
+      [
+        "SLOWEST",
+        "The slowest requests of the last 30 seconds. Waiting for a lock or an election does not count.",
+      ],
+    ],
+    "With -w json, each update is one line with the fields members, alarms, clients, prefixes, slowest and lagging. Keys that are not UTF-8 are hexadecimal after 0x. etcd does not report its load, so reportsLoad is false there.",
+  ],
+};
+
+/** @returns the sections of a command's help text. */
+export const detailSections = (name: string): readonly string[] =>
+  (commandDetails[name] ?? []).map((detail) =>
+    typeof detail === "string" ? `${wrap(detail)}\n` : twoColumns(detail),
+  );

@@ -1,0 +1,71 @@
+// The first words that several commands share, and the listing of such a group.
+import { editDistance } from "../../base/text/editDistance.ts";
+import type { CommandDescription, CommandTable } from "../command.ts";
+import { twoColumns } from "../flags/helpLayout.ts";
+import { quoted } from "../output/goText.ts";
+import { nextWords } from "./findCommand.ts";
+
+export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">> = {
+  alarm: { summary: "Manage alarms", topic: "Diagnosis" },
+  auth: { summary: "Enable or disable authentication", topic: "Access" },
+  backup: { summary: "Back up continuously, and restore to a point in time", topic: "Storage" },
+  ca: {
+    summary: "Replace the cluster's certificate authorities without downtime",
+    topic: "Access",
+  },
+  check: { summary: "Check a cluster under load", topic: "Testing" },
+  config: { summary: "Manage the settings of the cluster", topic: "Members" },
+  downgrade: { summary: "Manage a cluster downgrade", topic: "Members" },
+  endpoint: { summary: "Inspect individual endpoints", topic: "Diagnosis" },
+  fault: {
+    summary: "Inject faults into a cluster started with quorlet dev",
+    topic: "Testing",
+  },
+  lease: { summary: "Manage leases", topic: "Leases" },
+  member: { summary: "Manage cluster membership", topic: "Members" },
+  quota: { summary: "Manage the quotas of prefixes", topic: "Storage" },
+  role: { summary: "Manage roles and permissions", topic: "Access" },
+  snapshot: { summary: "Save and restore snapshots", topic: "Storage" },
+  token: { summary: "Create, list or revoke join tokens", topic: "Members" },
+  user: { summary: "Manage users", topic: "Access" },
+};
+
+/** A position in a tool's tree of commands. The root is the group "". */
+interface Place {
+  readonly tool: string;
+  readonly table: CommandTable<CommandDescription>;
+  readonly group: string;
+}
+
+/** The commands of a group, each with its summary. */
+export function commandList({ table, group }: Omit<Place, "tool">): string {
+  const names = Object.keys(table).filter((name) => group === "" || name.startsWith(`${group} `));
+  return twoColumns(names.sort().map((name) => [name, table[name]?.summary ?? ""]));
+}
+
+export function groupHelp(place: Place): string {
+  const { tool, group } = place;
+  return [
+    `${groups[group]?.summary ?? "Client commands for a Quorlet or etcd cluster"}:\n`,
+    commandList(place),
+    `Run '${`${tool} ${group}`.trim()} COMMAND --help' for flags and an example.\n`,
+  ].join("\n");
+}
+
+/** Suggests the commands that are within two edits of the word, or that start with it. */
+export function unknownCommand(
+  typed: string,
+  { tool, table, group }: Place,
+): { readonly reason: string; readonly advice: string } {
+  const word = typed.toLowerCase();
+  const near = [...nextWords(table, group).values()]
+    .map(([name = ""]) => name)
+    .filter((name) => name.startsWith(word) || editDistance(word, name, 3) < 3);
+  const hint =
+    near.length === 0 ? "" : `\n\nDid you mean this?\n${near.map((one) => `\t${one}\n`).join("")}`;
+  const before = `${tool} ${group}`.trim();
+  return {
+    reason: `unknown command ${quoted(typed)} for ${quoted(before)}${hint}`,
+    advice: `Run '${before} --help' for usage.`,
+  };
+}

@@ -1,0 +1,24 @@
+// The tree of all commands, from which help, suggestions and completion derive. A row's name is its
+// path in the tree, such as "lease grant".
+
+import { toolAliases } from "../clientLine.ts";
+import type { ClientRow, CommandRow, CommandTable, Tool } from "../command.ts";
+import { backupCommands } from "./backupCommands.ts";
+import { commands } from "./commandTable.ts";
+import { offlineCommands } from "./offlineCommands.ts";
+import { serverCommands } from "./serverCommands.ts";
+
+/** The commands that `run` executes. etcdctl 3.5 also has the commands for snapshot files. */
+export const commandsOf = (tool: Tool): CommandTable<ClientRow> =>
+  tool === "etcdutl"
+    ? offlineCommands
+    : { ...offlineCommands, ...commands, ...(tool === "quorlet" && backupCommands) };
+
+export function treeOf(tool: Tool): CommandTable<CommandRow> {
+  if (tool !== "quorlet") return commandsOf(tool);
+  const aliases = [...toolAliases].map(([word, other]): [string, CommandRow] => [
+    word,
+    { syntax: "delegated", usage: "COMMAND", summary: `Behave as ${other}`, example: word },
+  ]);
+  return { ...serverCommands, ...commandsOf(tool), ...Object.fromEntries(aliases) };
+}

@@ -1,0 +1,67 @@
+// Suggests words for the end of an incomplete command line.
+import { clientLine, toolAliases } from "../clientLine.ts";
+import type { Tool } from "../command.ts";
+import { completeFlag, startingWith } from "../flags/completeFlag.ts";
+import type { FlagTable } from "../flags/flag.ts";
+import { splitOperands } from "../flags/serverSyntax.ts";
+import { clientFlagsOf, globalFlags } from "../globals.ts";
+import { flagsOfCommand } from "../serve/commandFlags.ts";
+import { serverFlags } from "../serve/flags.ts";
+import { groups } from "./commandGroups.ts";
+import { commandsOf, treeOf } from "./commandTree.ts";
+import { findCommand, nextWords } from "./findCommand.ts";
+import { isServerWord } from "./serverCommands.ts";
+
+/**
+ * @param words the last one is incomplete.
+ * @returns lines with a word, optionally followed by a tab and its description.
+ */
+export async function completions(
+  tool: Tool,
+  words: readonly string[],
+): Promise<readonly string[]> {
+  const before = words.slice(0, -1);
+  const [first = ""] = before;
+  const other = tool === "quorlet" ? toolAliases.get(first) : undefined;
+  if (other !== undefined || first === "help") return completions(other ?? tool, words.slice(1));
+  const { flags, group } =
+    (tool === "quorlet" && serverPosition(before)) || (await clientPosition(tool, before));
+  const ofFlag = completeFlag(flags, words);
+  if (ofFlag !== undefined || group === undefined) return ofFlag ?? [];
+  const tree = treeOf(tool);
+  const next = [...nextWords(tree, group)].map(
+    ([name, [word]]) => `${word}\t${(tree[name] ?? groups[name])?.summary}`,
+  );
+  return startingWith(words.at(-1) ?? "", next.sort());
+}
+
+/** What may follow some complete words. */
+interface Position {
+  readonly flags: FlagTable;
+  /** The group whose commands may follow. */
+  readonly group: string | undefined;
+}
+
+async function clientPosition(tool: Tool, words: readonly string[]): Promise<Position> {
+  const found = findCommand(commandsOf(tool), words);
+  if (found.kind === "none")
+    return { flags: globalFlags, group: found.unknown === undefined ? found.group : undefined };
+  const own = clientFlagsOf(tool, (await found.row.load()).flags);
+  return { flags: { ...own, ...globalFlags }, group: undefined };
+}
+
+/** @returns undefined if the words begin a client command. */
+function serverPosition(words: readonly string[]): Position | undefined {
+  const [first, ...rest] = words;
+  if (first === undefined) return { flags: { ...serverFlags, ...globalFlags }, group: "" };
+  if (isServerWord(first)) {
+    const [second] = splitOperands(rest, flagsOfCommand(first)).operands;
+    const name = `${first} ${second}`;
+    return {
+      flags: flagsOfCommand(name in treeOf("quorlet") ? name : first),
+      group: second === undefined ? first : undefined,
+    };
+  }
+  const isServer = first.startsWith("-") && clientLine(["", "", ...words]) === undefined;
+  return isServer ? { flags: serverFlags, group: undefined } : undefined;
+}

@@ -1,0 +1,126 @@
+// The commands user add, delete, get, list, passwd, grant-role and revoke-role.
+
+import { certificateWarning } from "../../certificateWarning.ts";
+import { command } from "../../command.ts";
+import { callMethod, changeAuth } from "../../connection/callMethod.ts";
+import type { CommandIo } from "../../environment.ts";
+import { badArguments, onlyArgument } from "../../failure.ts";
+import type { FlagTable } from "../../flags/clientSyntax.ts";
+import { requireUtf8 } from "../../input/words.ts";
+import { roleReport } from "../../output/roleReport.ts";
+
+const passwordFlags = {
+  interactive: {
+    kind: "bool",
+    fallback: "true",
+    help: "prompt for the password; if false, read it from standard input",
+  },
+} as const satisfies FlagTable;
+
+const addFlags = {
+  ...passwordFlags,
+  "new-user-password": { kind: "text", help: "password of the new user, instead of a prompt" },
+  "no-password": { kind: "bool", help: "create a user who authenticates only with a certificate" },
+} as const satisfies FlagTable;
+
+export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
+  const typed = onlyArgument(words, "user add command requires user name as its argument");
+  const given = flags["new-user-password"];
+  const noPassword = flags["no-password"];
+  const at = noPassword || given !== "" ? -1 : typed.indexOf(":");
+  const name = at === -1 ? typed : typed.slice(0, at);
+  if (at === 0) throw badArguments("empty user name is not allowed");
+  let password = at === -1 ? given : typed.slice(at + 1);
+  if (!noPassword && at === -1 && given === "") {
+    password = await readPassword(name, flags.interactive, io);
+  }
+  const options = { no_password: noPassword };
+  await changeAuth(call, "UserAdd", { name, password, options }, `User ${name} created`);
+  const warning = await certificateWarning({ ...call, io }, name, "now identify this user");
+  if (warning !== undefined) io.writeError(warning);
+});
+
+export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
+  const name = onlyArgument(words, "user passwd command requires user name as its argument");
+  const password = await readPassword(name, flags.interactive, io);
+  await changeAuth(call, "UserChangePassword", { name, password }, "Password updated");
+});
+
+async function readPassword(name: string, isInteractive: boolean, io: CommandIo): Promise<string> {
+  if (!isInteractive) {
+    const [word = ""] = /\P{White_Space}+/u.exec((await io.readLine()) ?? "") ?? [];
+    return requireUtf8("the password", word);
+  }
+  const promptFor = async (prompt: string): Promise<string> => {
+    const typed = await io.promptSecret(prompt);
+    if (typed === undefined) throw badArguments("failed to ask password: EOF");
+    return requireUtf8("the password", typed);
+  };
+  const password = await promptFor(`Password of ${name}: `);
+  if (password === "") throw badArguments("empty password");
+  const again = await promptFor(`Type password of ${name} again for confirmation: `);
+  if (again !== password) throw badArguments("given passwords are different");
+  return password;
+}
+
+export const remove = command({}, async ({ words, ...call }) => {
+  const name = onlyArgument(words, "user delete command requires user name as its argument");
+  // Scripts compare the whole output, and `user add` warns before the certificates matter again.
+  // The lookup comes first, because afterwards the caller's own user may no longer exist.
+  const warning = call.io.isTerminal
+    ? await certificateWarning(call, name, "would identify a new user of that name")
+    : undefined;
+  await changeAuth(call, "UserDelete", { name }, `User ${name} deleted`);
+  if (warning !== undefined) call.io.writeError(warning);
+});
+
+const getFlags = {
+  detail: { kind: "bool", help: "also show the permissions of each role" },
+} as const satisfies FlagTable;
+
+export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
+  const name = onlyArgument(words, "user get command requires user name as its argument");
+  const cluster = await call.cluster();
+  const { message, encoded } = await callMethod(cluster, "/etcdserverpb.Auth/UserGet", { name });
+  const roles = message.texts("roles");
+  if (!flags.detail) {
+    await call.print({
+      encoded,
+      simple: () => [`User: ${name}`, ["Roles:", ...roles].join(" ")],
+    });
+    return;
+  }
+  io.write(`User: ${name}\n`);
+  for (const role of roles) {
+    io.write("\n");
+    await call.print(
+      roleReport(role, await callMethod(cluster, "/etcdserverpb.Auth/RoleGet", { role })),
+    );
+  }
+});
+
+export const list = command({}, async ({ words, ...call }) => {
+  if (words.length > 0) throw badArguments("user list command requires no arguments");
+  const { message, encoded } = await callMethod(
+    await call.cluster(),
+    "/etcdserverpb.Auth/UserList",
+  );
+  const users = message.texts("users");
+  await call.print({ encoded, simple: () => users });
+});
+
+export const grantRole = command({}, async ({ words: [user, role, ...more], ...call }) => {
+  if (role === undefined || more.length > 0) {
+    throw badArguments("user grant command requires user name and role name as its argument");
+  }
+  const confirmation = `Role ${role} is granted to user ${user}`;
+  await changeAuth(call, "UserGrantRole", { user, role }, confirmation);
+});
+
+export const revokeRole = command({}, async ({ words: [name, role, ...more], ...call }) => {
+  if (role === undefined || more.length > 0) {
+    throw badArguments("user revoke-role requires user name and role name as its argument");
+  }
+  const confirmation = `Role ${role} is revoked from user ${name}`;
+  await changeAuth(call, "UserRevokeRole", { name, role }, confirmation);
+});

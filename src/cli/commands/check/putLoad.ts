@@ -1,0 +1,72 @@
+// Generates and measures the write load of check perf and check datascale.
+
+import { EtcdError } from "../../../base/errors.ts";
+import type { Client } from "../../../client/client.ts";
+import { pause } from "../../../client/connection/retry.ts";
+import { bytesOf } from "../../input/byteStrings.ts";
+import type { Measured } from "./perfVerdict.ts";
+import { failingMsMax, isPersistent, quotaReached, spend } from "./storeQuota.ts";
+
+export interface PutLoad {
+  readonly clients: number;
+  readonly total: number;
+  /** Puts per second; unlimited by default. */
+  readonly rate?: number;
+  readonly prefix: string;
+  /** Length of a key, excluding the prefix. */
+  readonly keyBytes: number;
+  /** Stops the load after the pending puts. */
+  readonly signal: AbortSignal;
+  readonly value: Uint8Array;
+  /** See storeQuota.ts. */
+  readonly allowance: Int32Array;
+  onPut(done: number): void;
+}
+
+/** Stops at the first persistent error. */
+export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
+  const { clients, total, rate, prefix, keyBytes, signal, value, allowance, onPut } = load;
+  const startMs = performance.now();
+  const errors: Record<string, number> = {};
+  let next = 0;
+  let done = 0;
+  let sumMs = 0;
+  let squares = 0;
+  let max = 0;
+  let failingSinceMs: number | undefined;
+  const fail = (reason: string): void => {
+    errors[reason] = (errors[reason] ?? 0) + 1;
+    failingSinceMs ??= performance.now();
+    if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) next = total;
+  };
+  const call = async (): Promise<void> => {
+    while (next < total && !signal.aborted) {
+      const index = next++;
+      const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
+      const earlyMs = dueMs - performance.now();
+      if (earlyMs > 1) await pause(earlyMs, undefined);
+      if (!spend(allowance, prefix.length + keyBytes + value.length)) return fail(quotaReached);
+      const sentMs = performance.now();
+      try {
+        await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);
+        failingSinceMs = undefined;
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        fail(error.message);
+      }
+      const ms = performance.now() - sentMs;
+      sumMs += ms;
+      squares += ms * ms;
+      max = Math.max(max, ms);
+      onPut(++done);
+    }
+  };
+  await Promise.all(Array.from({ length: clients }, call));
+  const count = Math.max(1, done);
+  const mean = sumMs / count;
+  return {
+    perSec: (done * 1_000) / (performance.now() - startMs),
+    latencyMs: { max, stddev: Math.sqrt(Math.max(0, squares / count - mean * mean)) },
+    errors,
+  };
+}

@@ -1,0 +1,73 @@
+// The command elect: takes part in an election and leads until it is stopped, or prints the leader.
+
+import { errStreamEnded, retryTransient } from "../../../client/connection/retry.ts";
+import { parsed } from "../../../client/kv/results.ts";
+import { messagesOf } from "../../../client/messages.ts";
+import { decodeRangeResponse } from "../../../protocol/proto/decodeResponses.ts";
+import { type Call, command } from "../../command.ts";
+import { badArguments, Failure } from "../../failure.ts";
+import type { FlagTable } from "../../flags/clientSyntax.ts";
+import { bytesOf } from "../../input/byteStrings.ts";
+import { encode } from "../../message.ts";
+import { rangeReport } from "../../output/keyValues.ts";
+import { firstOf, showHeld, whileHeld } from "./holding.ts";
+
+const electFlags = {
+  listen: { kind: "bool", short: "l", help: "print each leader instead of campaigning" },
+} as const satisfies FlagTable;
+
+/** Seconds until another candidate can lead if this command crashes. */
+const ttlSec = 60;
+
+export const elect = command(electFlags, async ({ flags, words, io, ...call }) => {
+  const [name, proposal] = words;
+  if (name === undefined || words.length > 2) {
+    throw badArguments("elect takes one election name argument and an optional proposal argument");
+  }
+  if (proposal === undefined) {
+    if (!flags.listen) throw badArguments("no proposal argument but -l not set");
+    await observe(name, { ...call, io });
+    return;
+  }
+  if (flags.listen) throw badArguments("proposal given but -l is set");
+  const client = await call.client();
+  const signal = io.interrupted();
+  const leadership = await client
+    .election(bytesOf(name))
+    .campaign(bytesOf(proposal), { ttl: ttlSec, signal });
+  await whileHeld(call, leadership, async () => {
+    await showHeld(call, leadership.key);
+    await firstOf(signal, leadership.lost);
+    if (!signal.aborted) throw new Failure("elect: session expired");
+  });
+});
+
+/** Prints each value of each leader once, even if the connection moves to another member. */
+async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "io">) {
+  const channel = await (await call.cluster()).connect();
+  const signal = call.io.interrupted();
+  let printedRevision = 0;
+  const path = "/v3electionpb.Election/Observe";
+  const request = encode("v3electionpb.LeaderRequest", { name: bytesOf(name) });
+  const listen = async (): Promise<never> => {
+    for await (const bytes of messagesOf(channel, {
+      path,
+      request,
+      options: { signal, followsLeader: true },
+    })) {
+      // The leader's pair is in the same field as the pairs of a range.
+      const response = parsed(decodeRangeResponse(bytes));
+      const revision = response.kvs[0]?.modRevision ?? 0;
+      if (revision <= printedRevision) continue;
+      printedRevision = revision;
+      await call.print({
+        ...rangeReport(response, call.globals()),
+        encoded: { type: "etcdserverpb.RangeResponse", bytes },
+      });
+    }
+    throw errStreamEnded;
+  };
+  await retryTransient(listen, signal).catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
+}

@@ -1,0 +1,43 @@
+// The command lock: holds a lock until it is stopped, or while a program runs.
+
+import { command } from "../../command.ts";
+import { badArguments, Failure } from "../../failure.ts";
+import type { FlagTable } from "../../flags/clientSyntax.ts";
+import { bytesOf, stringOf } from "../../input/byteStrings.ts";
+import { quoted } from "../../output/goText.ts";
+import { firstOf, showHeld, whileHeld } from "./holding.ts";
+
+const lockFlags = {
+  ttl: {
+    kind: "integer",
+    fallback: "10",
+    help: "seconds until the lock expires if this process crashes",
+  },
+} as const satisfies FlagTable;
+
+export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => {
+  const [name, program, ...args] = words;
+  if (name === undefined) {
+    throw badArguments("lock takes a lock name argument and an optional command to execute");
+  }
+  const client = await call.client();
+  const interrupted = io.interrupted();
+  const held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
+  await whileHeld(call, held, async () => {
+    if (program !== undefined) {
+      const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
+      // As in etcdctl, the program continues and determines the exit code.
+      const warn = (): void =>
+        io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
+      if (held.lost.aborted) warn();
+      held.lost.addEventListener("abort", warn);
+      await io
+        .execute([program, ...args], variables)
+        .finally(() => held.lost.removeEventListener("abort", warn));
+      return;
+    }
+    await showHeld(call, held.key);
+    await firstOf(interrupted, held.lost);
+    if (!interrupted.aborted) throw new Failure("session expired");
+  });
+});

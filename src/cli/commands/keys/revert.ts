@@ -1,0 +1,105 @@
+// The command revert: puts keys back as they were at an earlier revision or time.
+
+import { rangeOf } from "../../../client/kv/requests.ts";
+import type { RevertChange } from "../../../client/kv/revert.ts";
+import { command } from "../../command.ts";
+import { callMethod } from "../../connection/callMethod.ts";
+import { badArguments, ExitCode, Failure } from "../../failure.ts";
+import { type FlagTable, UsageError } from "../../flags/clientSyntax.ts";
+import { bytesOf } from "../../input/byteStrings.ts";
+import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
+import { hexId, quoted } from "../../output/goText.ts";
+import { ProgressLine } from "../../output/progressLine.ts";
+import { shownValue } from "../../output/shownValue.ts";
+
+const revertFlags = {
+  "dry-run": { kind: "bool", help: "print the changes without applying them" },
+  "include-leased": {
+    kind: "bool",
+    help: "also restore and delete keys that have or had a lease, such as those of locks",
+  },
+  prefix: { kind: "text", help: "prefix of the keys to restore; an empty prefix selects all keys" },
+  "to-revision": { kind: "integer", help: "revision to restore; it must not be compacted" },
+  "to-time": { kind: "text", help: `time to restore: ${timeForms}` },
+} as const satisfies FlagTable;
+
+const skippedAdvice = `Keys with leases were skipped, because they can belong to locks or elections.
+To revert them too, stop the programs that use them and add --include-leased.
+`;
+
+export const revert = command(revertFlags, async ({ flags, line, words, io, ...call }) => {
+  const isByTime = line.given.has("to-time");
+  const missing = ["prefix", isByTime ? "to-time" : "to-revision"].filter(
+    (name) => !line.given.has(name),
+  );
+  if (missing.length > 0) {
+    throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
+  }
+  if (words.length > 0) throw badArguments("revert takes no arguments, only flags");
+  if (isByTime && line.given.has("to-revision"))
+    throw badArguments("--to-revision and --to-time must not be combined");
+  if (!isByTime && flags["to-revision"] < 1)
+    throw badArguments(`--to-revision must be at least 1, got ${flags["to-revision"]}`);
+  const dryRun = flags["dry-run"];
+  // Refuses other formats before anything is written.
+  await call.print({ simple: () => [] });
+  const at = isByTime ? await resolveTimeFlag(call, "to-time", flags["to-time"]) : undefined;
+  if (at !== undefined) io.writeError(at.summary);
+  const revision = at?.revision ?? flags["to-revision"];
+  const range = { prefix: bytesOf(flags.prefix) };
+  // The typed client would wait for a cluster that does not respond. This call ends with the reason.
+  const { key, rangeEnd } = rangeOf(range);
+  const fields = { key, range_end: rangeEnd, revision, count_only: true };
+  await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);
+
+  const client = await call.client();
+  const signal = io.interrupted();
+  const progress = new ProgressLine(io, "revert");
+  const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
+  const lines: string[] = [];
+  const onChange = (change: RevertChange): void => {
+    counts[change.kind]++;
+    lines.push(lineFor(change));
+    progress.show(`${lines.length} keys`);
+  };
+  let failure: unknown;
+  try {
+    const includeLeased = flags["include-leased"];
+    await client.revert(range, { revision, dryRun, includeLeased, onChange, signal });
+    // Scripts see by the exit code that the range is not as it was.
+    if (counts.kept > 0) failure = new Failure("");
+  } catch (error) {
+    const { interrupted } = ExitCode;
+    failure = signal.aborted ? new Failure("interrupted", interrupted, { cause: error }) : error;
+  }
+  progress.end();
+  // Printed at the end, since the process exits when the reader of its output does, as `head`.
+  if (failure === undefined || lines.length > 0) {
+    io.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
+  }
+  if (counts.skipped > 0) io.writeError(skippedAdvice);
+  if (failure !== undefined) throw failure;
+});
+
+function lineFor(change: RevertChange): string {
+  const key = quoted(change.key);
+  if (change.kind === "delete") return `delete ${key}`;
+  if (change.kind === "skipped")
+    return `skip ${key}, which ${change.pair?.lease ? "has" : "had"} a lease`;
+  if (change.kind === "put") {
+    const { lostLease, pair } = change;
+    const without =
+      lostLease === undefined ? "" : ` without lease ${hexId(lostLease)}, which is gone`;
+    return `put ${key} ${shownValue(pair.value)}${without}`;
+  }
+  const { pair } = change;
+  return `keep ${key} ${pair === undefined ? "deleted" : shownValue(pair.value)}, written meanwhile`;
+}
+
+function sumOf(
+  { put, delete: deleted, kept, skipped }: Readonly<Record<RevertChange["kind"], number>>,
+  dryRun: boolean,
+): string {
+  const sum = `${put} put back, ${deleted} deleted, ${kept} kept${skipped > 0 ? `, ${skipped} skipped` : ""}`;
+  return dryRun ? `${sum} (dry run: nothing was written)` : sum;
+}

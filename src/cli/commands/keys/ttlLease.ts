@@ -1,0 +1,32 @@
+// Grants the lease for `put --ttl`.
+import { LeaseId } from "../../../base/brand.ts";
+import { parseDuration } from "../../../base/time/duration.ts";
+import { parsed } from "../../../client/kv/results.ts";
+import type { PutRequest } from "../../../protocol/proto/kv.ts";
+import {
+  decodeLeaseTtlResponse,
+  encodeLeaseGrantRequest,
+} from "../../../protocol/proto/leaseCodec.ts";
+import { Writer } from "../../../protocol/proto/writer.ts";
+import type { ClusterConnection } from "../../connection/clusterConnection.ts";
+import { badArguments } from "../../failure.ts";
+import { quoted } from "../../output/goText.ts";
+
+export async function withTtlLease(
+  cluster: ClusterConnection,
+  request: PutRequest,
+  ttl: string,
+): Promise<PutRequest> {
+  const ttlSec = Math.ceil((parseDuration(/^\d+$/.test(ttl) ? `${ttl}s` : ttl) ?? 0) / 1_000);
+  if (!(Number.isSafeInteger(ttlSec) && ttlSec > 0))
+    throw badArguments(
+      `--ttl must be a positive number of seconds or a duration such as 5m, got ${quoted(ttl)}`,
+    );
+  if (request.lease !== 0n || request.ignoreLease)
+    throw badArguments("--ttl cannot be used with --lease or --ignore-lease");
+  const grant = encodeLeaseGrantRequest(new Writer(), { ttlSec, id: LeaseId(0n) });
+  const { id } = parsed(
+    decodeLeaseTtlResponse(await cluster.call("/etcdserverpb.Lease/LeaseGrant", grant)),
+  );
+  return { ...request, lease: LeaseId(id) };
+}

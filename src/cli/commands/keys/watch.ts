@@ -1,0 +1,316 @@
+// The command watch: prints changes from any revision on, and optionally runs a program for each.
+
+import { emptyBytes } from "../../../base/bytes.ts";
+import { EtcdError, errCompacted, errNoLeader } from "../../../base/errors.ts";
+import { isTooLarge } from "../../../client/callError.ts";
+import { isLoggedOut } from "../../../client/connection/authChannel.ts";
+import type { Channel, ClientStream } from "../../../client/connection/channel.ts";
+import { errStreamEnded, isTransient, pause } from "../../../client/connection/retry.ts";
+import { prefixEnd } from "../../../client/kv/requests.ts";
+import { parsed } from "../../../client/kv/results.ts";
+import { messagesOf } from "../../../client/messages.ts";
+import {
+  EventType,
+  type WatchCreateRequest,
+  type WatchResponse,
+} from "../../../protocol/proto/watch.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../../protocol/proto/watchCodec.ts";
+import { Writer } from "../../../protocol/proto/writer.ts";
+import { type Call, command } from "../../command.ts";
+import type { ClusterConnection } from "../../connection/clusterConnection.ts";
+import type { CommandIo } from "../../environment.ts";
+import { badArguments, ExitCode, Failure } from "../../failure.ts";
+import {
+  type FlagTable,
+  type FlagValues,
+  type ParsedLine,
+  parseLine,
+  UsageError,
+  valuesOf,
+  warnOfRepeated,
+} from "../../flags/clientSyntax.ts";
+import { bytesOf } from "../../input/byteStrings.ts";
+import { wordsOf } from "../../input/words.ts";
+import { Message } from "../../message.ts";
+import { headerLines } from "../../output/fieldLines.ts";
+import { quoted } from "../../output/goText.ts";
+import { keyValueFields, keyValueLines } from "../../output/keyValues.ts";
+
+const watchFlags = {
+  interactive: {
+    kind: "bool",
+    short: "i",
+    help: "read watch and progress commands from standard input",
+  },
+  prefix: { kind: "bool", help: "select all keys that start with the given key" },
+  "prev-kv": { kind: "bool", help: "also print the previous key and value" },
+  "progress-notify": { kind: "bool", help: "periodically print the current revision" },
+  rev: { kind: "integer", help: "revision at which the watch starts" },
+} as const satisfies FlagTable;
+
+type WatchFlags = FlagValues<typeof watchFlags>;
+type WatchOutput = Pick<Call, "globals" | "print" | "io">;
+
+const retryMs = 100;
+
+export const watch = command(watchFlags, async ({ flags, line, io, ...call }) => {
+  const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = io.environment;
+  if (key === "" && end !== "") {
+    throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
+  }
+  const named = key === "" ? [] : [key, ...(end === "" ? [] : [end])];
+  if (flags.interactive) return await runInteractive(named, { ...call, io });
+  const wanted = parseWatch(line, { flags, named });
+  await new Watch(await call.cluster(), wanted, { ...call, io }).run();
+  throw new Failure("watch is canceled by the server", ExitCode.interrupted);
+});
+
+/** The settings of one watch. */
+interface WatchSpec {
+  readonly create: WatchCreateRequest;
+  /** Program to run for each event; empty for none. */
+  readonly program: readonly string[];
+}
+
+/**
+ * @param named key and end of the range from the environment.
+ * @throws {Failure}
+ */
+function parseWatch(
+  { words, afterDashes }: ParsedLine,
+  { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
+): WatchSpec {
+  if (afterDashes?.length === 0) {
+    throw badArguments("bad number of arguments (found separator --, but no commands)");
+  }
+  const program = afterDashes ?? [];
+  const typed = words.slice(0, words.length - program.length);
+  if (typed.length > 0 && named.length > 0) {
+    throw badArguments("bad number of arguments (found conflicting environment key)");
+  }
+  const [key, end, ...more] = named.length > 0 ? named : typed;
+  if (key === undefined || more.length > 0) throw badArguments("bad number of arguments");
+  if (end !== undefined && flags.prefix) {
+    throw badArguments("`range_end` and `--prefix` are mutually exclusive");
+  }
+  return { create: createOf(key, end, flags), program };
+}
+
+function createOf(key: string, end: string | undefined, flags: WatchFlags): WatchCreateRequest {
+  const first = key === "" && flags.prefix ? "\0" : key;
+  const rangeEnd = flags.prefix ? prefixEnd(bytesOf(key)) : bytesOf(end ?? "");
+  return {
+    key: bytesOf(first),
+    rangeEnd: rangeEnd.length === 0 ? emptyBytes : rangeEnd,
+    startRevision: Math.max(0, flags.rev),
+    progressNotify: flags["progress-notify"],
+    filters: [],
+    prevKv: flags["prev-kv"],
+    watchId: 0,
+    fragment: false,
+  };
+}
+
+class Watch {
+  readonly #cluster: ClusterConnection;
+  readonly #wanted: WatchSpec;
+  readonly #output: WatchOutput;
+  /** Once a member has taken the watch. */
+  #stream: ClientStream | undefined;
+  #isProgressWanted = false;
+  #noLeaderCount = 0;
+  /** Set once a message was too large. */
+  #wantsFragments = false;
+  #nextRevision: number;
+
+  constructor(cluster: ClusterConnection, wanted: WatchSpec, output: WatchOutput) {
+    this.#cluster = cluster;
+    this.#wanted = wanted;
+    this.#output = output;
+    this.#nextRevision = wanted.create.startRevision;
+  }
+
+  /** Continues on another member after a lost connection. Ends if a member refuses the watch. */
+  async run(): Promise<void> {
+    const channel = await this.#cluster.connect();
+    for (;;) {
+      try {
+        await this.#listen(channel);
+        return;
+      } catch (error) {
+        if (!(error instanceof EtcdError)) throw error;
+        if (channel.closed) return;
+        if (isTooLarge(error) && !this.#wantsFragments) {
+          this.#wantsFragments = true;
+          continue;
+        }
+        // As in etcdctl, the watch ends without a leader, but every endpoint is tried first.
+        if (error.message === errNoLeader.message) this.#noLeaderCount++;
+        if (!isTransient(error) || this.#noLeaderCount >= this.#cluster.endpoints.length) {
+          this.#output.io.writeError(`watch was canceled (${error.message})`);
+          return;
+        }
+        await pause(retryMs, undefined);
+      }
+    }
+  }
+
+  /** Requests the current revision of the watch. */
+  requestProgress(): void {
+    if (this.#stream === undefined) this.#isProgressWanted = true;
+    else this.#stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
+  }
+
+  async #listen(channel: Channel): Promise<void> {
+    this.#stream = undefined;
+    const create = {
+      ...this.#wanted.create,
+      startRevision: this.#nextRevision,
+      fragment: this.#wantsFragments,
+    };
+    const fragments: Uint8Array[] = [];
+    let stream: ClientStream | undefined;
+    const responses = messagesOf(channel, {
+      path: "/etcdserverpb.Watch/Watch",
+      request: encodeWatchRequest(new Writer(), { kind: "create", create }),
+      options: { followsLeader: true },
+      onOpen: (opened) => {
+        stream = opened;
+      },
+    });
+    for await (const bytes of responses) {
+      const response = parsed(decodeWatchResponse(bytes));
+      const { created, canceled, header, events } = response;
+      if (canceled && channel.logInAgain && isLoggedOut(response.cancelReason)) {
+        channel.logInAgain();
+        break;
+      }
+      // A revision is printed only when it is complete, so that no event is printed twice.
+      if (response.fragment) {
+        fragments.push(bytes);
+        continue;
+      }
+      if (created && !canceled) {
+        this.#noLeaderCount = 0;
+        // Record the revision, so that changes during a lost connection are printed as well.
+        if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
+        this.#stream = stream;
+        if (this.#isProgressWanted) this.requestProgress();
+        this.#isProgressWanted = false;
+        continue;
+      }
+      if (canceled) this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
+      else
+        for (const each of fragments.splice(0))
+          await this.#print(parsed(decodeWatchResponse(each)), each);
+      await this.#print(response, bytes);
+      if (canceled) return;
+      this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;
+    }
+    throw errStreamEnded;
+  }
+
+  async #print(response: WatchResponse, bytes: Uint8Array): Promise<void> {
+    const { io, print, globals } = this.#output;
+    const { header, events, canceled, compactRevision } = response;
+    if (events.length === 0 && !canceled) io.write(`progress notify: ${header.revision}\n`);
+    const style = globals();
+    await print({
+      simple: () =>
+        events.flatMap(({ type, kv, prevKv }) => [
+          nameOf(type),
+          ...(prevKv ? keyValueLines(prevKv, style) : []),
+          ...(kv ? keyValueLines(kv, style) : []),
+        ]),
+      fields: () => [
+        ...headerLines(header),
+        ...events.flatMap(({ type, kv, prevKv }) => [
+          `"Type" : ${nameOf(type)}`,
+          ...(prevKv ? keyValueFields(prevKv, "Prev") : []),
+          ...(kv ? keyValueFields(kv) : []),
+        ]),
+      ],
+      json: () => {
+        const message = Message.decode("etcdserverpb.WatchResponse", bytes);
+        return {
+          Header: message.part("header"),
+          Events: message.parts("events"),
+          CompactRevision: compactRevision,
+          Canceled: canceled,
+          Created: false,
+        };
+      },
+      encoded: { type: "etcdserverpb.WatchResponse", bytes },
+    });
+    const { program } = this.#wanted;
+    if (program.length === 0) return;
+    for (const { type, kv } of events) {
+      const failure = await io
+        .execute(program, {
+          ETCD_WATCH_REVISION: `${header.revision}`,
+          ETCD_WATCH_EVENT_TYPE: quoted(nameOf(type)),
+          ETCD_WATCH_KEY: quoted(kv?.key ?? emptyBytes),
+          ETCD_WATCH_VALUE: quoted(kv?.value ?? emptyBytes),
+        })
+        .catch((error: unknown) => error);
+      if (!(failure instanceof Failure)) continue;
+      const shown = program.map(quoted).join(" ");
+      io.writeError(`command [${shown}] error (${failure.message})`);
+      throw new Failure("", ExitCode.error);
+    }
+  }
+}
+
+const nameOf = (type: number): string => (type === EventType.delete ? "DELETE" : "PUT");
+
+function reasonOf({ compactRevision, cancelReason }: WatchResponse): string {
+  if (compactRevision > 0) return errCompacted.message;
+  return cancelReason || "etcdserver: mvcc: required revision is a future revision";
+}
+
+/** Reads lines from the user. Each starts a watch, or requests the progress of all watches. */
+async function runInteractive(
+  named: readonly string[],
+  call: WatchOutput & Pick<Call, "cluster">,
+): Promise<void> {
+  const { io } = call;
+  const cluster = await call.cluster();
+  const watches: Watch[] = [];
+  let fail: (error: unknown) => void = () => {};
+  const failure = new Promise<never>((_, reject) => {
+    fail = reject;
+  });
+  for (;;) {
+    const line = (await Promise.race([io.readLine(), failure]))?.replace(/\n$/, "");
+    if (line === undefined) {
+      throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
+    }
+    const [first, ...args] = wordsOf(line);
+    if (first === undefined) {
+      io.writeError(`Invalid command: ${line} (watch and progress supported)`);
+    } else if (first === "progress") {
+      for (const watch of watches) watch.requestProgress();
+    } else if (first !== "watch") {
+      io.writeError(`Invalid command ${line} (only support watch)`);
+    } else if (args.length === 0 && named.length === 0) {
+      io.writeError(`Invalid command ${line} (command type or key is not provided)`);
+    } else {
+      const wanted = typedWatch(args, named, io);
+      const watch = new Watch(cluster, wanted, call);
+      watches.push(watch);
+      watch.run().catch(fail);
+    }
+  }
+}
+
+/** @throws {Failure} */
+function typedWatch(args: readonly string[], named: readonly string[], io: CommandIo): WatchSpec {
+  try {
+    const line = parseLine(args, watchFlags);
+    warnOfRepeated(line, io.writeError);
+    return parseWatch(line, { flags: valuesOf(watchFlags, line.given), named });
+  } catch (error) {
+    if (error instanceof UsageError) throw badArguments(error.message);
+    throw error;
+  }
+}

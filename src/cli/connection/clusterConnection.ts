@@ -1,0 +1,285 @@
+// Applies the command line's timeouts and error messages to the typed client's channel, which
+// implements failover and login.
+import { unreachable } from "../../base/assert.ts";
+import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../../base/errors.ts";
+import { durationText } from "../../base/time/duration.ts";
+import { CallError, deadlineExceeded } from "../../client/callError.ts";
+import { UserChannel } from "../../client/connection/authChannel.ts";
+import type { Channel, Credentials } from "../../client/connection/channel.ts";
+import { dialGrpc } from "../../client/connection/grpcTransport.ts";
+import { finalUntilMemberResponds } from "../../client/connection/proxyErrors.ts";
+import { retryWithin, type WaitOptions, within } from "../../client/connection/retry.ts";
+import { SocketChannel } from "../../client/connection/socketChannel.ts";
+import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import type { Dial } from "../../client/connection/transport.ts";
+import { messagesOf } from "../../client/messages.ts";
+import { timeoutMsOf, timerMsMax } from "../../client/numbers.ts";
+import { repeatablePaths } from "../../protocol/methods.ts";
+import { ExitCode, Failure } from "../failure.ts";
+import { type Endpoint, parseEndpoint } from "./endpoints.ts";
+import type { Page, PageLimits } from "./page.ts";
+
+/** Delay before each further endpoint is dialled, so that most commands need one connection. */
+const staggerMs = 100;
+const tlsReloadIntervalMs = 1_000;
+const pageIdleMs = 2_000;
+
+export interface ClusterSettings {
+  readonly endpoints: readonly string[];
+  /** Whether endpoints without a scheme use https. */
+  readonly isSecure: boolean;
+  readonly tls: TlsOptions;
+  /** Reads the certificates again. */
+  readonly reloadTls?: () => Promise<TlsOptions>;
+  /** Time without a response after which reads and streams move to another connection. */
+  readonly idleTimeoutMs: number;
+  readonly credentials: Credentials | undefined;
+  /** Replaces the credentials; "" if there is none. */
+  readonly token: string;
+  /** Timeout of the first login. */
+  readonly dialTimeoutMs: number;
+  readonly commandTimeoutMs: number;
+  /** Limits of `call`; 0 or missing for none. */
+  readonly requestBytesMax?: number;
+  readonly responseBytesMax?: number;
+  /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
+  readonly hasDetailedErrors: boolean;
+  /** After a timeout, receives the last connection error of each endpoint. */
+  readonly failures?: Map<string, string>;
+}
+
+/** The timeouts that the user has set. Long-running commands apply these, but not the defaults. */
+export interface ExplicitTimeouts {
+  readonly commandMs?: number | undefined;
+  readonly dialMs?: number | undefined;
+}
+
+export class ClusterConnection {
+  readonly #settings: ClusterSettings;
+  readonly #explicit: ExplicitTimeouts;
+  /** Invalid addresses map to undefined. */
+  readonly #parsed: ReadonlyMap<string, Endpoint | undefined>;
+  readonly #firstConnection: Promise<void>;
+  #onConnected = (): void => {};
+  #sockets: SocketChannel | undefined;
+  #channel: Channel | undefined;
+  /** The channel's own timers do not keep the process running while it reconnects. */
+  #keepRunning: NodeJS.Timeout | undefined;
+  #tls: TlsOptions;
+  #tlsReloadDueMs = Number.POSITIVE_INFINITY;
+
+  /** @throws {Failure} if there are no endpoints. */
+  constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}) {
+    const { endpoints, isSecure } = settings;
+    if (endpoints.length === 0)
+      throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
+    this.#settings = settings;
+    this.#tls = settings.tls;
+    this.#explicit = explicit;
+    this.#parsed = new Map(endpoints.map((text) => [text, parseEndpoint(text, isSecure)]));
+    this.#firstConnection = new Promise((resolve) => {
+      this.#onConnected = resolve;
+    });
+  }
+
+  get endpoints(): readonly string[] {
+    return this.#settings.endpoints;
+  }
+
+  /** The command timeout, if the user has set it. */
+  get explicitTimeoutMs(): number | undefined {
+    return this.#explicit.commandMs;
+  }
+
+  get usesTls(): boolean {
+    return [...this.#parsed.values()].some((endpoint) => endpoint?.isSecure);
+  }
+
+  /** Starts to connect on first use. */
+  get channel(): Channel {
+    this.#channel ??= this.#openChannel();
+    return this.#channel;
+  }
+
+  /** The same settings for a single endpoint. */
+  at(endpoint: string): ClusterConnection {
+    return new ClusterConnection({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
+  }
+
+  /**
+   * Waits for the first connection and the login.
+   * @throws {EtcdError | Failure}
+   */
+  async connect(
+    timeoutMs = this.#explicit.commandMs ?? this.#explicit.dialMs ?? timerMsMax,
+  ): Promise<Channel> {
+    const { channel } = this;
+    const endMs = performance.now() + timeoutMs;
+    try {
+      await within(this.#firstConnection, { timeoutMs }).catch(() => {
+        throw this.timeoutError(timeoutMs);
+      });
+      const loginMs = Math.min(
+        this.#settings.dialTimeoutMs || timerMsMax,
+        endMs - performance.now(),
+      );
+      if (channel instanceof UserChannel) {
+        await within(channel.logIn(), { timeoutMs: loginMs }).catch((error) => {
+          throw isLate(error) ? this.timeoutError(Math.max(1, Math.round(loginMs))) : error;
+        });
+      }
+      return channel;
+    } catch (error) {
+      if (!(channel instanceof UserChannel && error instanceof EtcdError)) throw error;
+      throw new Failure(error.message, ExitCode.badConnection, { cause: error });
+    }
+  }
+
+  /**
+   * Retries reads, and writes that had no effect, until the command timeout.
+   * @param options.isLong the default timeout does not limit the wait for the response.
+   * @throws {EtcdError | Failure}
+   */
+  async call(path: string, message: Uint8Array, { isLong = false } = {}): Promise<Uint8Array> {
+    checkSize("trying to send", message, this.#settings.requestBytesMax);
+    const timeoutMs = this.#settings.commandTimeoutMs;
+    const endMs = performance.now() + timeoutMs;
+    const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - performance.now() });
+    const channel = await this.connect(timeoutMs);
+    const isUnlimited = isLong && this.#explicit.commandMs === undefined;
+    let lastError: EtcdError | undefined;
+    const response = await retryWithin(
+      timeLeft(),
+      () => channel.unary(path, message, isUnlimited ? { timeoutMs: timerMsMax } : timeLeft()),
+      (error) => {
+        lastError = error;
+        return repeatablePaths.has(path) || this.#mayRetryWrite(error);
+      },
+    ).catch((error) => {
+      throw isLate(error) ? this.timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
+    });
+    checkSize("grpc: received", response, this.#settings.responseBytesMax);
+    return response;
+  }
+
+  /** Only if it had no effect. "No leader" is reported at once unless there is another endpoint. */
+  #mayRetryWrite(error: EtcdError): boolean {
+    if (error instanceof CallError) return !error.maybeApplied;
+    return error.message === errNoLeader.message && this.endpoints.length > 1;
+  }
+
+  /**
+   * Reads a finite stream. The default command timeout limits only the wait for a connection, since
+   * a large transfer may take longer; an explicit one limits the transfer as well.
+   */
+  async *download(path: string, request: Uint8Array): AsyncGenerator<Uint8Array, void> {
+    const { commandMs = 0, dialMs } = this.#explicit;
+    const signal = AbortSignal.timeout(timeoutMsOf(commandMs || timerMsMax));
+    const channel = await this.connect(
+      commandMs || dialMs || this.#settings.commandTimeoutMs || timerMsMax,
+    );
+    try {
+      yield* messagesOf(channel, { path, request, options: { signal } });
+    } catch (error) {
+      throw signal.aborted ? this.timeoutError(commandMs) : asInEtcdctl(error);
+    }
+  }
+
+  /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
+  async page(path: string): Promise<Page | undefined> {
+    const timeoutMs = Math.max(this.#settings.commandTimeoutMs, pageIdleMs);
+    const page = await this.pageOrFailure(path, { timeoutMs, idleMs: pageIdleMs });
+    return page instanceof Failure ? undefined : page;
+  }
+
+  async pageOrFailure(path: string, limits: PageLimits): Promise<Page | Failure> {
+    const [endpoint] = this.#parsed.values();
+    if (endpoint === undefined) return new Failure(this.connectionErrors);
+    const { readPage } = await import("./page.ts");
+    return await readPage(endpoint, path, { ...limits, tls: this.#settings.tls });
+  }
+
+  close(): void {
+    // Release callers that still wait for a connection.
+    this.#onConnected();
+    clearInterval(this.#keepRunning);
+    this.#channel?.close();
+  }
+
+  /**
+   * For a command that outlives its certificates. From now on, each attempt to connect reads them
+   * again for the next attempt.
+   */
+  followCertificates(): void {
+    this.#tlsReloadDueMs = performance.now() + tlsReloadIntervalMs;
+  }
+
+  async #reloadTlsIfDue(): Promise<void> {
+    if (performance.now() < this.#tlsReloadDueMs) return;
+    this.followCertificates();
+    // Files may be incomplete while they are replaced, and a pipe is empty the second time.
+    const tls = await this.#settings.reloadTls?.().catch(() => undefined);
+    if (tls !== undefined && !Object.values(tls).includes("")) this.#tls = tls;
+  }
+
+  #openChannel(): Channel {
+    const { credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } = this.#settings;
+    const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
+    if (valid.length === 0) throw this.timeoutError(commandTimeoutMs);
+    const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
+    const filter = finalUntilMemberResponds();
+    const dial: Dial = (text, listener) => {
+      const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
+      dialGrpc(origin, listener, { socketPath, tls: this.#tls, timeoutMs, filter });
+      void this.#reloadTlsIfDue();
+    };
+    const { commandMs = 0 } = this.#explicit;
+    const options = {
+      retryForMs: commandTimeoutMs,
+      limits: { idleTimeoutMs, ...(commandMs >= 1 && { timeoutMsDefault: commandMs }) },
+      ...(token !== "" && { headers: { token } }),
+    };
+    this.#sockets = new SocketChannel(valid, dial, options, staggerMs);
+    this.#sockets.onConnection(this.#onConnected);
+    this.#keepRunning = setInterval(() => {}, timerMsMax);
+    return credentials && token === ""
+      ? new UserChannel(this.#sockets, credentials)
+      : this.#sockets;
+  }
+
+  /** The last connection error of each endpoint; "" if there was none. */
+  get connectionErrors(): string {
+    const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
+      const reason = endpoint
+        ? this.#sockets?.errors.get(text)
+        : "an endpoint must be host:port or an http, https, unix or unixs URL";
+      if (!reason) return [];
+      return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
+    });
+    return reasons.join("; ");
+  }
+
+  timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
+    for (const [endpoint, reason] of this.#sockets?.errors ?? [])
+      this.#settings.failures?.set(endpoint, reason);
+    if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
+    const detail = lastError?.message ?? this.connectionErrors;
+    const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;
+    return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
+  }
+}
+
+const isLate = (error: unknown): boolean =>
+  error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
+
+/** Scripts match etcdctl's message for a lost connection. */
+function asInEtcdctl(error: unknown): unknown {
+  const isLost = error instanceof CallError && error.message === errTimeoutConnectionLost.message;
+  return isLost ? new EtcdError(error.code, "error reading from server: EOF") : error;
+}
+
+function checkSize(action: string, { length }: Uint8Array, bytesMax = 0): void {
+  if (bytesMax <= 0 || length <= bytesMax) return;
+  const message = `${action} message larger than max (${length} vs. ${bytesMax})`;
+  throw new EtcdError(StatusCode.resourceExhausted, message);
+}

@@ -1,0 +1,96 @@
+// Creates the cluster from flags and variables: endpoints, certificates and user.
+
+import type { Credentials } from "../../client/connection/channel.ts";
+import type { Tool } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
+import { badArguments } from "../failure.ts";
+import { type Globals, globalFlags, variableOf } from "../globals.ts";
+import { requireUtf8 } from "../input/words.ts";
+import type { ClusterSettings } from "./clusterConnection.ts";
+import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
+
+/** The value of --data-dir, and the other flags on the command line. */
+export interface LocalFlags {
+  readonly dataDir: string;
+  readonly given: ReadonlyMap<string, string>;
+}
+
+interface SettingsContext {
+  readonly tool: Tool;
+  readonly io: CommandIo;
+  readonly local?: LocalFlags | undefined;
+}
+
+export async function settingsOf(
+  globals: Globals,
+  { tool, io, local }: SettingsContext,
+): Promise<ClusterSettings> {
+  if (globals.debug) {
+    for (const name of Object.keys(globalFlags).sort()) {
+      io.writeError(`${variableOf(name)}=${globals[name as keyof Globals]}`);
+    }
+  }
+  const { endpoints, tls } = local
+    ? await localConnection(globals, local)
+    : { endpoints: await endpointsOf(globals), tls: await tlsOf(globals) };
+  const isSecure = tls !== undefined;
+  const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
+  return {
+    endpoints,
+    isSecure,
+    tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
+    reloadTls: async () => {
+      const current = local ? (await localConnection(globals, local)).tls : await tlsOf(globals);
+      return usesTls ? await withIssuers(current ?? {}, io.environment) : {};
+    },
+    idleTimeoutMs: idleTimeoutOf(globals, endpoints.length),
+    credentials: await credentialsOf(globals, io),
+    token: globals["auth-jwt-token"],
+    dialTimeoutMs: globals["dial-timeout"],
+    commandTimeoutMs: globals["command-timeout"],
+    requestBytesMax: globals["max-request-bytes"],
+    responseBytesMax: globals["max-recv-bytes"],
+    hasDetailedErrors: tool === "quorlet",
+  };
+}
+
+/** The directory overrides ETCDCTL_ variables, which may describe another cluster. */
+async function localConnection(
+  globals: Globals,
+  { dataDir, given }: LocalFlags,
+): Promise<Pick<ClusterSettings, "endpoints" | "tls">> {
+  if (dataDir === "") throw badArguments("--data-dir must not be empty");
+  const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
+  if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);
+  const { localAccess } = await import("../setup/localAccess.ts");
+  const access = await localAccess(dataDir);
+  return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
+}
+
+/** With a single endpoint there is no member to fail over to, so the command waits longer. */
+function idleTimeoutOf(globals: Globals, endpointCount: number): number {
+  const { "keepalive-time": timeMs, "keepalive-timeout": timeoutMs } = globals;
+  if (timeMs <= 0) return Number.POSITIVE_INFINITY;
+  return Math.ceil(timeMs + (endpointCount > 1 ? 0 : Math.max(0, timeoutMs)));
+}
+
+async function endpointsOf(globals: Globals): Promise<readonly string[]> {
+  const domain = globals["discovery-srv"];
+  if (domain === "") return globals.endpoints;
+  const { discoverEndpoints } = await import("./srvEndpoints.ts");
+  const { resolveSrv } = await import("node:dns/promises");
+  return await discoverEndpoints(globals, resolveSrv);
+}
+
+async function credentialsOf(
+  { user, password }: Globals,
+  io: CommandIo,
+): Promise<Credentials | undefined> {
+  if (user === "") return undefined;
+  if (password !== "") return { user, password };
+  const at = user.indexOf(":");
+  if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
+  const typed = await io.promptSecret("Password: ");
+  if (typed === undefined) throw badArguments("a password is required, but none was entered");
+  return { user, password: requireUtf8("the password", typed) };
+}

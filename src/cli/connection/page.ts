@@ -1,0 +1,76 @@
+// Reads a page that a member serves besides gRPC, such as /metrics.
+import { TLSSocket } from "node:tls";
+import { minOf } from "../../base/collections/extremes.ts";
+import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import { timerMsMax } from "../../client/numbers.ts";
+import { httpRequest } from "../../protocol/net/httpRequest.ts";
+import { remoteChain } from "../../server/tls/remoteCertificate.ts";
+import { Failure } from "../failure.ts";
+import type { Endpoint } from "./endpoints.ts";
+
+const pageBytesMax = 16 << 20;
+
+export interface Page {
+  readonly text: string;
+  /** Local times of the request and the response, and the server's Date header (or NaN). */
+  readonly sentMs: number;
+  readonly receivedMs: number;
+  readonly dateMs: number;
+  /** The earliest expiry in the server's certificate chain; infinite without TLS. */
+  readonly certificateExpiryMs: number;
+}
+
+export interface PageLimits {
+  /** For the whole request. */
+  readonly timeoutMs: number;
+  /** For each wait for the server. */
+  readonly idleMs?: number;
+}
+
+/** @returns a failure instead of throwing it, since the caller's other results are still useful. */
+export function readPage(
+  { origin, socketPath }: Endpoint,
+  path: string,
+  { tls, timeoutMs, idleMs }: PageLimits & { readonly tls: TlsOptions },
+): Promise<Page | Failure> {
+  return new Promise((resolve) => {
+    const sentMs = Date.now();
+    const ended = new AbortController();
+    const options = { tls, socketPath, timeoutMs: idleMs, signal: ended.signal };
+    const request = httpRequest(new URL(path, origin), options);
+    const late = setTimeout(() => fail("the request timed out"), Math.min(timeoutMs, timerMsMax));
+    function fail(reason: string): void {
+      clearTimeout(late);
+      resolve(new Failure(reason));
+      ended.abort();
+    }
+    request.on("response", (response) => {
+      const { socket, headers, statusCode } = response;
+      const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
+      const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
+      const certificateExpiryMs = minOf(chain.map(({ validTo }) => Date.parse(validTo)));
+      let text = "";
+      response.setEncoding("utf8");
+      response.on("data", (part: string) => {
+        text += part;
+        if (text.length > pageBytesMax) fail(`the page exceeds ${pageBytesMax >> 20} MiB`);
+      });
+      response.on("end", () => {
+        clearTimeout(late);
+        resolve({ text, ...times, certificateExpiryMs });
+      });
+      response.on("error", () => fail("the connection was closed before the end of the page"));
+      // A readiness check that fails sends its reason with status 503.
+      const hasText = statusCode === 200 || (statusCode === 503 && path.startsWith("/readyz"));
+      if (!hasText) fail(`HTTP status ${statusCode}`);
+    });
+    request.on("error", (error: NodeJS.ErrnoException) =>
+      fail(
+        error.code === "ECONNRESET"
+          ? "the connection was closed"
+          : error.message || `${error.code}`,
+      ),
+    );
+    request.end();
+  });
+}

@@ -1,0 +1,14 @@
+// Lease ids, which are hexadecimal on the command line.
+import { badArguments } from "../failure.ts";
+import { parseInt64 } from "../output/goText.ts";
+
+/**
+ * @param name start of the error message.
+ * @throws {Failure}
+ */
+export function leaseIdOf(text: string, name = "bad lease ID arg"): bigint {
+  return parseInt64(text, 16, (reason) => badArguments(`${name} (${reason}), expecting ID in Hex`));
+}
+
+export const leaseIdText = (id: bigint): string =>
+  BigInt.asUintN(64, id).toString(16).padStart(16, "0");

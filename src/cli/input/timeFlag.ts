@@ -1,0 +1,38 @@
+// Flags that select a revision by its time.
+import { errorMessage } from "../../base/builtins.ts";
+import { formatPointInTime, parsePointInTime } from "../../base/time/pointInTime.ts";
+import { revisionAt } from "../../client/kv/times.ts";
+import type { Call } from "../command.ts";
+import { badArguments } from "../failure.ts";
+
+export const timeForms = "RFC 3339, a local time such as 09:41, or an age such as 1h";
+
+export function parseTimeFlag(flag: string, text: string, nowMs = Date.now()): number {
+  try {
+    return parsePointInTime(text, nowMs);
+  } catch (error) {
+    throw badArguments(`--${flag}: ${errorMessage(error)}`);
+  }
+}
+
+interface ResolvedTime {
+  readonly revision: number;
+  /** A line that tells the user how the time was understood. */
+  readonly summary: string;
+}
+
+export const resolveTimeFlag = async (
+  call: Pick<Call, "cluster">,
+  flag: string,
+  text: string,
+): Promise<ResolvedTime> => await resolveTime(call, parseTimeFlag(flag, text));
+
+export async function resolveTime(
+  call: Pick<Call, "cluster">,
+  timeMs: number,
+): Promise<ResolvedTime> {
+  const cluster = await call.cluster();
+  const { revision, time } = await revisionAt(cluster.call.bind(cluster), timeMs);
+  const [asked, written] = [timeMs, time.getTime()].map((ms) => formatPointInTime(ms));
+  return { revision, summary: `${asked}: revision ${revision}, written ${written}` };
+}

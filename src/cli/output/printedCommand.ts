@@ -1,0 +1,44 @@
+// Builds the client commands that are printed for the user to run. They select the same cluster as
+// the command that prints them, since the default endpoint may lead to another one.
+import { assert } from "../../base/assert.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
+import type { CommandIo } from "../environment.ts";
+import type { ParsedLine } from "../flags/clientSyntax.ts";
+
+/** The command that the user must type: npm does not add it to the shell's path. */
+export const ownName = (environment: CommandIo["environment"]): string =>
+  environment.npm_command === undefined ? "quorlet" : "npx quorlet";
+
+/** @param name the name of a row in the tree of commands. */
+export type CommandText = (name: string, ...args: readonly string[]) => string;
+
+export function commandTextOf(
+  commands: Readonly<Record<string, unknown>>,
+  line: ParsedLine,
+  environment: CommandIo["environment"],
+): CommandText {
+  return (name, ...args) => {
+    assert(name in commands, `there is no command ${name}`);
+    const words = [...args, ...connectionFlags(line)].map(shellArgument);
+    return [ownName(environment), name, ...words].join(" ");
+  };
+}
+
+/** Quotes only the value of a flag. */
+export function shellArgument(arg: string): string {
+  const [, flag = "", value = arg] = /^(--[a-z-]+=)(.*)$/s.exec(arg) ?? [];
+  return flag + shellWord(value);
+}
+
+/** A password is left out, so the command prompts for it. A token must come from its variable. */
+export function connectionFlags({ given }: ParsedLine): readonly string[] {
+  const repeated = /^(endpoints|data-dir|cacert|cert|key|user|insecure-.*|discovery-.*)$/;
+  return [...given]
+    .filter(([name]) => repeated.test(name))
+    .map(([name, value]) => {
+      const isWithPassword = name === "user" && !given.has("password");
+      // Repeated lists are stored with quotes around each item, which few items need.
+      const text = name === "endpoints" ? value.replaceAll(/"([^",]+)"/g, "$1") : value;
+      return `--${name}=${isWithPassword ? text.replace(/:.*/s, "") : text}`;
+    });
+}

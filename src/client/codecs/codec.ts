@@ -1,0 +1,184 @@
+// Codecs convert values of a program's own types to bytes and back.
+
+import { isDate, tagOf } from "../../base/builtins.ts";
+import { utf8Text } from "../../base/bytes.ts";
+import type { Bytes } from "../kv/requests.ts";
+import { describe } from "../numbers.ts";
+import { warnIfConvertedTwice } from "./conversions.ts";
+import { attempt, checkLoss, isObject } from "./jsonFields.ts";
+
+export interface Codec<T, Input = T> {
+  encode(value: Input): Bytes;
+  /** @throws if the bytes are invalid. */
+  decode(bytes: Uint8Array): T;
+}
+
+/** The common interface of schema libraries (standardschema.dev), as far as it is used. */
+export interface StandardSchema<T> {
+  readonly "~standard": {
+    validate(value: unknown): SchemaResult<T> | Promise<SchemaResult<T>>;
+  };
+}
+
+type SchemaResult<T> =
+  | { readonly value: T; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+interface SchemaInput<Input> {
+  readonly "~standard": { readonly types?: { readonly input: Input } | undefined };
+}
+
+/**
+ * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
+ * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
+ * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Writing that
+ * 5000 again causes a warning. To write what you read, pass the inverse conversion as well.
+ *
+ * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
+ * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a
+ * value that `decode` could not read back, such as a `Map`, `NaN`, or a `Date` for `z.date()`.
+ * Validation errors name the path within the value, and `pair.as(codec)` adds the key.
+ * @example
+ * const config = json(z.object({ port: z.number() }));
+ * await client.put("config", config.encode({ port: 80 }));
+ */
+export function json<T, Input>(schema: StandardSchema<T> & SchemaInput<Input>): Codec<T, Input | T>;
+/**
+ * Creates a JSON codec that reads and writes the schema's output. It stores the result of `inverse`,
+ * which must be a valid input of the schema.
+ * @example
+ * const timeoutMs = json(z.number().transform((seconds) => seconds * 1000), (ms) => ms / 1000);
+ * await client.modify("timeout", (ms = 0) => ms + 500, { codec: timeoutMs });
+ */
+export function json<T, Input>(
+  schema: StandardSchema<T> & SchemaInput<Input>,
+  inverse: (value: T) => Input,
+): Codec<T>;
+export function json<T>(schema?: StandardSchema<T>): Codec<T>;
+export function json<T>(schema?: StandardSchema<T>, inverse?: (value: T) => unknown): Codec<T> {
+  const hasInverse = typeof inverse === "function";
+  // `schemas.map(json)` passes an index.
+  if (!hasInverse && isObject(inverse))
+    throw new TypeError(`inverse must be a function; received ${describe(inverse)}`);
+  if (schema === undefined && !hasInverse)
+    return { encode: stringifyExactly, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
+  if (typeof schema?.["~standard"]?.validate !== "function") {
+    throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
+  }
+  return hasInverse ? codecOfOutputs(schema, inverse) : codecOfInputs(schema);
+}
+
+function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unknown): Codec<T> {
+  return {
+    encode: (output) => {
+      const input = inverse(output);
+      const text = stringify(input);
+      if (tagOf(input) === "Promise")
+        throw new TypeError("json() does not support an asynchronous inverse");
+      const readBack = readAgain(schema, text);
+      // The derived fields of `output` may be outdated, so they are derived from the input.
+      checkLoss(input, text, () => ({
+        output: attempt(() => validate(schema, input)) ?? output,
+        readBack,
+      }));
+      return text;
+    },
+    decode: (bytes) => validate(schema, JSON.parse(utf8Text(bytes))),
+  };
+}
+
+function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
+  const decode = (text: string): T => validate(schema, JSON.parse(text));
+  let lastRead: string | undefined;
+  const codec: Codec<T, unknown> = {
+    encode: (value) => {
+      // Serialize first, because a schema may modify its input in place.
+      const input = attempt(() => stringify(value));
+      const output = validate(schema, value);
+      const normalized = stableJson(schema, output);
+      if (normalized !== undefined) return normalized;
+      const text = input ?? stringify(value);
+      const readBack = readAgain(schema, text);
+      checkLoss(value, text, () => ({ output, readBack }));
+      if (lastRead !== undefined)
+        warnIfConvertedTwice(codec, {
+          before: lastRead,
+          after: text,
+          value: JSON.parse(text),
+          decode,
+        });
+      return text;
+    },
+    decode: (bytes) => {
+      lastRead = utf8Text(bytes);
+      return decode(lastRead);
+    },
+  };
+  return codec;
+}
+
+const readAgain = <T>(schema: StandardSchema<T>, text: string): T =>
+  validate(schema, JSON.parse(text), "value would not match the schema when read back from JSON");
+
+function stringifyExactly(value: unknown): string {
+  const text = stringify(value);
+  checkLoss(value, text);
+  return text;
+}
+
+function stringify(value: unknown): string {
+  const text: string | undefined = JSON.stringify(value);
+  if (text !== undefined) return text;
+  throw new TypeError(`value must be serializable as JSON; received ${describe(value)}`);
+}
+
+function validate<T>(
+  schema: StandardSchema<T>,
+  value: unknown,
+  problem = "value does not match the schema",
+): T {
+  const result = schema["~standard"].validate(value);
+  if ("then" in result) {
+    result.then(undefined, () => {});
+    throw new TypeError("json() does not support asynchronous schemas");
+  }
+  if (result.issues === undefined) return result.value;
+  throw new TypeError(`${problem}: ${Array.from(result.issues, describeIssue).join("; ")}`);
+}
+
+function describeIssue({ message, path = [] }: SchemaIssue): string {
+  const names = Array.from(path, (part) => String(typeof part === "object" ? part.key : part));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+}
+
+/**
+ * Returns the JSON of the schema's output if reading it yields the same output. Storing that form
+ * fixes generated defaults and omits the fields that the schema strips.
+ */
+function stableJson<T>(schema: StandardSchema<T>, output: T): string | undefined {
+  return attempt(() => {
+    const text = stringify(output);
+    return isSameData(output, validate(schema, JSON.parse(text))) ? text : undefined;
+  });
+}
+
+/** Compares primitives, dates, arrays and plain objects. Other objects count as different. */
+function isSameData(a: unknown, b: unknown): boolean {
+  if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();
+  if (!isPlain(a) || !isPlain(b)) return a === b;
+  return (
+    Array.isArray(a) === Array.isArray(b) &&
+    Object.keys({ ...a, ...b }).every((name) => isSameData(a[name], b[name]))
+  );
+}
+
+function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null;
+}

@@ -1,0 +1,150 @@
+// Reads the retained changes of one key by replaying a watch, which also finds deletions.
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { WatchResponse } from "../../protocol/proto/watch.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { Channel } from "../connection/channel.ts";
+import { errStreamEnded, retryTransient, type WaitOptions } from "../connection/retry.ts";
+import { boundOf } from "../numbers.ts";
+import { timer } from "../platform.ts";
+import { unaryCall } from "../unaryCall.ts";
+import { CompactedError, toEvent, type WatchEvent } from "../watch/watchEvent.ts";
+import type { KeyScope } from "./keyScope.ts";
+import { rangeOf } from "./requests.ts";
+import { parsed } from "./results.ts";
+import { timesOf } from "./times.ts";
+
+export interface HistoryOptions extends WaitOptions {
+  /** Returns only this many of the most recent changes. Default: all. */
+  readonly limit?: number;
+}
+
+export interface HistoryEvent extends WatchEvent {
+  /** When the change was written, to within a second; undefined if the server does not know. */
+  readonly time: Date | undefined;
+}
+
+interface Source {
+  readonly channel: Channel;
+  readonly scope: KeyScope;
+  readonly store: Pick<KeyStore, "getAll">;
+}
+
+interface Replay extends Pick<WaitOptions, "signal"> {
+  readonly key: Uint8Array;
+  readonly from: number;
+  readonly to: number;
+  /** Whether the key has an event at `to`. Otherwise only a progress response marks the end. */
+  readonly endsWithEvent: boolean;
+  readonly limit: number;
+}
+
+/** etcd ignores progress requests while a watch is catching up. */
+const progressIntervalMs = 50;
+
+export async function readHistory(
+  source: Source,
+  key: Uint8Array,
+  options: HistoryOptions,
+): Promise<readonly HistoryEvent[]> {
+  const { signal } = options;
+  const events = await readEvents(source, key, options);
+  const times = await timesOf(
+    (path, request) =>
+      retryTransient(
+        () => unaryCall(source.channel, { path, name: "history" }, request, signal && { signal }),
+        signal,
+      ),
+    events.map(({ pair }) => pair.modRevision),
+  );
+  return events.map((event) => ({ ...event, time: times.get(event.pair.modRevision) }));
+}
+
+async function readEvents(
+  source: Source,
+  key: Uint8Array,
+  { limit = Number.POSITIVE_INFINITY, signal }: HistoryOptions,
+): Promise<readonly WatchEvent[]> {
+  boundOf("limit", limit);
+  const wait = signal ? { signal } : {};
+  const {
+    header,
+    pairs: [current],
+  } = await source.store.getAll(key, { keysOnly: true, ...wait });
+  const to = current?.modRevision ?? header.revision;
+  const wanted = { key, to, limit, endsWithEvent: current !== undefined, ...wait };
+  let retained: readonly WatchEvent[] = [];
+  let from = 1;
+  while (from <= to) {
+    try {
+      const events = await retryTransient(() => replay(source, { ...wanted, from }), signal);
+      return [...retained, ...events].slice(-limit);
+    } catch (error) {
+      if (!(error instanceof CompactedError)) throw error;
+      // A compaction keeps the value that was current at its revision.
+      const { pairs } = await source.store.getAll(key, {
+        revision: error.compactRevision,
+        ...wait,
+      });
+      retained = pairs.map((pair) => ({ kind: "put", pair, previous: undefined }));
+      from = error.compactRevision + 1;
+    }
+  }
+  return retained;
+}
+
+function replay(
+  { channel, scope }: Source,
+  { key, from, to, endsWithEvent, limit, ...wait }: Replay,
+): Promise<readonly WatchEvent[]> {
+  const events: WatchEvent[] = [];
+  /** @returns whether the replay is complete. */
+  function receive(response: WatchResponse): boolean {
+    if (response.compactRevision > 0) throw new CompactedError(response.compactRevision);
+    if (response.canceled) throw new EtcdError(StatusCode.unknown, response.cancelReason);
+    for (const message of response.events) {
+      const event = toEvent(message, scope);
+      if (event.pair.modRevision <= to) events.push(event);
+      if (event.pair.modRevision >= to) return true;
+    }
+    if (events.length > 2 * limit) events.splice(0, events.length - limit);
+    return !response.created && response.events.length === 0 && response.header.revision >= to;
+  }
+  return new Promise((resolve, reject) => {
+    let next: { stop(): void } | undefined;
+    function end(error?: unknown): void {
+      if (error === undefined) resolve(events);
+      else reject(error);
+      next?.stop();
+      stream.cancel();
+    }
+    function onMessage(message: Uint8Array): void {
+      try {
+        if (receive(parsed(decodeWatchResponse(new Uint8Array(message))))) end();
+      } catch (error) {
+        end(error);
+      }
+    }
+    function requestProgress(): void {
+      next = timer(requestProgress, progressIntervalMs);
+      stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
+    }
+    const stream = channel.stream(
+      "/etcdserverpb.Watch/Watch",
+      { onMessage, onEnd: (error) => end(error ?? errStreamEnded) },
+      { followsLeader: true, ...wait },
+    );
+    const create = {
+      ...scope.keys(rangeOf(key)),
+      startRevision: from,
+      progressNotify: false,
+      filters: [],
+      prevKv: false,
+      watchId: 0,
+      fragment: false,
+    };
+    stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
+    if (!endsWithEvent) next = timer(requestProgress, progressIntervalMs);
+  });
+}

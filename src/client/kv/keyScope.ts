@@ -1,0 +1,88 @@
+// A namespace: adds a prefix to the keys of requests and removes it from the keys of responses.
+import { joinBytes } from "../../base/bytes.ts";
+import type {
+  Compare,
+  DeleteRangeRequest,
+  KeyValue,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from "../../protocol/proto/kv.ts";
+import { prefixEnd } from "./requests.ts";
+
+interface Keys {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
+export class KeyScope {
+  readonly #prefix: Uint8Array;
+
+  constructor(prefix: Uint8Array) {
+    this.#prefix = prefix;
+  }
+
+  get isWhole(): boolean {
+    return this.#prefix.length === 0;
+  }
+
+  within(prefix: Uint8Array): KeyScope {
+    return new KeyScope(this.key(prefix));
+  }
+
+  key(key: Uint8Array): Uint8Array {
+    return this.isWhole ? key : joinBytes([this.#prefix, key]);
+  }
+
+  /**
+   * An open range ends at the end of the prefix. An empty key stays empty, so that the member
+   * refuses it.
+   */
+  keys<T extends Keys>(request: T): T {
+    const { key, rangeEnd } = request;
+    if (this.isWhole || (key.length === 0 && rangeEnd.length === 0)) return request;
+    const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
+    const end = isOpen ? prefixEnd(this.#prefix) : this.key(rangeEnd);
+    return { ...request, key: this.key(key), rangeEnd: rangeEnd.length === 0 ? rangeEnd : end };
+  }
+
+  put(request: PutRequest): PutRequest {
+    if (this.isWhole || request.key.length === 0) return request;
+    return { ...request, key: this.key(request.key) };
+  }
+
+  txn(request: TxnRequest): TxnRequest {
+    if (this.isWhole) return request;
+    return {
+      compare: request.compare.map((row: Compare) => this.keys(row)),
+      success: request.success.map((op) => this.#op(op)),
+      failure: request.failure.map((op) => this.#op(op)),
+    };
+  }
+
+  #op(op: RequestOp): RequestOp {
+    switch (op.kind) {
+      case "range":
+        return { kind: "range", request: this.keys<RangeRequest>(op.request) };
+      case "put":
+        return { kind: "put", request: this.put(op.request) };
+      case "deleteRange":
+        return { kind: "deleteRange", request: this.keys<DeleteRangeRequest>(op.request) };
+      case "txn":
+        return { kind: "txn", request: this.txn(op.request) };
+      case "none":
+        return op;
+    }
+  }
+
+  /** The pair with its key in this scope. */
+  strip(pair: KeyValue): KeyValue {
+    if (this.isWhole) return pair;
+    const { createRevision, modRevision, version, value, lease } = pair;
+    const key = pair.key.subarray(this.#prefix.length);
+    return { key, createRevision, modRevision, version, value, lease };
+  }
+}
+
+export const allKeys = new KeyScope(new Uint8Array());

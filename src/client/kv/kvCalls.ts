@@ -1,0 +1,129 @@
+// The calls of etcd's KV service: encodes each request within a key scope, and decodes its response.
+
+import {
+  decodeCompactionResponse,
+  decodeDeleteRangeResponse,
+  decodePutResponse,
+  decodeRangeResponse,
+  decodeTxnResponse,
+} from "../../protocol/proto/decodeResponses.ts";
+import {
+  encodeCompactionRequest,
+  encodeDeleteRangeRequest,
+  encodePutRequest,
+  encodeRangeRequest,
+  encodeTxnRequest,
+} from "../../protocol/proto/encodeRequests.ts";
+import type { CompactionRequest, Compare, PutRequest } from "../../protocol/proto/kv.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { CallOptions, Channel } from "../connection/channel.ts";
+import { requiredInteger } from "../numbers.ts";
+import { onlyCallOptions } from "../options.ts";
+import { unaryCall } from "../unaryCall.ts";
+import type { KeyScope } from "./keyScope.ts";
+import {
+  type Bytes,
+  type DeleteOptions,
+  deleteRequest,
+  type KeyRange,
+  putRequest,
+  type RangeOptions,
+  rangeRequest,
+  type WriteOptions,
+} from "./requests.ts";
+import {
+  type DeleteResult,
+  type Header,
+  ownResponse,
+  type PutResult,
+  parsed,
+  type RangeResult,
+  toDeleteResult,
+  toHeader,
+  toPutResult,
+  toRangeResult,
+  toTxnResult,
+} from "./results.ts";
+import { Txn } from "./txn.ts";
+
+export class KvCalls {
+  readonly #channel: Channel;
+  readonly #scope: KeyScope;
+  readonly #writer = new Writer();
+
+  constructor(channel: Channel, scope: KeyScope) {
+    this.#channel = channel;
+    this.#scope = scope;
+  }
+
+  async range(range: KeyRange, options: RangeOptions & CallOptions): Promise<RangeResult> {
+    const request = encodeRangeRequest(
+      this.#writer,
+      this.#scope.keys(rangeRequest(range, options)),
+    );
+    const info = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
+    const response = await unaryCall(this.#channel, info, request, options);
+    return toRangeResult(parsed(decodeRangeResponse(ownResponse(response))), this.#scope);
+  }
+
+  async put(key: Bytes, value: Bytes, options: WriteOptions & CallOptions): Promise<PutResult> {
+    const request = encodePutRequest(
+      this.#writer,
+      this.#scope.put(putRequest({ key, value }, options)),
+    );
+    const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
+    const response = await unaryCall(this.#channel, info, request, options);
+    const kept = options.previous === true ? ownResponse(response) : response;
+    return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
+  }
+
+  /** @returns undefined if the condition does not hold. */
+  async putIf(
+    condition: Compare,
+    request: PutRequest,
+    options: CallOptions,
+  ): Promise<PutResult | undefined> {
+    const { header, succeeded, results } = await this.txn()
+      .if(condition)
+      .then({ kind: "put", request })
+      .commit(onlyCallOptions(options));
+    const [result] = results;
+    if (!succeeded || result?.kind !== "put") return undefined;
+    return { header, previous: result.previous };
+  }
+
+  async delete(range: KeyRange, options: DeleteOptions & CallOptions): Promise<DeleteResult> {
+    const request = encodeDeleteRangeRequest(
+      this.#writer,
+      this.#scope.keys(deleteRequest(range, options)),
+    );
+    const path = "/etcdserverpb.KV/DeleteRange";
+    const info = { path, name: "delete", keys: range, isWrite: true };
+    const response = await unaryCall(this.#channel, info, request, options);
+    const kept = options.previous === true ? ownResponse(response) : response;
+    return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
+  }
+
+  txn(): Txn {
+    return new Txn(async (request, options) => {
+      const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
+      const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
+      const response = await unaryCall(this.#channel, info, bytes, options);
+      return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
+    });
+  }
+
+  async compact(
+    revision: number,
+    options: { readonly physical?: boolean } & CallOptions,
+  ): Promise<Header> {
+    const request: CompactionRequest = {
+      revision: requiredInteger("revision", revision),
+      physical: options.physical ?? false,
+    };
+    const bytes = encodeCompactionRequest(this.#writer, request);
+    const info = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
+    const response = await unaryCall(this.#channel, info, bytes, options);
+    return toHeader(parsed(decodeCompactionResponse(response)).header);
+  }
+}

@@ -1,0 +1,109 @@
+// Reads a range in pages. A request can limit only the number of pairs, so that number is adapted
+// to the size of the values and the speed of the connection.
+
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { CallOptions } from "../connection/channel.ts";
+import { retryWithin } from "../connection/retry.ts";
+import { describe } from "../numbers.ts";
+import { callOptions, filterOptions, readOptions } from "../options.ts";
+import { realTime } from "../platform.ts";
+import { type OptionsOf, rejectOptions } from "../unknownOptions.ts";
+import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
+import type { RangeResult } from "./results.ts";
+import type { TimeOptions } from "./times.ts";
+
+export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
+  TimeOptions &
+  CallOptions & {
+    /**
+     * Pairs in a page. Pages become smaller if one is too large or too slow to be read. Default:
+     * 1,000, or fewer after a page that exceeded 8 MiB or five seconds.
+     */
+    readonly size?: number;
+  };
+
+export const pageOptions: OptionsOf<PageOptions> = {
+  size: true,
+  at: true,
+  ...readOptions,
+  ...filterOptions,
+  ...callOptions,
+};
+
+export const pageSizeDefault = 1_000;
+/** For callers that do not show their pages. The size of the values is not known yet. */
+const firstPageSize = 100;
+const pageBytesTarget = 8 << 20;
+const pageMsTarget = 5_000;
+/** A page of this size is slow because of latency, which a smaller page would not reduce. */
+const smallPageBytes = 64 << 10;
+/** The most by which one page changes the size of the next. */
+const resizeFactor = 10;
+/** A single pair cannot be divided. A dead connection is detected by its missing heartbeats. */
+const singlePairTimeoutMs = 600_000;
+
+/** Yields the pairs of a range, sorted by key. All pages show the revision of the first one. */
+export async function* pagesOf(
+  store: Pick<KeyStore, "getAll">,
+  range: KeyRange,
+  { size, ...options }: PageOptions,
+  firstSize = firstPageSize,
+): AsyncGenerator<RangeResult, void> {
+  if (size !== undefined && !(Number.isSafeInteger(size) && size > 0)) {
+    throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
+  }
+  const { rangeEnd, key } = rangeOf(range);
+  let targetMs = Math.min(pageMsTarget, (options.timeoutMs ?? Number.POSITIVE_INFINITY) / 4);
+  let { revision } = options;
+  let from = key;
+  let limit = size ?? firstSize;
+  let adapts = size === undefined;
+  let startMs = 0;
+
+  async function read(wait: CallOptions): Promise<RangeResult> {
+    for (;;) {
+      const patience = adapts && limit === 1 && { timeoutMs: singlePairTimeoutMs };
+      const request = { ...patience, ...options, ...wait, limit, ...(revision && { revision }) };
+      startMs = realTime.nowMs();
+      try {
+        return await store.getAll({ key: from, rangeEnd }, request);
+      } catch (error) {
+        if (limit === 1 || rangeEnd.length === 0 || !isTooLargeOrSlow(error)) throw error;
+        limit = Math.ceil(limit / resizeFactor);
+        adapts = true;
+        // The client's default timeout may be shorter than the target.
+        if (error.code === StatusCode.deadlineExceeded)
+          targetMs = Math.min(targetMs, (realTime.nowMs() - startMs) / 4);
+      }
+    }
+  }
+
+  for (;;) {
+    const page = await retryWithin(options, read);
+    const elapsedMs = realTime.nowMs() - startMs;
+    yield page;
+    const last = page.pairs.at(-1);
+    if (!page.more || last === undefined) return;
+    rejectSorting("client.pages", options);
+    if (adapts) limit = Math.min(size ?? pageSizeDefault, nextSize(page, targetMs / elapsedMs));
+    revision ||= page.header.revision;
+    from = keyAfter(last.key);
+  }
+}
+
+/** A read that continues after the last key would skip and repeat keys in any other order. */
+export function rejectSorting(method: string, options: unknown): void {
+  rejectOptions(method, options, ["sortBy", "order"], "use getAll to sort more than one page");
+}
+
+const isTooLargeOrSlow = (error: unknown): error is EtcdError =>
+  error instanceof EtcdError &&
+  (error.code === StatusCode.resourceExhausted || error.code === StatusCode.deadlineExceeded);
+
+/** @param timeFactor how many such pages could be read in the target time. */
+function nextSize({ pairs }: RangeResult, timeFactor: number): number {
+  const bytes = pairs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  const bytesWanted = Math.min(pageBytesTarget, Math.max(smallPageBytes, bytes * timeFactor));
+  return Math.max(1, Math.floor(pairs.length * Math.min(resizeFactor, bytesWanted / bytes)));
+}

@@ -1,0 +1,240 @@
+// Converts the client's keys, ranges and options to etcd's requests.
+
+import { LeaseId, noLease } from "../../base/brand.ts";
+import { isArrayBuffer } from "../../base/builtins.ts";
+import { copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from "../../protocol/proto/kv.ts";
+import { describe, integerOf, oneOf } from "../numbers.ts";
+import { suggestName, warnUnknownOptions } from "../unknownOptions.ts";
+
+/**
+ * A key or a value. Strings are encoded as UTF-8, in which unpaired surrogates become U+FFFD, so
+ * pass binary keys as bytes.
+ */
+export type Bytes = string | Uint8Array | ArrayBuffer;
+
+/**
+ * A single key or a range of keys in byte order. An empty prefix matches every key. A range that
+ * mixes forms, misspells a field or has an undefined bound causes a TypeError, as do
+ * `{ prefix: "a/", all: false }` and `{ from: "a", to: undefined }`.
+ */
+export type KeyRange =
+  | Bytes
+  | { readonly prefix: Bytes }
+  /** Keys in [from, to). Without `to`, all keys from `from` on. */
+  | { readonly from: Bytes; readonly to?: Bytes }
+  | { readonly all: true }
+  /** A range in etcd's wire format. */
+  | { readonly key: Bytes; readonly rangeEnd: Bytes };
+
+export interface RangeOptions {
+  /** Maximum number of pairs; 0 for all. */
+  readonly limit?: number;
+  /** Revision to read; 0 for the current one. */
+  readonly revision?: number;
+  readonly sortBy?: keyof typeof SortTarget;
+  readonly order?: keyof typeof SortOrder;
+  /** Read from the connected member without a quorum. The result may be stale. */
+  readonly serializable?: boolean;
+  /** Omit the values. */
+  readonly keysOnly?: boolean;
+  /** Return only `count`, and no pairs. */
+  readonly countOnly?: boolean;
+  /** Select the keys that were last modified at or after this revision. */
+  readonly minModRevision?: number;
+  /** Select the keys that were last modified at or before this revision. */
+  readonly maxModRevision?: number;
+  /** Select the keys that were created at or after this revision. */
+  readonly minCreateRevision?: number;
+  /** Select the keys that were created at or before this revision. */
+  readonly maxCreateRevision?: number;
+}
+
+export interface PutOptions {
+  /** Attach the key to the lease with this ID. */
+  readonly lease?: bigint;
+  /** Return the previous pair. */
+  readonly previous?: boolean;
+  /** Keep the value and change only the lease. The given value must be empty. */
+  readonly ignoreValue?: boolean;
+  /** Keep the lease and change only the value. */
+  readonly ignoreLease?: boolean;
+}
+
+export interface WriteOptions extends PutOptions {
+  /**
+   * Seconds until the key expires. It gets a new lease, which takes one extra request and is not
+   * kept alive. Writing the key again without `ttl` makes it permanent. This also works with etcd.
+   */
+  readonly ttl?: number;
+}
+
+export interface DeleteOptions {
+  /** Return the deleted pairs. */
+  readonly previous?: boolean;
+}
+
+/**
+ * Accepts views and buffers from other realms, such as a test runner's sandbox.
+ * @throws {TypeError}
+ */
+export function toBytes(input: Bytes, name = "key"): Uint8Array {
+  if (typeof input === "string") return utf8Bytes(input);
+  // biome-ignore lint/plugin: other arrays are converted below
+  if (input instanceof Uint8Array) return input;
+  const given: unknown = input;
+  if (ArrayBuffer.isView(given)) {
+    return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);
+  }
+  if (isArrayBuffer(given)) return new Uint8Array(given);
+  throw new TypeError(`${name} must be a string or bytes; received ${describe(given)}`);
+}
+
+/** Longer keys are truncated in messages. */
+const quotedBytesMax = 80;
+
+export function quoteKey(key: Uint8Array): string {
+  const text = JSON.stringify(utf8Text(key.subarray(0, quotedBytesMax)));
+  return key.length > quotedBytesMax ? `${text}…` : text;
+}
+
+const isBytes = (range: KeyRange): range is Bytes =>
+  typeof range !== "object" || ArrayBuffer.isView(range) || isArrayBuffer(range);
+
+/** etcd's mark for a range without an end. */
+const noEnd: Uint8Array = Uint8Array.of(0);
+
+/** The next possible key. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** The first key after all keys with this prefix. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  for (let last = prefix.length - 1; last >= 0; last--) {
+    const byte = prefix[last] ?? 0xff;
+    if (byte === 0xff) continue;
+    const end = copyBytes(prefix.subarray(0, last + 1));
+    end[last] = byte + 1;
+    return end;
+  }
+  return noEnd;
+}
+
+const rangeFields = {
+  prefix: true,
+  from: true,
+  to: true,
+  all: true,
+  key: true,
+  rangeEnd: true,
+} as const;
+const rangeFieldNames = Object.keys(rangeFields);
+
+/**
+ * Parses a range. Every method that takes a range uses this function.
+ * @throws {TypeError} if the range is contradictory, or if a misspelled or undefined field could
+ * make it larger than intended.
+ */
+export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
+  if (isBytes(range) || range === null || Array.isArray(range)) {
+    return { key: toBytes(range as Bytes), rangeEnd: emptyBytes };
+  }
+  if ("rangeEnd" in range) {
+    checkFields(range, ["key", "rangeEnd"]);
+    return {
+      key: toBytes(range.key, "range.key"),
+      rangeEnd: toBytes(range.rangeEnd, "range.rangeEnd"),
+    };
+  }
+  if ("all" in range) {
+    if (range.all !== true) {
+      throw new TypeError(`range.all must be true or omitted; received ${describe(range.all)}`);
+    }
+    checkFields(range, ["all"], { isUnbounded: true });
+    return { key: noEnd, rangeEnd: noEnd };
+  }
+  if ("prefix" in range) {
+    const prefix = toBytes(range.prefix, "range.prefix");
+    checkFields(range, ["prefix"], { isUnbounded: prefix.length === 0 });
+    return { key: orFirst(prefix), rangeEnd: prefixEnd(prefix) };
+  }
+  checkFields(range, ["from", "to"], { isUnbounded: !("to" in range) });
+  if (!("from" in range)) throw invalidRange(range);
+  const rangeEnd = "to" in range ? toBytes(range.to as Bytes, "range.to") : noEnd;
+  // etcd would read an empty end as a request for the single key `from`.
+  if (rangeEnd.length === 0) throw new TypeError('range.to must not be empty; received ""');
+  return { key: orFirst(toBytes(range.from, "range.from")), rangeEnd };
+}
+
+/** Rejects fields of other forms, and unknown fields that may have been meant as a bound. */
+function checkFields(range: object, form: readonly string[], { isUnbounded = false } = {}): void {
+  for (const name of rangeFieldNames) {
+    if (!form.includes(name) && Reflect.get(range, name) !== undefined) throw invalidRange(range);
+  }
+  for (const name of Object.keys(range)) {
+    if (rangeFieldNames.includes(name)) continue;
+    const intended = suggestName(name, rangeFieldNames);
+    if (intended !== undefined) {
+      throw new TypeError(`unknown range field ${describe(name)}; did you mean "${intended}"?`);
+    }
+    if (isUnbounded) throw invalidRange(range);
+  }
+  warnUnknownOptions("range", range, rangeFields);
+}
+
+const invalidRange = (range: object): TypeError =>
+  new TypeError(
+    "range must be a key, { prefix }, { from }, { from, to }, { key, rangeEnd } or { all: true }; " +
+      `received the fields ${JSON.stringify(Object.keys(range))}`,
+  );
+
+/** Converts an empty start to a zero byte, which etcd expects for the first possible key. */
+const orFirst = (key: Uint8Array): Uint8Array => (key.length === 0 ? noEnd : key);
+
+export function rangeRequest(range: KeyRange, options: RangeOptions): RangeRequest {
+  return {
+    ...rangeOf(range),
+    limit: integerOf("limit", options.limit),
+    revision: integerOf("revision", options.revision),
+    sortOrder: oneOf("order", SortOrder, options.order ?? "none"),
+    sortTarget: oneOf("sortBy", SortTarget, options.sortBy ?? "key"),
+    serializable: options.serializable ?? false,
+    keysOnly: options.keysOnly ?? false,
+    countOnly: options.countOnly ?? false,
+    minModRevision: integerOf("minModRevision", options.minModRevision),
+    maxModRevision: integerOf("maxModRevision", options.maxModRevision),
+    minCreateRevision: integerOf("minCreateRevision", options.minCreateRevision),
+    maxCreateRevision: integerOf("maxCreateRevision", options.maxCreateRevision),
+  };
+}
+
+export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptions): PutRequest {
+  return {
+    key: toBytes(pair.key),
+    value: toBytes(pair.value, "value"),
+    lease: leaseIdOf(options.lease ?? undefined),
+    prevKv: options.previous ?? false,
+    ignoreValue: options.ignoreValue ?? false,
+    ignoreLease: options.ignoreLease ?? false,
+  };
+}
+
+/** @throws {TypeError} for a number, which would lose digits. */
+export function leaseIdOf(id: bigint | undefined): LeaseId {
+  if (id === undefined) return noLease;
+  if (typeof id === "bigint") return LeaseId(id);
+  throw new TypeError(`lease ID must be a bigint; received ${describe(id)}`);
+}
+
+export function deleteRequest(range: KeyRange, options: DeleteOptions): DeleteRangeRequest {
+  return { ...rangeOf(range), prevKv: options.previous ?? false };
+}

@@ -1,0 +1,364 @@
+// Puts a range back as it was at an earlier revision. Everything is read before the first write, so
+// that a compaction meanwhile cannot stop it halfway.
+import { type LeaseId, noLease } from "../../base/brand.ts";
+import { copyBytes } from "../../base/bytes.ts";
+import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import { CallError } from "../callError.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { TimeToLive } from "../concurrency/lease.ts";
+import type { CallOptions } from "../connection/channel.ts";
+import { retryTransient, type WaitOptions } from "../connection/retry.ts";
+import { boundOf, requiredInteger } from "../numbers.ts";
+import { waitOptions } from "../options.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
+import type { KeyRange } from "./requests.ts";
+import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
+import type { ScanOptions } from "./scan.ts";
+import type { PointInTime } from "./times.ts";
+import { compare, op } from "./txn.ts";
+
+/** Options for a revert to the revision that was current at a time, to within a second. */
+export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
+  readonly at: PointInTime;
+}
+
+export interface RevertOptions extends WaitOptions {
+  /** The revision to restore. It must not have been compacted. */
+  readonly revision: number;
+  /** Write nothing, and only report what would change. */
+  readonly dryRun?: boolean;
+  /**
+   * Also revert the keys that have a lease now or had one at the revision. This can delete the key
+   * of a lock that is held, and restore the key of a former holder without its lease.
+   */
+  readonly includeLeased?: boolean;
+  /** Called for each skipped key before the first write, and for any other after its transaction. */
+  readonly onChange?: (change: RevertChange) => void;
+  /** Cancels the revert. Transactions that have been committed are not rolled back. */
+  readonly signal?: AbortSignal;
+}
+
+export const revertOptions: OptionsOf<RevertOptions & RevertToTimeOptions> = {
+  at: true,
+  revision: true,
+  dryRun: true,
+  includeLeased: true,
+  onChange: true,
+  ...waitOptions,
+};
+
+export type RevertChange =
+  | {
+      /** The key has its old value again. */
+      readonly kind: "put";
+      readonly key: Uint8Array;
+      /** The pair at the old revision. */
+      readonly pair: KeyValue;
+      /** The old lease if it no longer exists: the key is restored without a lease. */
+      readonly lostLease: bigint | undefined;
+    }
+  | {
+      /** The key did not exist at the old revision. */
+      readonly kind: "delete";
+      readonly key: Uint8Array;
+    }
+  | {
+      /** The key was written after it was read, and stays as it is. */
+      readonly kind: "kept";
+      readonly key: Uint8Array;
+      /** The present pair; undefined if the key was deleted. */
+      readonly pair: KeyValue | undefined;
+    }
+  | {
+      /** The key has a lease or had one at the old revision, and stays as it is. */
+      readonly kind: "skipped";
+      readonly key: Uint8Array;
+      /** The present pair; undefined if the key does not exist. */
+      readonly pair: KeyValue | undefined;
+    };
+
+/** Numbers of keys. */
+export interface RevertResult {
+  readonly put: number;
+  readonly deleted: number;
+  /** Keys that were modified concurrently and were left unchanged. */
+  readonly kept: number;
+  /** Keys that differ and were left unchanged because of a lease. See `includeLeased`. */
+  readonly skipped: number;
+}
+
+/** The part of the client that this uses. */
+export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
+  scan(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValue, void>;
+  timeToLive(id: bigint, options?: CallOptions): Promise<TimeToLive>;
+}
+
+/** etcd takes 128 by default. */
+const txnOpsMax = 100;
+/** etcd takes requests of 1.5 MiB by default. A larger pair gets a transaction of its own. */
+const txnBytesMax = 1 << 20;
+/** Maximum memory for the changes of one call. */
+const heldBytesMaxDefault = 1 << 30;
+/** Of a change without its key and value: objects in memory, fields in a transaction. */
+const changeBytes = 300;
+
+/** A key that is not as it was. */
+interface Step {
+  readonly key: Uint8Array;
+  /** undefined if the key did not exist. */
+  readonly old: KeyValue | undefined;
+  /** The old lease if it still exists. */
+  readonly lease: LeaseId;
+  /** The present modRevision; 0 if the key does not exist. */
+  readonly readRevision: number;
+}
+
+export async function revertRange(
+  store: RevertStore,
+  range: KeyRange,
+  options: RevertOptions,
+  heldBytesMax = heldBytesMaxDefault,
+): Promise<RevertResult> {
+  const { dryRun = false, includeLeased = false, onChange, signal } = options;
+  const revision = boundOf("revision", requiredInteger("revision", options.revision));
+  const read = signal === undefined ? {} : { signal };
+  const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
+  const report = (change: RevertChange): void => {
+    counts[change.kind]++;
+    onChange?.(change);
+  };
+  const leases = new LeaseFinder(store, read);
+  const steps: Step[] = [];
+  let heldBytes = 0;
+  for await (const { old, present } of differences(
+    store.scan(range, { ...read, revision }),
+    store.scan(range, read),
+  )) {
+    const leased = includeLeased ? undefined : [present, old].find(hasLease);
+    if (leased !== undefined) {
+      if (!isDone({ old, lease: old?.lease ?? noLease }, present))
+        report({ kind: "skipped", key: copyBytes(leased.key), pair: present && ownPair(present) });
+      continue;
+    }
+    const step = await stepOf(old, present, leases);
+    if (step === undefined) continue;
+    heldBytes += sizeOf(step);
+    if (heldBytes > heldBytesMax) {
+      throw new CallError(
+        StatusCode.resourceExhausted,
+        `more than ${heldBytesMax} bytes have changed since revision ${revision}: revert smaller ranges`,
+        { reason: "refused", operation: "revert" },
+      );
+    }
+    steps.push(step);
+  }
+  if (dryRun) for (const step of steps) report(changeOf(step));
+  else for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
+  return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
+}
+
+const hasLease = (pair: KeyValue | undefined): boolean =>
+  pair !== undefined && pair.lease !== noLease;
+
+interface Difference {
+  readonly old: KeyValue | undefined;
+  readonly present: KeyValue | undefined;
+}
+
+/** Pairs the keys of two sorted lists, and leaves out those that were not written in between. */
+async function* differences(
+  before: AsyncGenerator<KeyValue, void>,
+  now: AsyncGenerator<KeyValue, void>,
+): AsyncGenerator<Difference, void> {
+  const next = async (pairs: AsyncGenerator<KeyValue, void>): Promise<KeyValue | undefined> =>
+    (await pairs.next()).value ?? undefined;
+  try {
+    let old = await next(before);
+    let present = await next(now);
+    while (old !== undefined || present !== undefined) {
+      const order = orderOf(old?.key, present?.key);
+      const difference = {
+        old: order <= 0 ? old : undefined,
+        present: order >= 0 ? present : undefined,
+      };
+      if (difference.old?.modRevision !== difference.present?.modRevision) yield difference;
+      if (order <= 0) old = await next(before);
+      if (order >= 0) present = await next(now);
+    }
+  } finally {
+    await Promise.all([before.return(), now.return()]);
+  }
+}
+
+/** The order of two keys; a missing one comes last. Works in browsers, too. */
+function orderOf(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
+  if (a === undefined || b === undefined) return a === undefined ? 1 : -1;
+  const length = Math.min(a.length, b.length);
+  for (let at = 0; at < length; at++) {
+    const difference = (a[at] ?? 0) - (b[at] ?? 0);
+    if (difference !== 0) return difference;
+  }
+  return a.length - b.length;
+}
+
+/** @returns undefined if the key has its old value and lease again. */
+async function stepOf(
+  old: KeyValue | undefined,
+  present: KeyValue | undefined,
+  leases: LeaseFinder,
+): Promise<Step | undefined> {
+  const key = old?.key ?? present?.key;
+  if (key === undefined) return undefined;
+  const lease = await leases.find(old);
+  const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
+  if (isDone(step, present)) return undefined;
+  // The pairs of one response share memory. Without a copy, a change would keep all of it.
+  return { ...step, key: copyBytes(key), old: old && ownPair(old) };
+}
+
+const ownPair = (pair: KeyValue): KeyValue =>
+  new KeyValue({ ...pair, key: copyBytes(pair.key), value: copyBytes(pair.value) });
+
+function isDone(
+  { old, lease }: Pick<Step, "old" | "lease">,
+  present: KeyValue | undefined,
+): boolean {
+  if (old === undefined || present === undefined) return old === present;
+  return present.lease === lease && orderOf(old.value, present.value) === 0;
+}
+
+const sizeOf = ({ key, old }: Step): number =>
+  changeBytes + 2 * key.length + (old?.value.length ?? 0);
+
+/** Divides the steps into transactions. */
+function* partsOf(steps: readonly Step[]): Generator<readonly Step[], void> {
+  let part: Step[] = [];
+  let bytes = 0;
+  for (const step of steps) {
+    const size = sizeOf(step);
+    if (part.length === txnOpsMax || (part.length > 0 && bytes + size > txnBytesMax)) {
+      yield part;
+      part = [];
+      bytes = 0;
+    }
+    part.push(step);
+    bytes += size;
+  }
+  if (part.length > 0) yield part;
+}
+
+const changeOf = ({ key, old, lease }: Step): RevertChange =>
+  old === undefined
+    ? { kind: "delete", key }
+    : { kind: "put", key, pair: old, lostLease: old.lease === lease ? undefined : old.lease };
+
+interface Writing {
+  readonly store: RevertStore;
+  readonly leases: LeaseFinder;
+  readonly read: { readonly signal?: AbortSignal };
+  readonly report: (change: RevertChange) => void;
+}
+
+/** Writes the keys that are unchanged since they were read, in one transaction. */
+async function write(part: readonly Step[], writing: Writing): Promise<void> {
+  const { store, read, report } = writing;
+  let steps = part;
+  while (steps.length > 0) {
+    const result = await commit(steps, writing);
+    if (result === undefined) {
+      steps = await withoutLostLeases(steps, writing.leases);
+      continue;
+    }
+    if (result.succeeded) {
+      for (const step of steps) report(changeOf(step));
+      return;
+    }
+    const unchanged: Step[] = [];
+    for (const [i, step] of steps.entries()) {
+      if (modRevisionIn(result.results[i]) === step.readRevision) {
+        unchanged.push(step);
+        continue;
+      }
+      const pair = await retryTransient(() => store.get(step.key, read), read.signal);
+      // An attempt whose response was lost may have written it.
+      report(isDone(step, pair) ? changeOf(step) : { kind: "kept", key: step.key, pair });
+    }
+    steps = unchanged;
+  }
+}
+
+/**
+ * May be repeated after a lost response, since the first attempt changes what the comparisons see.
+ * @returns undefined if a lease has ended since it was looked up.
+ */
+async function commit(
+  steps: readonly Step[],
+  { store, read }: Writing,
+): Promise<TxnResult | undefined> {
+  const txn = store
+    .txn()
+    .if(...steps.map(({ key, readRevision }) => compare(key).modRevision("=", readRevision)))
+    .then(
+      ...steps.map(({ key, old, lease }) =>
+        old === undefined ? op.delete(key) : op.put(key, old.value, { lease }),
+      ),
+    )
+    .else(...steps.map(({ key }) => op.get(key, { keysOnly: true })));
+  try {
+    return await retryTransient(() => txn.commit(read), read.signal);
+  } catch (error) {
+    if (error instanceof EtcdError && error.message === errLeaseNotFound.message) return undefined;
+    throw error;
+  }
+}
+
+const modRevisionIn = (result: TxnOpResult | undefined): number =>
+  result?.kind === "range" ? (result.pairs[0]?.modRevision ?? 0) : 0;
+
+/** @throws {EtcdError} NOT_FOUND if all leases exist, since the transaction would fail again. */
+async function withoutLostLeases(
+  steps: readonly Step[],
+  leases: LeaseFinder,
+): Promise<readonly Step[]> {
+  leases.forget();
+  let lost = 0;
+  const found: Step[] = [];
+  for (const step of steps) {
+    const lease = await leases.find(step.old);
+    if (lease !== step.lease) lost++;
+    found.push({ ...step, lease });
+  }
+  if (lost === 0) throw errLeaseNotFound;
+  return found;
+}
+
+/** Finds out which old leases still exist. Asks once for each. */
+class LeaseFinder {
+  readonly #store: RevertStore;
+  readonly #read: { readonly signal?: AbortSignal };
+  readonly #found = new Map<LeaseId, LeaseId>();
+
+  constructor(store: RevertStore, read: { readonly signal?: AbortSignal }) {
+    this.#store = store;
+    this.#read = read;
+  }
+
+  /** @returns the lease of the pair; noLease if it has none or its lease no longer exists. */
+  async find(pair: KeyValue | undefined): Promise<LeaseId> {
+    if (pair === undefined || pair.lease === noLease) return noLease;
+    const { lease } = pair;
+    const known = this.#found.get(lease);
+    if (known !== undefined) return known;
+    const { ttl } = await retryTransient(
+      () => this.#store.timeToLive(lease, this.#read),
+      this.#read.signal,
+    );
+    const found = ttl < 0 ? noLease : lease;
+    this.#found.set(lease, found);
+    return found;
+  }
+
+  forget(): void {
+    this.#found.clear();
+  }
+}

@@ -1,0 +1,91 @@
+// Reads all pairs of a range, however many: first a page, then a stream of the rest at the same
+// revision. For servers without RangeStream, such as etcd before 3.7, it reads pages.
+import { decodeRangeResponse } from "../../protocol/proto/decodeResponses.ts";
+import { encodeRangeRequest } from "../../protocol/proto/encodeRequests.ts";
+import { Reader } from "../../protocol/proto/reader.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { isUnimplemented } from "../callError.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { Channel } from "../connection/channel.ts";
+import { Backoff, type IterationOptions, isTransient, pause } from "../connection/retry.ts";
+import { messagesOf } from "../messages.ts";
+import { readOptions, waitOptions } from "../options.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
+import type { KeyScope } from "./keyScope.ts";
+import { pagesOf, rejectSorting } from "./pages.ts";
+import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
+import { type KeyValue, parsed, toRangeResult } from "./results.ts";
+import type { TimeOptions } from "./times.ts";
+
+export interface ScanOptions
+  extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable">,
+    TimeOptions,
+    IterationOptions {}
+
+interface ScanParts {
+  readonly channel: Channel;
+  readonly scope: KeyScope;
+  readonly store: Pick<KeyStore, "getAll">;
+}
+
+export const scanOptions: OptionsOf<ScanOptions> = { ...readOptions, at: true, ...waitOptions };
+
+/** Maximum number of unread bytes that the member may send. */
+const windowBytes = 4 << 20;
+
+export async function* scanRange(
+  parts: ScanParts,
+  range: KeyRange,
+  options: ScanOptions,
+): AsyncGenerator<KeyValue, void> {
+  const { signal } = options;
+  const { rangeEnd } = rangeOf(range);
+  const { value: first } = await pagesOf(parts.store, range, options).next();
+  if (!first) return;
+  yield* first.pairs;
+  let lastKey = first.pairs.at(-1)?.key;
+  if (!first.more || lastKey === undefined) return;
+  rejectSorting("client.scan", options);
+  const pageRequest = { ...options, revision: options.revision || first.header.revision };
+  const backoff = new Backoff();
+  for (;;) {
+    const rest: KeyRange = { key: keyAfter(lastKey), rangeEnd };
+    try {
+      for await (const pair of streamOf(parts, rest, pageRequest)) {
+        lastKey = pair.key;
+        backoff.succeeded();
+        yield pair;
+      }
+      return;
+    } catch (error) {
+      if (isUnimplemented(error)) {
+        for await (const { pairs } of pagesOf(parts.store, rest, pageRequest)) yield* pairs;
+        return;
+      }
+      // Continue after the last pair, on another member.
+      if (!isTransient(error) || signal?.aborted) throw error;
+      await pause(backoff.failed(), signal);
+    }
+  }
+}
+
+async function* streamOf(
+  { channel, scope }: ScanParts,
+  range: KeyRange,
+  options: ScanOptions,
+): AsyncGenerator<KeyValue, void> {
+  // The first page has also ignored the unknown option `limit`.
+  const unlimited = rangeRequest(range, { ...options, limit: 0 });
+  const request = encodeRangeRequest(new Writer(), scope.keys(unlimited));
+  const stream = { windowBytes, ...(options.signal && { signal: options.signal }) };
+  const info = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
+  for await (const message of messagesOf(channel, info)) {
+    yield* toRangeResult(parsed(decodeRangeResponse(responseIn(message))), scope).pairs;
+  }
+}
+
+/** Decodes the message, which has only one field. */
+function responseIn(message: Uint8Array): Uint8Array {
+  const reader = new Reader(message);
+  return reader.tag() === 0x0a ? reader.bytes() : message;
+}

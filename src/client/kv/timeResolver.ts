@@ -1,0 +1,56 @@
+// Replaces the option `at` of a call by the revision that was current at that time.
+
+import type { CallOptions, Channel } from "../connection/channel.ts";
+import { retryWithin, type WaitOptions } from "../connection/retry.ts";
+import { unaryCall } from "../unaryCall.ts";
+import {
+  type PointInTime,
+  revisionAt,
+  type TimedRevision,
+  type TimeOptions,
+  timeMsOf,
+  withRevision,
+} from "./times.ts";
+
+export class TimeResolver {
+  readonly #channel: Channel;
+
+  constructor(channel: Channel) {
+    this.#channel = channel;
+  }
+
+  revisionAt(at: PointInTime, options: CallOptions): Promise<TimedRevision> {
+    return revisionAt(
+      (path, request) => unaryCall(this.#channel, { path, name: "revisionAt" }, request, options),
+      timeMsOf(at),
+    );
+  }
+
+  resolve<Options extends TimeOptions & CallOptions>(
+    options: Options,
+  ): Promise<Omit<Options, "at">> {
+    return withRevision(options, (at) => this.revisionAt(at, options));
+  }
+
+  /** For an operation that waits for an unavailable cluster. */
+  resolveWithRetries<Options extends TimeOptions & WaitOptions>(
+    options: Options,
+  ): Promise<Omit<Options, "at">> {
+    return withRevision(options, (at) => {
+      // An age must not move with each attempt.
+      const time = new Date(timeMsOf(at));
+      return retryWithin(options, (wait) => this.revisionAt(time, wait));
+    });
+  }
+
+  iterate<Options extends TimeOptions & WaitOptions, T>(
+    options: Options,
+    open: (options: Omit<Options, "at">) => AsyncGenerator<T, void>,
+  ): AsyncGenerator<T, void> {
+    if (options.at === undefined) return open(options);
+    const resolve = (): Promise<Omit<Options, "at">> => this.resolveWithRetries(options);
+    return (async function* () {
+      yield* open(await resolve());
+    })();
+  }
+}

@@ -1,0 +1,93 @@
+// Converts between revisions and times.
+import { StatusCode } from "../../base/errors.ts";
+import { parsePointInTime } from "../../base/time/pointInTime.ts";
+import {
+  revisionAtPath,
+  revisionAtRequest,
+  revisionTimesPath,
+  revisionTimesRequest,
+  revisionTimesResponse,
+  timedRevision,
+  timedRevisionsMax,
+} from "../../protocol/proto/timeCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CallError, isUnimplemented } from "../callError.ts";
+import { describe } from "../numbers.ts";
+import { parsed } from "./results.ts";
+
+/** A `Date`, or text: RFC 3339, a local time such as "2026-12-26 09:41", or an age such as "1h". */
+export type PointInTime = Date | string;
+
+export interface TimeOptions {
+  /**
+   * Use the revision that was current at this time, to within a second, instead of `revision`. This
+   * takes one extra request, and does not work with etcd or inside a transaction.
+   */
+  readonly at?: PointInTime;
+}
+
+export interface TimedRevision {
+  readonly revision: number;
+  /** When the revision was written, to within a second. */
+  readonly time: Date;
+}
+
+/** Sends one request. */
+type Send = (path: string, request: Uint8Array) => Promise<Uint8Array>;
+
+/** @throws {TypeError | RangeError} */
+export function timeMsOf(at: PointInTime): number {
+  if (typeof at === "string") return parsePointInTime(at, Date.now());
+  // The Date may come from another realm, such as a test runner's sandbox.
+  if (typeof at?.getTime !== "function")
+    throw new TypeError(`a time must be a Date or a string; received ${describe(at)}`);
+  if (at.getTime() >= 0) return at.getTime();
+  throw new RangeError(`a time must be a valid Date from 1970 on; received ${at.toJSON() ?? at}`);
+}
+
+export async function revisionAt(send: Send, timeMs: number): Promise<TimedRevision> {
+  try {
+    const response = await send(revisionAtPath, revisionAtRequest.encode(new Writer(), { timeMs }));
+    const found = parsed(timedRevision.decode(response));
+    return { revision: found.revision, time: new Date(found.timeMs) };
+  } catch (cause) {
+    if (!isUnimplemented(cause)) throw cause;
+    throw new CallError(
+      StatusCode.unimplemented,
+      "the server is etcd or an earlier Quorlet, which record no times; give a revision instead",
+      { reason: "refused", operation: "revisionAt", cause },
+    );
+  }
+}
+
+/** @returns the times that the server knows, by revision; none for a server without times. */
+export async function timesOf(
+  send: Send,
+  revisions: readonly number[],
+): Promise<ReadonlyMap<number, Date>> {
+  const found = new Map<number, Date>();
+  try {
+    for (let from = 0; from < revisions.length; from += timedRevisionsMax) {
+      const page = { revisions: revisions.slice(from, from + timedRevisionsMax) };
+      const request = revisionTimesRequest.encode(new Writer(), page);
+      const { times } = parsed(
+        revisionTimesResponse.decode(await send(revisionTimesPath, request)),
+      );
+      for (const { revision, timeMs } of times) found.set(revision, new Date(timeMs));
+    }
+  } catch (error) {
+    if (!isUnimplemented(error)) throw error;
+  }
+  return found;
+}
+
+/** Replaces the option `at` with the revision that `resolve` finds for it. */
+export async function withRevision<Options extends TimeOptions & { readonly revision?: number }>(
+  { at, ...options }: Options,
+  resolve: (at: PointInTime) => Promise<TimedRevision>,
+): Promise<Omit<Options, "at">> {
+  if (at === undefined) return options;
+  if (options.revision !== undefined)
+    throw new TypeError("the options at and revision must not be combined");
+  return { ...options, revision: (await resolve(at)).revision };
+}

@@ -1,0 +1,59 @@
+// Writes a key that expires, with a lease of its own.
+import { EtcdError } from "../../base/errors.ts";
+import {
+  decodeLeaseTtlResponse,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+} from "../../protocol/proto/leaseCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CallError } from "../callError.ts";
+import type { CallOptions, Channel } from "../connection/channel.ts";
+import { withTimeout } from "../connection/retry.ts";
+import { describe, ttlSecOf } from "../numbers.ts";
+import { unaryCall } from "../unaryCall.ts";
+import { leaseIdOf, type PutOptions, type WriteOptions } from "./requests.ts";
+import { parsed } from "./results.ts";
+
+const grant = { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease" };
+const revoke = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke" };
+
+/** @returns the TTL in whole seconds. */
+export function checkTtl({ ttl = 0, lease, ignoreLease }: WriteOptions): number {
+  if (!(ttl > 0))
+    throw new RangeError(`ttl must be a positive number of seconds; received ${describe(ttl)}`);
+  if (lease || ignoreLease) throw new TypeError("ttl cannot be combined with lease or ignoreLease");
+  return ttlSecOf(ttl);
+}
+
+/** @param write returns undefined if it wrote nothing. The lease is then revoked. */
+export function writeWithTtl<T>(
+  channel: Channel,
+  { ttl = 0, ...options }: WriteOptions & CallOptions,
+  write: (options: PutOptions & CallOptions) => Promise<T>,
+): Promise<T> {
+  const request = encodeLeaseGrantRequest(new Writer(), {
+    ttlSec: checkTtl({ ttl, ...options }),
+    id: leaseIdOf(undefined),
+  });
+  return withTimeout(options, async (wait) => {
+    const limited = { ...options, ...wait };
+    const { id } = parsed(
+      decodeLeaseTtlResponse(await unaryCall(channel, grant, request, limited)),
+    );
+    // If this fails, the unused lease expires.
+    const discard = (): Promise<unknown> =>
+      unaryCall(channel, revoke, encodeLeaseIdRequest(new Writer(), { id }), wait).catch(() => {});
+    try {
+      const result = await write({ ...limited, lease: id });
+      // An earlier attempt of a repeated write may have used the lease.
+      if (result === undefined && !options.repeatable) await discard();
+      return result;
+    } catch (error) {
+      // An error that is not a `CallError` is an invalid argument, or an invalid response to a write.
+      const maybeApplied =
+        error instanceof CallError ? error.maybeApplied : error instanceof EtcdError;
+      if (!maybeApplied) await discard();
+      throw error;
+    }
+  });
+}

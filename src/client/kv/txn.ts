@@ -1,0 +1,199 @@
+// Transactions: comparisons select one of two lists of operations, which are executed at one
+// revision.
+//
+//   await client.txn()
+//     .if(compare("lock").version("=", 0))
+//     .then(op.put("lock", "mine"))
+//     .else(op.get("lock"))
+//     .commit();
+
+import type { TxnRequest } from "../../protocol/proto/kv.ts";
+import {
+  type Compare,
+  CompareResult,
+  CompareTarget,
+  type RequestOp,
+} from "../../protocol/proto/kv.ts";
+import type { CallOptions } from "../connection/channel.ts";
+import { describe, oneOf, requiredInteger } from "../numbers.ts";
+import {
+  callOptions,
+  checkDeleteOptions,
+  deleteOpOptions,
+  getOpOptions,
+  putOpOptions,
+  rejectCondition,
+} from "../options.ts";
+import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import {
+  type Bytes,
+  type DeleteOptions,
+  deleteRequest,
+  type KeyRange,
+  leaseIdOf,
+  type PutOptions,
+  putRequest,
+  type RangeOptions,
+  rangeOf,
+  rangeRequest,
+  toBytes,
+} from "./requests.ts";
+import type { TxnResult } from "./results.ts";
+import type { Op, ResultOf, With } from "./txnTypes.ts";
+
+const results = {
+  "=": CompareResult.equal,
+  "!=": CompareResult.notEqual,
+  ">": CompareResult.greater,
+  "<": CompareResult.less,
+} as const;
+export type Relation = keyof typeof results;
+
+/** The comparisons of a key. For a missing key, version, revisions and lease are 0. */
+export interface Comparison {
+  version(relation: Relation, value: number): Compare;
+  createRevision(relation: Relation, value: number): Compare;
+  modRevision(relation: Relation, value: number): Compare;
+  /** False for a missing key. */
+  value(relation: Relation, value: Bytes): Compare;
+  lease(relation: Relation, value: bigint): Compare;
+}
+
+/**
+ * Starts a condition for `txn().if()`. An undefined operand causes a TypeError; to test for a missing
+ * key, compare its version with 0. A condition on a range must hold for every key in it, so it cannot
+ * detect that one was deleted. An empty range is compared like a missing key.
+ * @example
+ * compare({ prefix: "jobs/" }).version("=", 0); // there are no jobs
+ */
+export function compare(range: KeyRange): Comparison {
+  const row = (
+    target: keyof typeof CompareTarget,
+    relation: Relation,
+    operand: NonNullable<Compare["operand"]>,
+  ): Compare => ({
+    ...rangeOf(range),
+    target: CompareTarget[target],
+    result: oneOf("relation", results, relation),
+    operand,
+  });
+  return {
+    version: (relation, value) =>
+      row("version", relation, { kind: "version", value: requiredInteger("version", value) }),
+    createRevision: (relation, value) =>
+      row("create", relation, { kind: "create", value: requiredInteger("revision", value) }),
+    modRevision: (relation, value) =>
+      row("mod", relation, { kind: "mod", value: requiredInteger("revision", value) }),
+    value: (relation, value) =>
+      row("value", relation, { kind: "value", value: toBytes(value, "value") }),
+    lease: (relation, value) => {
+      if (value === undefined) throw new TypeError("lease ID must be a bigint; received undefined");
+      return row("lease", relation, { kind: "lease", value: leaseIdOf(value) });
+    },
+  };
+}
+
+/** Operations of a transaction. */
+export const op = {
+  get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
+    if (Object(options).at !== undefined)
+      throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
+    warnUnknownOptions("op.get", options, getOpOptions);
+    return { kind: "range", request: rangeRequest(range, options) };
+  },
+  put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
+    if (!options.lease)
+      rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
+    checkWriteOptions("op.put", options, putOpOptions);
+    return { kind: "put", request: putRequest({ key, value }, options) };
+  },
+  delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
+    checkDeleteOptions("op.delete", range, options, deleteOpOptions);
+    return { kind: "deleteRange", request: deleteRequest(range, options) };
+  },
+  txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
+    checkWriteOptions("op.txn", options, {});
+    if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
+    throw new TypeError(
+      `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
+    );
+  }) as (inner: Txn) => Op<"txn">,
+} as const;
+
+/** Sends a complete transaction. */
+export type CommitTxn = (request: TxnRequest, options: CallOptions) => Promise<TxnResult>;
+
+/**
+ * Builds a transaction, which `commit` sends. Repeated calls of a method add to the earlier ones.
+ */
+export class Txn {
+  readonly #commit: CommitTxn;
+  readonly #compare: Compare[] = [];
+  readonly #success: RequestOp[] = [];
+  readonly #failure: RequestOp[] = [];
+
+  /** @internal */
+  constructor(commit: CommitTxn) {
+    this.#commit = commit;
+  }
+
+  /** @internal */
+  get request(): TxnRequest {
+    return { compare: this.#compare, success: this.#success, failure: this.#failure };
+  }
+
+  /**
+   * All comparisons must be true to execute the `then` branch. Without any, it is always executed.
+   */
+  if(...compares: readonly Compare[]): With<this, "~if", true> {
+    for (const condition of compares.map(checkCondition)) this.#compare.push(condition);
+    return this as With<this, "~if", true>;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: etcd's own word for it; see the check within.
+  then<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~then", Ops> {
+    // `await` without `commit` calls this method with two functions and would never end.
+    const [, reject]: readonly unknown[] = ops;
+    if (typeof reject === "function")
+      reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
+    else for (const operation of ops.map(checkOperation)) this.#success.push(operation);
+    return this as With<this, "~then", Ops>;
+  }
+
+  /** Adds operations to execute if any condition is false. */
+  else<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~else", Ops> {
+    for (const operation of ops.map(checkOperation)) this.#failure.push(operation);
+    return this as With<this, "~else", Ops>;
+  }
+
+  /**
+   * Sends the transaction. `succeeded` in the result says which branch was executed, and each of the
+   * `results` has the type of its operation.
+   * @example
+   * const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
+   * console.log(results[0].pairs, results[1].deleted);
+   */
+  commit(options: CallOptions = {}): Promise<ResultOf<this>> {
+    if (this.#compare.length === 0) rejectCondition("txn.commit", options);
+    checkWriteOptions("txn.commit", options, callOptions);
+    return this.#commit(this.request, options) as Promise<ResultOf<this>>;
+  }
+}
+
+export function checkCondition(condition: Compare): Compare {
+  const { key, target, result } = condition ?? {};
+  if (ArrayBuffer.isView(key) && typeof target === "number" && typeof result === "number")
+    return condition;
+  throw new TypeError(
+    `condition must be a comparison such as compare(key).version("=", 1); received ${describe(condition)}`,
+  );
+}
+
+const operationKinds: readonly RequestOp["kind"][] = ["range", "put", "deleteRange", "txn"];
+
+function checkOperation(operation: RequestOp): RequestOp {
+  if (operationKinds.includes(operation?.kind) && "request" in operation) return operation;
+  throw new TypeError(
+    `operation must come from op.get(), op.put(), op.delete() or op.txn(); received ${describe(operation)}`,
+  );
+}

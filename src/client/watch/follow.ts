@@ -1,0 +1,84 @@
+// Reads a range and then its changes, without gaps or repetitions, even after a restart of the
+// program.
+
+import { isCompacted, isTooLarge } from "../callError.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { IterationOptions } from "../connection/retry.ts";
+import { pagesOf } from "../kv/pages.ts";
+import type { KeyRange } from "../kv/requests.ts";
+import type { KeyValue } from "../kv/results.ts";
+import { waitOptions } from "../options.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
+import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
+
+export interface FollowOptions extends IterationOptions {
+  /**
+   * First revision to read: the last `revision` that an earlier reader received, plus one. Default:
+   * start with all pairs.
+   */
+  readonly from?: number;
+}
+
+export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOptions };
+
+export interface FollowBatch extends WatchBatch {
+  /**
+   * Whether `events` contains the entire range, which replaces any local copy. This is true for the
+   * first batch, and again if later changes were compacted or too large to be received.
+   */
+  readonly isSnapshot: boolean;
+  /** @deprecated Use `isSnapshot`. */
+  readonly isWhole: boolean;
+}
+
+export async function* followRange(
+  store: Pick<KeyStore, "getAll" | "watch">,
+  range: KeyRange,
+  { from, signal }: FollowOptions,
+): AsyncGenerator<FollowBatch, void> {
+  const options = signal && { signal };
+  let next = from;
+  for (;;) {
+    if (next === undefined) {
+      const snapshot = await snapshotOf(store, range, options);
+      next = snapshot.revision + 1;
+      yield snapshot;
+    }
+    const watch = store.watch(range, { ...options, from: next });
+    try {
+      for await (const batch of watch.batches()) {
+        next = batch.revision + 1;
+        yield { ...batch, isSnapshot: false, isWhole: false };
+      }
+      return;
+    } catch (error) {
+      if (!(error instanceof CompactedError || isTooLarge(error))) throw error;
+      next = undefined;
+    } finally {
+      watch.close();
+    }
+  }
+}
+
+/** Reads the whole range at one revision. */
+export async function snapshotOf(
+  store: Pick<KeyStore, "getAll">,
+  range: KeyRange,
+  options: { readonly signal: AbortSignal } | undefined,
+): Promise<FollowBatch> {
+  for (;;) {
+    try {
+      const pairs: KeyValue[] = [];
+      let revision = 0;
+      for await (const page of pagesOf(store, range, { ...options })) {
+        revision ||= page.header.revision;
+        for (const pair of page.pairs) pairs.push(pair);
+      }
+      const events = pairs.map((pair): WatchEvent => ({ kind: "put", pair, previous: undefined }));
+      return { revision, isSnapshot: true, isWhole: true, events };
+    } catch (error) {
+      // The revision was compacted between two pages. Start again with a newer one.
+      if (!isCompacted(error)) throw error;
+    }
+  }
+}

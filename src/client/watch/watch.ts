@@ -1,0 +1,343 @@
+// One watch: its reader receives events in the order of their revisions, without gaps or
+// repetitions, even if members or connections fail.
+//
+//   client.watch() ──► live ◄── read empty ── parked      a parked watch is cancelled at the member and
+//                       │  └──── buffer full ───▲         begins again, in the past, once it is read
+//                       └── close, abort, compacted, refused ──► over
+import { type EtcdError, StatusCode } from "../../base/errors.ts";
+import type { WatchCreateRequest, WatchEventMessage } from "../../protocol/proto/watch.ts";
+import { WatchFilter } from "../../protocol/proto/watch.ts";
+import { CallError, callAborted, deadlineExceeded } from "../callError.ts";
+import { type IterationOptions, type WaitOptions, within } from "../connection/retry.ts";
+import type { KeyScope } from "../kv/keyScope.ts";
+import { type KeyRange, rangeOf } from "../kv/requests.ts";
+import { boundOf, integerOf, oneOf, timeoutMsOf } from "../numbers.ts";
+import { waitOptions } from "../options.ts";
+import { timer } from "../platform.ts";
+import { onAbort } from "../signals.ts";
+import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
+
+export interface WatchOptions extends IterationOptions {
+  /** First revision to receive, past or future. Default: the next one. */
+  readonly from?: number;
+  /** Include the previous pair in events. */
+  readonly previous?: boolean;
+  /** Omit puts or deletions. */
+  readonly filters?: readonly (keyof typeof WatchFilter)[];
+  /** Periodically yield a batch without events from `batches` while nothing changes. */
+  readonly progress?: boolean;
+  /** Aborting it fails the reader with CANCELLED. */
+  readonly signal?: AbortSignal;
+  /** Maximum number of bytes to buffer before the watch pauses. Default 8 MiB. */
+  readonly bufferBytesMax?: number;
+}
+
+/** @internal */
+export const watchOptions: OptionsOf<WatchOptions> = {
+  from: true,
+  previous: true,
+  filters: true,
+  progress: true,
+  ...waitOptions,
+  bufferBytesMax: true,
+};
+
+/** @internal */
+export interface WatchSettings extends WatchOptions {
+  readonly scope: KeyScope;
+  /** If false, the watch fails when its stream ends or its member stops responding. */
+  readonly resumes: boolean;
+}
+
+const bufferBytesMaxDefault = 8 << 20;
+
+/** Keeps the watch open at the members. */
+export interface WatchHost {
+  /** Starts the watch, or restarts it after the last received event. */
+  begin(watch: Watch): void;
+  /** Stops the watch until it starts again. */
+  leave(watch: Watch): void;
+  /** Whether this revision of the key is still available and may be read. */
+  hasHistory(key: Uint8Array, revision: number): Promise<boolean>;
+}
+
+interface Waiter {
+  resolve(batch: WatchBatch | undefined): void;
+  reject(error: EtcdError): void;
+}
+
+export class Watch implements AsyncIterable<WatchEvent> {
+  /** @internal */
+  readonly resumes: boolean;
+  readonly #host: WatchHost;
+  readonly #options: WatchOptions;
+  readonly #filters: readonly number[];
+  readonly #bufferBytesMax: number;
+  readonly #timeoutMs: number | undefined;
+  readonly #scope: KeyScope;
+  readonly #range: ReturnType<typeof rangeOf>;
+  readonly #stopListening: (() => void) | undefined;
+  /** Last revision that is complete in the buffer or was read; undefined if it is not known yet. */
+  #receivedRevision: number | undefined;
+  #read = 0;
+  #buffer: WatchBatch[] = [];
+  #bufferedBytes = 0;
+  #isAccepted = false;
+  /** Revision of the store when a member accepted the watch. */
+  #acceptedAtRevision = 0;
+  #parked = false;
+  #over = false;
+  #failure: EtcdError | undefined;
+  /** The same error. It is kept for `ready` after a reader has received it. */
+  #endReason: EtcdError | undefined;
+  readonly #waiters: Waiter[] = [];
+  readonly #readyWaiters: Waiter[] = [];
+
+  /** @internal */
+  constructor(range: KeyRange, { scope, resumes, ...options }: WatchSettings, host: WatchHost) {
+    this.resumes = resumes;
+    this.#scope = scope;
+    this.#range = scope.keys(rangeOf(range));
+    this.#filters = (options.filters ?? []).map((name) => oneOf("filters", WatchFilter, name));
+    this.#options = options;
+    this.#host = host;
+    const from = integerOf("from", options.from);
+    if (from > 0) this.#receivedRevision = from - 1;
+    this.#bufferBytesMax = boundOf(
+      "bufferBytesMax",
+      options.bufferBytesMax ?? bufferBytesMaxDefault,
+      0,
+    );
+    const { signal, timeoutMs } = options;
+    this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
+    const abort = (): void => this.#end(callAborted(signal), { drop: true });
+    if (signal?.aborted) abort();
+    else {
+      this.#stopListening = onAbort(signal, abort);
+      host.begin(this);
+    }
+  }
+
+  /**
+   * Waits until a member has accepted the watch. After a timeout or abort, the watch stays open.
+   *
+   * @returns the first revision that is guaranteed to be received. A watch without `from` starts
+   * there, so it receives everything that is written after this resolves.
+   * @throws {CompactedError} if that revision is compacted.
+   */
+  async ready(options: WaitOptions = {}): Promise<number> {
+    warnUnknownOptions("watch.ready", options, waitOptions);
+    return await within(this.#limited(this.#accepted()), options);
+  }
+
+  async #accepted(): Promise<number> {
+    if (!this.#isAccepted) await this.#untilAccepted();
+    const { from = 0 } = this.#options;
+    // Members accept a watch in the past before they check whether its history is available.
+    const isPast =
+      from > 0 && from <= this.#acceptedAtRevision && this.#receivedRevision === from - 1;
+    if (isPast && !(await this.#host.hasHistory(this.#range.key, from))) {
+      await this.#untilAccepted();
+    }
+    return (this.#receivedRevision ?? 0) + 1;
+  }
+
+  /** Resolves when a member accepts the watch, and rejects if the watch fails. */
+  async #untilAccepted(): Promise<void> {
+    await new Promise<WatchBatch | undefined>((resolve, reject) => {
+      if (this.#over) reject(this.#endReason ?? watchClosed());
+      else this.#readyWaiters.push({ resolve, reject });
+    });
+  }
+
+  /** The reader has received everything up to this revision. */
+  get revision(): number {
+    return this.#read;
+  }
+
+  /** Ends the watch. The reader receives no more events. */
+  close(): void {
+    this.#end(undefined, { drop: true });
+  }
+
+  /**
+   * Yields one batch per revision. If a watch has several readers, each batch goes to one of them.
+   */
+  batches(): AsyncIterableIterator<WatchBatch>;
+  batches(options?: unknown): AsyncIterableIterator<WatchBatch> {
+    warnUnknownOptions("watch.batches", options, {});
+    const iterator: AsyncIterableIterator<WatchBatch> = {
+      next: async () => {
+        const batch = await this.#take();
+        return batch === undefined ? over : { done: false, value: batch };
+      },
+      return: async () => {
+        this.close();
+        return over;
+      },
+      [Symbol.asyncIterator]: () => iterator,
+    };
+    return iterator;
+  }
+
+  /** Yields single events. */
+  [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
+    let batch: WatchBatch | undefined;
+    let at = 0;
+    const next = async (): Promise<IteratorResult<WatchEvent, undefined>> => {
+      for (;;) {
+        const value = batch?.events[at++];
+        if (value !== undefined) return { done: false, value };
+        batch = await this.#take();
+        at = 0;
+        if (batch === undefined) return over;
+      }
+    };
+    return {
+      next,
+      return: async () => {
+        this.close();
+        return over;
+      },
+    };
+  }
+
+  /**
+   * The request that starts the watch now.
+   * @internal
+   */
+  request(watchId: number): WatchCreateRequest {
+    return {
+      ...this.#range,
+      startRevision: this.#receivedRevision === undefined ? 0 : this.#receivedRevision + 1,
+      // Always request progress, so that a watch that is idle for days can resume after a
+      // compaction.
+      progressNotify: true,
+      filters: this.#filters,
+      prevKv: this.#options.previous ?? false,
+      watchId,
+      fragment: false,
+    };
+  }
+
+  /**
+   * Without a start revision, the member starts the watch after `revision`.
+   * @internal
+   */
+  onCreated(revision: number): void {
+    this.#isAccepted = true;
+    this.#acceptedAtRevision = revision;
+    this.#receivedRevision ??= revision;
+    for (const { resolve } of this.#readyWaiters.splice(0)) resolve(undefined);
+  }
+
+  /** @internal */
+  onEvents(messages: readonly WatchEventMessage[]): void {
+    let events: WatchEvent[] = [];
+    let revision = 0;
+    for (const message of messages) {
+      const event = toEvent(message, this.#scope);
+      const { modRevision } = event.pair;
+      // The event was already received from another member.
+      if (modRevision <= (this.#receivedRevision ?? 0)) continue;
+      if (modRevision !== revision && events.length > 0) {
+        this.#push({ revision, events });
+        events = [];
+      }
+      revision = modRevision;
+      events.push(event);
+    }
+    if (events.length > 0) {
+      this.#push({ revision, events });
+      this.#receivedRevision = revision;
+    }
+    this.#parkIfFull();
+  }
+
+  /** @internal */
+  onProgress(revision: number): void {
+    if (revision <= (this.#receivedRevision ?? 0)) return;
+    this.#receivedRevision = revision;
+    if (this.#options.progress) {
+      this.#push({ revision, events: [] });
+      this.#parkIfFull();
+    } else if (this.#buffer.length === 0) this.#read = revision;
+  }
+
+  /**
+   * The reader receives the buffered events and then the error.
+   * @internal
+   */
+  onFailed(error: EtcdError): void {
+    this.#end(error, { drop: false });
+  }
+
+  #push(batch: WatchBatch): void {
+    const waiter = this.#waiters.shift();
+    if (waiter !== undefined) {
+      this.#read = batch.revision;
+      waiter.resolve(batch);
+      return;
+    }
+    this.#buffer.push(batch);
+    this.#bufferedBytes += batchBytes(batch);
+  }
+
+  #parkIfFull(): void {
+    if (this.#parked || this.#over || this.#bufferedBytes <= this.#bufferBytesMax) return;
+    this.#parked = true;
+    this.#host.leave(this);
+  }
+
+  /** @returns undefined at the end. */
+  #take(): Promise<WatchBatch | undefined> {
+    const batch = this.#buffer.shift();
+    if (batch !== undefined) {
+      this.#bufferedBytes -= batchBytes(batch);
+      this.#read = batch.revision;
+      if (this.#buffer.length === 0) this.#unpark();
+      return Promise.resolve(batch);
+    }
+    const failure = this.#failure;
+    this.#failure = undefined;
+    if (failure !== undefined) return Promise.reject(failure);
+    if (this.#over) return Promise.resolve(undefined);
+    return this.#limited(new Promise((resolve, reject) => this.#waiters.push({ resolve, reject })));
+  }
+
+  /** Fails the watch if the wait exceeds its timeout. */
+  #limited<T>(wait: Promise<T>): Promise<T> {
+    if (this.#timeoutMs === undefined) return wait;
+    return wait.finally(timer(() => this.onFailed(deadlineExceeded()), this.#timeoutMs).stop);
+  }
+
+  #unpark(): void {
+    if (!this.#parked || this.#over) return;
+    this.#parked = false;
+    this.#host.begin(this);
+  }
+
+  #end(error: EtcdError | undefined, { drop }: { drop: boolean }): void {
+    if (drop) {
+      this.#buffer = [];
+      this.#bufferedBytes = 0;
+    }
+    if (this.#over) return;
+    this.#over = true;
+    this.#endReason = error;
+    this.#stopListening?.();
+    this.#host.leave(this);
+    const [first, ...rest] = this.#waiters.splice(0);
+    if (error === undefined || first === undefined) this.#failure = error;
+    if (error === undefined) first?.resolve(undefined);
+    else first?.reject(error);
+    for (const waiter of rest) waiter.resolve(undefined);
+    for (const waiter of this.#readyWaiters.splice(0)) waiter.reject(error ?? watchClosed());
+  }
+}
+
+const watchClosed = (): CallError =>
+  new CallError(StatusCode.canceled, "the watch is closed", { reason: "closed" });
+
+const over = { done: true, value: undefined } as const;

@@ -1,0 +1,291 @@
+// All watches of a client. They share one stream, to the leader if it is known. If the stream ends,
+// each watch continues on a new one after its last received event.
+import {
+  EtcdError,
+  errCompacted,
+  errMalformed,
+  reasonDuplicateId,
+  reasonEmptyRange,
+  StatusCode,
+} from "../../base/errors.ts";
+import { encodeRangeRequest } from "../../protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { WatchResponse } from "../../protocol/proto/watch.ts";
+import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { clientClosed, isTooLarge } from "../callError.ts";
+import { isLoggedOut } from "../connection/authChannel.ts";
+import type { Channel, ClientStream } from "../connection/channel.ts";
+import { Backoff, errStreamEnded, isTransient, retryTransient } from "../connection/retry.ts";
+import type { KeyRange } from "../kv/requests.ts";
+import { rangeRequest } from "../kv/requests.ts";
+import { ownResponse } from "../kv/results.ts";
+import { realTime } from "../platform.ts";
+import { unaryCall } from "../unaryCall.ts";
+import { warnOnce } from "../unknownOptions.ts";
+import { Watch, type WatchHost, type WatchSettings } from "./watch.ts";
+import { CompactedError } from "./watchEvent.ts";
+
+const path = "/etcdserverpb.Watch/Watch";
+/** Watch id for messages about the whole stream. */
+const streamWatchId = -1;
+/** A stream that lasts this long has worked, even without events. */
+const stableStreamMs = 2_000;
+const emptyStreamsMax = 10;
+const errSilent = new EtcdError(StatusCode.unavailable, "the member does not respond");
+
+export class WatchPool implements WatchHost {
+  readonly #channel: Channel;
+  readonly #writer = new Writer();
+  readonly #backoff = new Backoff();
+  /** Watches on the stream, by their id. */
+  readonly #live = new Map<number, Watch>();
+  readonly #ids = new Map<Watch, number>();
+  /** Ids of unconfirmed watches. Members respond in the order of the requests. */
+  #unconfirmed: number[] = [];
+  /** Watches without a stream. */
+  readonly #waiting = new Set<Watch>();
+  #stream: ClientStream | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #lastId = 0;
+  /** When the stream accepted its first watch. */
+  #acceptedMs: number | undefined;
+  /** Streams in a row that accepted a watch and ended without a response for it. */
+  #emptyStreamCount = 0;
+  /** Set once a message was too large. Not earlier, because etcd is very slow to split a long one. */
+  #wantsFragments = false;
+  /** The events of the fragments so far. Those of different watches are not interleaved. */
+  #fragments: WatchResponse["events"][] = [];
+  #closed = false;
+
+  constructor(channel: Channel) {
+    this.#channel = channel;
+  }
+
+  watch(range: KeyRange, options: WatchSettings): Watch {
+    return new Watch(range, options, this);
+  }
+
+  begin(watch: Watch): void {
+    if (this.#closed) {
+      queueMicrotask(() => watch.onFailed(clientClosed()));
+      return;
+    }
+    this.#waiting.add(watch);
+    // New watches must also wait for the pause after a failure.
+    if (this.#timer === undefined) this.#createAll();
+  }
+
+  leave(watch: Watch): void {
+    this.#waiting.delete(watch);
+    const id = this.#ids.get(watch);
+    if (id !== undefined) {
+      this.#forget(watch, id);
+      this.#cancel(id);
+    }
+    if (this.#live.size === 0 && this.#waiting.size === 0) this.#closeIfIdle();
+  }
+
+  async hasHistory(key: Uint8Array, revision: number): Promise<boolean> {
+    const info = { path: "/etcdserverpb.KV/Range", name: "watch", keys: key };
+    const request = rangeRequest(key, { revision, countOnly: true });
+    try {
+      await retryTransient(
+        () => unaryCall(this.#channel, info, encodeRangeRequest(this.#writer, request)),
+        undefined,
+      );
+      return true;
+    } catch (error) {
+      if (error instanceof EtcdError && error.message === errCompacted.message) return false;
+      throw error;
+    }
+  }
+
+  /** Fails all watches. */
+  close(): void {
+    this.#closed = true;
+    realTime.stop(this.#timer);
+    this.#stream?.cancel();
+    this.#stream = undefined;
+    this.#failAll(clientClosed());
+  }
+
+  #createAll(): void {
+    if (this.#waiting.size === 0) return;
+    this.#stream ??= this.#open();
+    for (const watch of this.#waiting) {
+      const id = ++this.#lastId;
+      this.#live.set(id, watch);
+      this.#ids.set(watch, id);
+      this.#unconfirmed.push(id);
+      const create = { ...watch.request(id), fragment: this.#wantsFragments };
+      this.#stream.send(encodeWatchRequest(this.#writer, { kind: "create", create }));
+    }
+    this.#waiting.clear();
+  }
+
+  #open(): ClientStream {
+    let stream: ClientStream | undefined;
+    this.#fragments = [];
+    this.#acceptedMs = undefined;
+    const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
+    stream = this.#channel.stream(
+      path,
+      {
+        onMessage: (message) => {
+          if (isCurrent()) this.#onMessage(message);
+        },
+        onEnd: (error) => {
+          if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
+        },
+        onSilent: () => {
+          for (const watch of [...this.#live.values()])
+            if (!watch.resumes) watch.onFailed(errSilent);
+        },
+      },
+      { followsLeader: true },
+    );
+    return stream;
+  }
+
+  #onMessage(message: Uint8Array): void {
+    const response = decodeWatchResponse(ownResponse(message));
+    if (response instanceof Malformed) {
+      this.#stream?.cancel();
+      this.#stream = undefined;
+      this.#failAll(errMalformed(response.reason));
+      return;
+    }
+    if (response.created) this.#acceptedMs ??= realTime.nowMs();
+    else if (!response.fragment) this.#onWorking();
+    if (response.fragment) this.#fragments.push(response.events);
+    else if (response.created) this.#onCreated(response);
+    else if (response.watchId === streamWatchId) this.#onProgress(response.header.revision);
+    else this.#onResponse(response);
+  }
+
+  #onCreated(response: WatchResponse): void {
+    const id = this.#unconfirmed.shift() ?? streamWatchId;
+    const watch = this.#live.get(id);
+    if (watch === undefined) return;
+    if (!response.canceled) watch.onCreated(response.header.revision);
+    else if (this.#isLoggedOut(response)) this.#reopen();
+    else this.#fail(watch, id, cancelErrorOf(response.cancelReason));
+  }
+
+  #onResponse(response: WatchResponse): void {
+    const id = Number(response.watchId);
+    const earlier = response.events.length > 0 ? this.#fragments.splice(0) : [];
+    const watch = this.#live.get(id);
+    if (watch === undefined) return;
+    const { canceled, compactRevision, cancelReason, events, header } = response;
+    if (this.#isLoggedOut(response)) this.#reopen();
+    else if (canceled && compactRevision > 0) {
+      this.#cancel(id);
+      this.#fail(watch, id, new CompactedError(compactRevision));
+    } else if (canceled) this.#fail(watch, id, cancelErrorOf(cancelReason));
+    else if (events.length > 0)
+      watch.onEvents(earlier.length > 0 ? [...earlier, events].flat() : events);
+    else watch.onProgress(header.revision);
+  }
+
+  #onProgress(revision: number): void {
+    const unconfirmed = new Set(this.#unconfirmed);
+    for (const [id, watch] of this.#live) if (!unconfirmed.has(id)) watch.onProgress(revision);
+  }
+
+  #isLoggedOut({ canceled, cancelReason }: WatchResponse): boolean {
+    return canceled && this.#channel.logInAgain !== undefined && isLoggedOut(cancelReason);
+  }
+
+  /** Opens a new stream after a login, since the user of a stream cannot change. */
+  #reopen(): void {
+    this.#channel.logInAgain?.();
+    this.#stream?.cancel();
+    this.#onEnd(errStreamEnded);
+  }
+
+  #onEnd(error: EtcdError): void {
+    this.#stream = undefined;
+    const needsFragments = isTooLarge(error) && !this.#wantsFragments;
+    this.#wantsFragments ||= needsFragments;
+    if (this.#channel.closed || !(isTransient(error) || needsFragments)) {
+      this.#failAll(this.#channel.closed ? clientClosed() : error);
+      return;
+    }
+    const interrupted = [...this.#live.values()];
+    this.#live.clear();
+    this.#ids.clear();
+    this.#unconfirmed = [];
+    for (const watch of interrupted) {
+      if (watch.resumes || needsFragments) this.#waiting.add(watch);
+      else watch.onFailed(error);
+    }
+    if (this.#waiting.size === 0) return;
+    if (this.#acceptedMs !== undefined)
+      this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
+    this.#timer = realTime.start(() => {
+      this.#timer = undefined;
+      this.#createAll();
+    }, this.#backoff.failed());
+  }
+
+  /** A proxy can end every stream within the same long message. */
+  #countAccepted(lastedMs: number, { message }: EtcdError): void {
+    if (lastedMs >= stableStreamMs) this.#onWorking();
+    else if (++this.#emptyStreamCount === emptyStreamsMax) {
+      warnOnce(
+        `a watch is interrupted repeatedly before its next event (${message})`,
+        () => "check whether a proxy limits the size of messages",
+        "QUORLET_WATCH_INTERRUPTED",
+      );
+    }
+  }
+
+  #onWorking(): void {
+    this.#backoff.succeeded();
+    this.#emptyStreamCount = 0;
+  }
+
+  #failAll(error: EtcdError): void {
+    const all = [...this.#live.values(), ...this.#waiting];
+    this.#live.clear();
+    this.#ids.clear();
+    this.#unconfirmed = [];
+    this.#waiting.clear();
+    for (const watch of all) watch.onFailed(error);
+  }
+
+  #fail(watch: Watch, id: number, error: EtcdError): void {
+    this.#forget(watch, id);
+    watch.onFailed(error);
+  }
+
+  #forget(watch: Watch, id: number): void {
+    this.#live.delete(id);
+    this.#ids.delete(watch);
+  }
+
+  #cancel(id: number): void {
+    this.#stream?.send(encodeWatchRequest(this.#writer, { kind: "cancel", watchId: id }));
+  }
+
+  // A stream without watches would keep the process alive.
+  #closeIfIdle(): void {
+    this.#stream?.cancel();
+    this.#stream = undefined;
+    this.#unconfirmed = [];
+    realTime.stop(this.#timer);
+    this.#timer = undefined;
+  }
+}
+
+/** Creates an error for a cancellation, which has a message but no code. */
+function cancelErrorOf(reason: string): EtcdError {
+  const { invalidArgument, permissionDenied, unknown } = StatusCode;
+  if (reason === reasonEmptyRange || reason === reasonDuplicateId) {
+    return new EtcdError(invalidArgument, reason);
+  }
+  const denied = reason.endsWith("permission denied");
+  return new EtcdError(denied ? permissionDenied : unknown, reason);
+}

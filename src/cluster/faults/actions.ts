@@ -1,0 +1,124 @@
+// Executes the actions of the dashboard, `quorlet fault` and `quorlet dev --chaos`.
+
+import { errorMessage } from "../../base/builtins.ts";
+import type { ActionKind, ActionParameters, DashboardAction } from "../../protocol/faultActions.ts";
+import type { ActionOutcome } from "../../server/host/control.ts";
+import type { MemberHandle } from "../clusterOptions.ts";
+import { requireLinks } from "./faultOptions.ts";
+import type { Faults } from "./faults.ts";
+
+/** As many as `quorlet dev` starts. */
+const membersMax = 9;
+/** Longer than an election. */
+const dashboardPauseMs = 5_000;
+
+interface ActionTarget {
+  readonly members: readonly MemberHandle[];
+  readonly faults: Faults;
+  addMember(): Promise<unknown>;
+  removeMember(id: bigint): Promise<void>;
+}
+
+interface Context {
+  readonly cluster: ActionTarget;
+  readonly faults: Faults;
+  readonly pauseMs: number;
+  nameOf(id: string): string;
+  /** The name of the peer, or those of all other members if its ID is empty. */
+  peersOf(id: string, peerId: string): readonly string[];
+}
+
+const actions: {
+  readonly [Kind in ActionKind]: (parameters: ActionParameters<Kind>, context: Context) => unknown;
+} = {
+  kill: ({ member }, { cluster }) => find(cluster, member).kill(),
+  restart: ({ member }, { cluster }) => {
+    const { name, state, restart } = find(cluster, member);
+    if (state !== "serving") return restart();
+    throw new RangeError(`cannot restart ${name}: it is running; kill it first`);
+  },
+  pause: ({ member }, { faults, nameOf, pauseMs }) => faults.pause(nameOf(member), pauseMs),
+  isolate: ({ member }, { faults, nameOf, peersOf }) => {
+    for (const name of peersOf(member, "")) faults.partition(nameOf(member), name);
+  },
+  cut: ({ member, peer }, { faults, nameOf }) => faults.partition(nameOf(member), nameOf(peer)),
+  cutOneWay: ({ member, peer }, { faults, nameOf }) =>
+    faults.partition(nameOf(member), nameOf(peer), "oneWay"),
+  flap: ({ member, peer, periodMs }, { faults, nameOf, peersOf }) => {
+    for (const name of peersOf(member, peer)) faults.flap(nameOf(member), name, periodMs);
+  },
+  slowLink: (
+    { member, peer, latencyMs, jitterMs, bytesPerSecond },
+    { faults, nameOf, peersOf },
+  ) => {
+    for (const name of peersOf(member, peer))
+      faults.slowLink(nameOf(member), name, { latencyMs, jitterMs, bytesPerSecond });
+  },
+  slowDisk: ({ member, latencyMs }, { faults, nameOf }) =>
+    faults.slowDisk(nameOf(member), latencyMs),
+  hangDisk: ({ member }, { faults, nameOf }) => faults.hangDisk(nameOf(member)),
+  fillDisk: ({ member }, { faults, nameOf }) => faults.fillDisk(nameOf(member)),
+  openProxy: ({ proxy, port }, { faults: { proxies } }) => {
+    // The command also looks up the endpoints of an existing proxy.
+    if (port === 0 && proxies.all.some(({ name }) => name === proxy)) return undefined;
+    return proxies.open({ name: proxy, port });
+  },
+  isolateClient: ({ proxy }, { faults }) => faults.proxies.find(proxy).isolate(),
+  resetClient: ({ proxy }, { faults }) => faults.proxies.find(proxy).reset(),
+  loseResponse: ({ proxy }, { faults }) => faults.proxies.find(proxy).loseResponse(),
+  delayClient: ({ proxy, latencyMs, jitterMs, bytesPerSecond }, { faults }) =>
+    faults.proxies.find(proxy).delay({ latencyMs, jitterMs, bytesPerSecond }),
+  mend: (_, { faults }) => faults.heal(),
+  add: (_, { cluster }) => {
+    if (cluster.members.length < membersMax) return cluster.addMember();
+    throw new RangeError(`cannot add a member: one process runs at most ${membersMax} members`);
+  },
+  remove: ({ member }, { cluster }) => cluster.removeMember(find(cluster, member).id),
+};
+
+/** @param pauseMs how long the action `pause` lasts. */
+export async function executeAction<Kind extends ActionKind>(
+  cluster: ActionTarget,
+  action: DashboardAction<Kind>,
+  pauseMs: number,
+): Promise<void> {
+  const nameOf = (id: string): string => find(cluster, id).name;
+  const peersOf = (id: string, peerId: string): readonly string[] => {
+    const own = nameOf(id);
+    requireLinks("this fault", cluster.members);
+    if (peerId !== "") return [nameOf(peerId)];
+    return cluster.members.map(({ name }) => name).filter((name) => name !== own);
+  };
+  await actions[action.kind](action, { cluster, faults: cluster.faults, pauseMs, nameOf, peersOf });
+}
+
+/**
+ * The member that received the request has checked the dashboard's mode and the user.
+ * @param action undefined: only report the active faults.
+ */
+export async function runDashboardAction(
+  cluster: ActionTarget,
+  action: DashboardAction | undefined,
+): Promise<ActionOutcome> {
+  try {
+    if (action?.kind === "kill") requireAnotherMember(cluster, find(cluster, action.member).name);
+    if (action !== undefined) {
+      await executeAction(cluster, action, dashboardPauseMs);
+      await cluster.faults.applied();
+    }
+    return { kind: "done", faults: cluster.faults.inForce() };
+  } catch (error) {
+    return { kind: "refused", reason: errorMessage(error) };
+  }
+}
+
+function requireAnotherMember({ members }: ActionTarget, killed: string): void {
+  if (members.some(({ name, state }) => name !== killed && state === "serving")) return;
+  throw new RangeError(`cannot kill ${killed}: the dashboard needs at least one running member`);
+}
+
+function find({ members }: ActionTarget, id: string): MemberHandle {
+  const found = members.find((member) => member.id.toString(16) === id);
+  if (found === undefined) throw new RangeError(`unknown member ID ${JSON.stringify(id)}`);
+  return found;
+}

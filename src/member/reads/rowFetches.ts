@@ -1,0 +1,97 @@
+// Fetches the rows that reads and tasks have asked for while the store is not in memory. Clients take
+// turns in small portions, so that a get does not wait for all rows of another client's list.
+import { joinBytes } from "../../base/bytes.ts";
+import { FairQueue } from "../../base/collections/fairQueue.ts";
+import { revisionKeyBytes } from "../../state/mvcc/revision.ts";
+import type { Rows } from "../../state/mvcc/rows/rows.ts";
+import { parallelFetchesMax } from "../../storage/engine.ts";
+import { clientOf, type Requester } from "../requester.ts";
+
+const portionBytes = 8 * revisionKeyBytes;
+/** Beyond so many waiting portions, a request gets only its first one, and reads the other rows itself. */
+export const portionsMax = 65_536;
+
+/** The rows of the current store. */
+export type RowSource = () => Pick<Rows, "takeWanted" | "fetch">;
+
+interface Fetch {
+  readonly requester: Requester;
+  readonly done: () => void;
+  /** Its portions, and the runs of its sequential readers. */
+  partsLeft: number;
+}
+
+interface Portion {
+  readonly fetch: Fetch;
+  readonly keys: Uint8Array;
+}
+
+export class RowFetches {
+  readonly #rows: RowSource;
+  readonly #portions = new FairQueue<Portion>(portionBytes, ({ keys }) => keys.length);
+  #inProgress = 0;
+
+  constructor(rows: RowSource) {
+    this.#rows = rows;
+  }
+
+  /**
+   * Call it after each step of a read or task.
+   * @returns whether that step has asked for rows. `done` is then called in a later turn.
+   */
+  begin(requester: Requester, done: () => void): boolean {
+    const wanted = this.#rows().takeWanted();
+    if (wanted === undefined) return false;
+    const fetch = { requester, done, partsLeft: 0 };
+    for (const ahead of wanted.runs)
+      if (ahead.afterFetch(() => finishPart(fetch))) fetch.partsLeft++;
+    const client = clientOf(requester);
+    for (let at = 0; at < wanted.keys.length; at += portionBytes) {
+      // A copy, since a view would keep the keys of the portions that are left out.
+      this.#portions.push(client, { fetch, keys: wanted.keys.slice(at, at + portionBytes) });
+      fetch.partsLeft++;
+      if (this.#portions.length >= portionsMax) break;
+    }
+    this.#startPortions();
+    return fetch.partsLeft > 0;
+  }
+
+  /** Drops the portions that have not started. Their `done` is never called. */
+  stop(): void {
+    this.#portions.removeWhile(() => true);
+  }
+
+  #startPortions(): void {
+    while (this.#inProgress < parallelFetchesMax && this.#portions.length > 0) {
+      const portions = this.#takePortions();
+      if (portions.length === 0) return;
+      this.#inProgress++;
+      this.#rows().fetch(joinBytes(portions.map(({ keys }) => keys)), () => {
+        this.#inProgress--;
+        for (const { fetch } of portions) finishPart(fetch);
+        this.#startPortions();
+      });
+    }
+  }
+
+  /** Small portions go together, since a message to another thread costs more than reading a page. */
+  #takePortions(): readonly Portion[] {
+    const portions: Portion[] = [];
+    for (let bytes = 0; bytes < portionBytes; ) {
+      const portion = this.#portions.shift();
+      if (portion === undefined) break;
+      const { fetch, keys } = portion;
+      // The last portion of a cancelled read is kept, because its completion ends the read.
+      if (fetch.requester.call?.cancelled === true && fetch.partsLeft > 1) fetch.partsLeft--;
+      else {
+        portions.push(portion);
+        bytes += keys.length;
+      }
+    }
+    return portions;
+  }
+}
+
+function finishPart(fetch: Fetch): void {
+  if (--fetch.partsLeft === 0) fetch.done();
+}

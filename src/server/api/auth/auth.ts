@@ -1,0 +1,264 @@
+// The Auth service. A change of users or roles enters the log unless the state after a quorum round
+// already shows that it would be rejected or have no effect.
+
+import {
+  EtcdError,
+  errAuthFailed,
+  errAuthNotEnabled,
+  errAuthOldRevision,
+  errAuthTooLarge,
+  errInvalidPasswordHash,
+  errMalformed,
+  errNoPasswordUser,
+  errRoleNotFound,
+  errUserNotFound,
+} from "../../../base/errors.ts";
+import type { MemberService } from "../../../member/service.ts";
+import {
+  decodeNameRequest,
+  decodePairRequest,
+  decodePasswordRequest,
+  encodeAuthStatusResponse,
+  encodeNamesResponse,
+  encodePairRequest,
+  encodeRoleGetResponse,
+  encodeUserAddRequest,
+} from "../../../protocol/proto/authCodec.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
+import { decodeEmptyRequest } from "../../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../../protocol/proto/reader.ts";
+import type { Writer } from "../../../protocol/proto/writer.ts";
+import { CommandKind } from "../../../state/apply/command.ts";
+import {
+  AuthAction,
+  type AuthChange,
+  encodeAuthChange,
+  readChange,
+} from "../../../state/auth/changes.ts";
+import { byBytes, type Edit, nothingToDo } from "../../../state/auth/edit.ts";
+import type { UnaryCall, UnaryMethod } from "../call.ts";
+import type { Headers } from "../header.ts";
+import { isBcryptHash, type Passwords } from "./passwords.ts";
+import type { Tokens } from "./tokens.ts";
+
+/** How often a password is checked if users or roles change during the check. */
+const loginsMax = 10;
+export interface AuthParts {
+  readonly passwords: Passwords;
+  readonly tokens: Tokens;
+}
+
+export class AuthService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  readonly #parts: AuthParts;
+  /** The length of the changes that are proposed but not applied. */
+  #proposedBytes = 0;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer, parts: AuthParts) {
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+    this.#parts = parts;
+  }
+
+  readonly status: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+    this.#read(call, () => {
+      const { isEnabled, revision } = this.#member.auth;
+      const response = { enabled: isEnabled, authRevision: revision };
+      const header = this.#headers.current();
+      return this.#access.root() ?? encodeAuthStatusResponse(this.#writer, header, response);
+    });
+  };
+
+  readonly userList: UnaryMethod = (call, message) =>
+    this.#list(call, message, () => this.#member.auth.users.keys());
+
+  readonly roleList: UnaryMethod = (call, message) =>
+    this.#list(call, message, () => this.#member.auth.roles.keys());
+
+  readonly userGet: UnaryMethod = (call, message) => {
+    const name = decodeNameRequest(message);
+    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
+    this.#read(call, () => {
+      const rejection = this.#access.user(name);
+      if (rejection !== undefined) return rejection;
+      const user = this.#member.auth.users.get(name);
+      return user === undefined ? errUserNotFound : this.#encodeNames(user.roles);
+    });
+  };
+
+  readonly roleGet: UnaryMethod = (call, message) => {
+    const name = decodeNameRequest(message);
+    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
+    this.#read(call, () => {
+      const rejection = this.#access.role(name);
+      if (rejection !== undefined) return rejection;
+      const role = this.#member.auth.roles.get(name);
+      if (role === undefined) return errRoleNotFound;
+      return encodeRoleGetResponse(this.#writer, this.#headers.current(), role.permissions);
+    });
+  };
+
+  /** For requests that enter the log unchanged. */
+  change(action: AuthAction): UnaryMethod {
+    return (call, message) => {
+      const change = readChange(action, message);
+      if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
+      const body = encodeAuthChange(action, message);
+      this.#ifAllowed(call, change, () => this.#propose(call, body));
+    };
+  }
+
+  readonly userAdd: UnaryMethod = (call, message) => {
+    const change = readChange(AuthAction.userAdd, message);
+    if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
+    if (change.kind !== "userAdd") return;
+    const { name, password, passwordHash: encodedHash, hasNoPassword } = change.request;
+    const add = (passwordHash: string): void => {
+      const request = { name, password: "", passwordHash, hasNoPassword };
+      const body = encodeUserAddRequest(this.#writer, request);
+      this.#propose(call, encodeAuthChange(AuthAction.userAdd, body));
+    };
+    this.#ifAllowed(call, change, () => {
+      if (hasNoPassword) add("");
+      else if (password === "" && encodedHash !== "") decodeHash(call, encodedHash, add);
+      else this.#hash(call, password, add);
+    });
+  };
+
+  readonly userChangePassword: UnaryMethod = (call, message) => {
+    const request = decodePasswordRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { name, password, passwordHash: encodedHash } = request;
+    const store = (hash: string): void => {
+      const body = encodePairRequest(this.#writer, [name, hash]);
+      this.#propose(call, encodeAuthChange(AuthAction.userPassword, body));
+    };
+    this.#ifAllowed(call, { kind: "userPassword", name, passwordHash: "" }, () => {
+      if (password !== "") this.#hash(call, password, store);
+      else if (encodedHash !== "") decodeHash(call, encodedHash, store);
+      // As in etcd, an empty password stores no hash, so that no password matches.
+      else store("");
+    });
+  };
+
+  readonly authenticate: UnaryMethod = (call, message) => {
+    const request = decodePairRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    this.#logIn(call, request, loginsMax);
+  };
+
+  get #access(): MemberService["access"] {
+    return this.#member.access;
+  }
+
+  /**
+   * Issues a token only if the user still exists with the same password when the check is complete.
+   */
+  #logIn(call: UnaryCall, request: readonly [string, string], triesLeft: number): void {
+    const [name, password] = request;
+    const onRejected = (error: EtcdError): void => {
+      if (error === errAuthOldRevision && triesLeft > 1) this.#logIn(call, request, triesLeft - 1);
+      else call.fail(error === errUserNotFound ? errAuthFailed : error);
+    };
+    const issue = (revision: number): void =>
+      this.#parts.tokens.issue(name, revision, {
+        onToken: (token) => call.respond(this.#encodeNames([token])),
+        onRejected,
+      });
+    const check = (): void => {
+      const { isEnabled, users, revision } = this.#member.auth;
+      const user = users.get(name);
+      if (!isEnabled) call.fail(errAuthNotEnabled);
+      else if (user?.hasNoPassword) call.fail(errNoPasswordUser);
+      else {
+        const hash = user && isBcryptHash(user.passwordHash) ? user.passwordHash : undefined;
+        this.#parts.passwords.check({ password, hash }, call, (isRight) => {
+          if (isRight instanceof EtcdError) call.fail(isRight);
+          else if (isRight && hash !== undefined) issue(revision);
+          else call.fail(errAuthFailed);
+        });
+      }
+    };
+    this.#member.readIndex({ onReady: check, onRejected });
+  }
+
+  #hash(call: UnaryCall, password: string, use: (hash: string) => void): void {
+    this.#parts.passwords.hash(password, call, (hash) => {
+      if (hash instanceof EtcdError) call.fail(hash);
+      else use(hash);
+    });
+  }
+
+  /** Calls `proceed` if the change would have an effect. Otherwise answers or refuses the call. */
+  #ifAllowed(call: UnaryCall, change: AuthChange, proceed: () => void): void {
+    this.#member.readIndex({
+      onReady: () => {
+        const edit = this.#access.root() ?? this.#member.auth.prepare(change);
+        if (edit instanceof EtcdError) call.fail(edit);
+        else if (edit === nothingToDo) call.respond(this.#encodeHeader());
+        else if (!this.#fits(edit)) call.fail(errAuthTooLarge(this.#member.limits.authBytes));
+        else proceed();
+      },
+      onRejected: (error) => call.fail(error),
+    });
+  }
+
+  #fits(edit: Edit): boolean {
+    const { auth, limits } = this.#member;
+    const growth = auth.growthBy(edit);
+    return growth <= 0 || auth.bytes + this.#proposedBytes + growth <= limits.authBytes;
+  }
+
+  #propose(call: UnaryCall, body: Uint8Array): void {
+    const end = (error: EtcdError | undefined): void => {
+      this.#proposedBytes -= body.length;
+      if (error !== undefined) call.fail(error);
+      else call.respond(this.#encodeHeader());
+    };
+    this.#proposedBytes += body.length;
+    this.#member.propose(CommandKind.auth, body, {
+      onOutcome: (outcome) => end(outcome.kind === "rejected" ? outcome.error : undefined),
+      onRejected: end,
+    });
+  }
+
+  #list(call: UnaryCall, message: Uint8Array, names: () => Iterable<string>): void {
+    const fault = decodeEmptyRequest(message);
+    const responseOf = (): Uint8Array | EtcdError =>
+      this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
+    if (fault !== undefined) call.fail(errMalformed(fault.reason));
+    else this.#read(call, responseOf);
+  }
+
+  /** Responds from a state that is at least as new as the call. */
+  #read(call: UnaryCall, responseOf: () => Uint8Array | EtcdError): void {
+    this.#member.readIndex({
+      onReady: () => {
+        const response = responseOf();
+        if (response instanceof EtcdError) call.fail(response);
+        else call.respond(response);
+      },
+      onRejected: (error) => call.fail(error),
+    });
+  }
+
+  #encodeNames(names: readonly string[]): Uint8Array {
+    return encodeNamesResponse(this.#writer, this.#headers.current(), names);
+  }
+
+  #encodeHeader(): Uint8Array {
+    return encodeHeaderOnly(this.#writer, this.#headers.current());
+  }
+}
+
+/** Passes on the hash in a request's `hashedPassword`, or fails the call. */
+function decodeHash(call: UnaryCall, base64: string, use: (hash: string) => void): void {
+  const hash = Buffer.from(base64, "base64").toString("latin1");
+  if (isBcryptHash(hash)) use(hash);
+  else call.fail(errInvalidPasswordHash);
+}

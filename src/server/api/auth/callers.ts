@@ -1,0 +1,252 @@
+// Validates the credentials of every request and stream message, for all protocols. Each user gets
+// a method table that acts on the member in that user's name.
+
+import {
+  EtcdError,
+  errAuthOldRevision,
+  errCanceled,
+  errInvalidAuthToken,
+  errPermissionDenied,
+} from "../../../base/errors.ts";
+import type { MemberService } from "../../../member/service.ts";
+import { isFiniteMethod, pathsWhere } from "../../../protocol/methods.ts";
+import { anonymous, internalCaller } from "../../../state/auth/access.ts";
+import type { Caller } from "../../../state/auth/caller.ts";
+import {
+  type CallMetadata,
+  hasCredentials,
+  type MethodTable,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  tokenOf,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../call.ts";
+import type { CallObservers } from "../observers/callObservers.ts";
+import { BufferedStream } from "./bufferedStream.ts";
+import { ConfirmingCall, ConfirmingStream } from "./denials.ts";
+import type { Tokens } from "./tokens.ts";
+
+/** Most users whose methods are cached. */
+const callersMax = 1_000;
+
+const publicPaths: ReadonlySet<string> = new Set(pathsWhere(({ access }) => access === "public"));
+
+export class Callers {
+  readonly #member: MemberService;
+  readonly #tokens: Tokens;
+  readonly #methodsOf: (member: MemberService) => MethodTable;
+  readonly #observers: CallObservers;
+  readonly #requiresKnownUser: boolean;
+  readonly #tables = new Map<string, MethodTable>();
+  /** The same tables by caller, for tokens that are used repeatedly. */
+  readonly #tablesByCaller = new WeakMap<Caller, MethodTable>();
+  readonly #rejectingTables = new Map<EtcdError, MethodTable>();
+  #ownerTable: MethodTable | undefined;
+
+  constructor(
+    member: MemberService,
+    tokens: Tokens,
+    methodsOf: (member: MemberService) => MethodTable,
+    observers: CallObservers,
+    requiresKnownUser = false,
+  ) {
+    this.#observers = observers;
+    this.#requiresKnownUser = requiresKnownUser;
+    this.#member = member;
+    this.#tokens = tokens;
+    this.#methodsOf = methodsOf;
+  }
+
+  /** The same methods, each acting for its caller and visible to the observers. */
+  wrap({ unary, stream }: MethodTable): MethodTable {
+    const wrapped = { unary: new Map(unary), stream: new Map(stream) };
+    for (const [path, method] of unary) {
+      const isOpen = publicPaths.has(path);
+      wrapped.unary.set(path, isOpen ? this.#observed(path, method) : this.#unary(path, method));
+    }
+    for (const [path, method] of stream) {
+      if (publicPaths.has(path)) continue;
+      const checked = this.#stream(path, method);
+      const observed: StreamMethod = (call) => this.#observers.stream(path, call, checked);
+      wrapped.stream.set(path, isFiniteMethod(path) ? observed : checked);
+    }
+    return wrapped;
+  }
+
+  #observed(path: string, open: UnaryMethod): UnaryMethod {
+    return (call, message) => open(this.#observers.unary(path, call, message), message);
+  }
+
+  #unary(path: string, open: UnaryMethod): UnaryMethod {
+    const observers = this.#observers;
+    const forCaller: UnaryMethod = (call, message) => {
+      if (this.#needsNoUser(call)) return open(call, message);
+      const table = this.#tableOf(call);
+      if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
+      const kept = Buffer.from(message);
+      this.#whenCurrent(call, () => {
+        // The client may have sent its next request already.
+        if (call.cancelled) call.fail(errCanceled);
+        else (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept);
+      });
+    };
+    return (received, message) => {
+      const call = observers.isActive ? observers.unary(path, received, message) : received;
+      if (this.#involvesNoAuth(call)) open(call, message);
+      else new ConfirmingCall(this.#member, call, forCaller, message).start();
+    };
+  }
+
+  #stream(path: string, open: StreamMethod): StreamMethod {
+    const forCaller: StreamMethod = (call) => {
+      // Other streams act for their user even now, since they continue when authentication is enabled.
+      if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call))
+        return open(call);
+      const start = (table: MethodTable | undefined): StreamHandler =>
+        this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
+      const table = this.#tableOf(call);
+      if (table !== "later") return start(table);
+      const early = new BufferedStream(call, errInvalidAuthToken);
+      this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
+      return early;
+    };
+    return (call) =>
+      this.#involvesNoAuth(call)
+        ? open(call)
+        : new ConfirmingStream(this.#member, call, forCaller).start();
+  }
+
+  /** Whether authentication is disabled here, and the caller has no identity in case it is not. */
+  #involvesNoAuth(call: CallMetadata): boolean {
+    return !this.#member.auth.isEnabled && !hasCredentials(call);
+  }
+
+  /** Validates a stream's credentials again for each message, which also refreshes a simple token. */
+  #validateMessages(call: StreamCall, handler: StreamHandler): StreamHandler {
+    const token = tokenOf(call);
+    if (call.isOwner || (token === undefined && !this.#requiresKnownUser)) return handler;
+    const errorNow = (): EtcdError | undefined => {
+      if (token === undefined) return this.#hasUnknownUser(call) ? errPermissionDenied : undefined;
+      const result = this.#member.auth.isEnabled ? this.#validate(token) : undefined;
+      if (result === "later") return errInvalidAuthToken;
+      return result instanceof EtcdError ? result : undefined;
+    };
+    // The handler then comes from a table that rejects every request.
+    if (errorNow() !== undefined) return handler;
+    let open: StreamHandler | undefined = handler;
+    return {
+      onMessage: (message) => {
+        const error = errorNow();
+        if (error === undefined) open?.onMessage(message);
+        else if (open !== undefined && !open.onUnauthenticated?.(message, error)) {
+          open = undefined;
+          handler.onCancel();
+          call.fail(error);
+        }
+      },
+      onHalfClose: () => open?.onHalfClose(),
+      onDrain: () => open?.onDrain(),
+      onCancel: () => open?.onCancel(),
+    };
+  }
+
+  /** @returns "later" if this member may not know the token yet. */
+  #validate(token: string): Caller | EtcdError | "later" {
+    const caller = this.#tokens.callerOf(token);
+    if (caller === undefined) return errInvalidAuthToken;
+    if (caller === "later" || caller.authRevision === undefined) return caller;
+    const isRevoked = caller.authRevision < this.#member.auth.passwordRevision(caller.user);
+    return isRevoked ? errAuthOldRevision : caller;
+  }
+
+  /**
+   * Whether the call needs no user. A valid token while authentication is disabled means that this
+   * member may not have applied its enabling yet.
+   */
+  #needsNoUser(call: CallMetadata): boolean {
+    if (this.#member.auth.isEnabled) return false;
+    const token = tokenOf(call);
+    return token === undefined || this.#tokens.callerOf(token) === undefined;
+  }
+
+  /**
+   * Calls back when a quorum round has shown that this member has applied everything that was
+   * answered before the call.
+   */
+  #whenCurrent(call: UnaryCall | StreamCall, onReady: () => void): void {
+    this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+  }
+
+  #tableNow(call: CallMetadata): MethodTable | undefined {
+    const table = this.#tableOf(call);
+    if (table !== "later") return table;
+    return this.#rejecting(tokenOf(call) === undefined ? errPermissionDenied : errInvalidAuthToken);
+  }
+
+  /** Whether the call's certificate names a user who was deleted or never existed. */
+  #hasUnknownUser(call: CallMetadata): boolean {
+    if (!this.#requiresKnownUser || !this.#member.auth.isEnabled) return false;
+    const name = call.commonName?.();
+    return name !== undefined && !this.#member.auth.users.has(name);
+  }
+
+  /**
+   * @returns undefined for an unidentified caller; "later" if this member may not know the token
+   * or the user yet.
+   */
+  #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
+    if (call.isOwner) {
+      this.#ownerTable ??= this.#methodsOf(this.#member.as(internalCaller));
+      return this.#ownerTable;
+    }
+    const token = tokenOf(call);
+    if (token === undefined) {
+      if (this.#hasUnknownUser(call)) return "later";
+      const name = call.commonName?.();
+      return name ? this.#tableByName({ user: name, authRevision: undefined }) : undefined;
+    }
+    const caller = this.#validate(token);
+    if (caller instanceof EtcdError) return this.#rejecting(caller);
+    // If authentication is disabled even after a quorum round, the call is allowed.
+    return caller === "later" || !this.#member.auth.isEnabled ? "later" : this.#tableFor(caller);
+  }
+
+  /** Methods that fail with this error, each in the form that its clients expect. */
+  #rejecting(rejection: EtcdError): MethodTable {
+    const table =
+      this.#rejectingTables.get(rejection) ??
+      this.#methodsOf(this.#member.as({ ...anonymous, rejection }));
+    this.#rejectingTables.set(rejection, table);
+    return table;
+  }
+
+  #tableFor(caller: Caller): MethodTable {
+    const known = this.#tablesByCaller.get(caller);
+    if (known !== undefined) return known;
+    const passwordHash = this.#member.auth.users.get(caller.user)?.passwordHash;
+    const table = this.#tableByName({ ...caller, passwordHash });
+    this.#tablesByCaller.set(caller, table);
+    return table;
+  }
+
+  #tableByName(caller: Caller): MethodTable {
+    const name = `${caller.authRevision ?? ""} ${caller.passwordHash} ${caller.user}`;
+    const known = this.#tables.get(name);
+    if (known !== undefined) return known;
+    const [oldest] = this.#tables.size >= callersMax ? this.#tables.keys() : [];
+    if (oldest !== undefined) this.#tables.delete(oldest);
+    const table = this.#methodsOf(this.#member.as(caller));
+    this.#tables.set(name, table);
+    return table;
+  }
+}
+
+/** @returns the user's name; empty if the caller is not identified. */
+export function userOf(call: CallMetadata, member: MemberService, tokens: Tokens): string {
+  const token = member.auth.isEnabled ? tokenOf(call) : undefined;
+  if (token === undefined) return call.commonName?.() ?? "";
+  const caller = tokens.callerOf(token);
+  return caller === undefined || caller === "later" ? "" : caller.user;
+}

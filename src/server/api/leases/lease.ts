@@ -1,0 +1,249 @@
+// The Lease service. Grants and revocations enter the log. Renewals and questions about the
+// remaining time go to the leader, which alone counts it.
+
+import { unreachable } from "../../../base/assert.ts";
+import { type LeaseId, noLease, type Revision } from "../../../base/brand.ts";
+import { EtcdError, errLearnerRejects, errMalformed } from "../../../base/errors.ts";
+import type { LeaseTimeToLive, RenewSink } from "../../../member/leases/leaseRequests.ts";
+import type { MemberService } from "../../../member/service.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
+import {
+  decodeLeaseGrantRequest,
+  decodeLeaseIdRequest,
+  decodeLeaseTimeToLiveRequest,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+  encodeLeaseLeasesResponse,
+  encodeLeaseTimeToLiveResponse,
+  encodeLeaseTtlResponse,
+} from "../../../protocol/proto/leaseCodec.ts";
+import { decodeEmptyRequest } from "../../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../../protocol/proto/reader.ts";
+import type { Writer } from "../../../protocol/proto/writer.ts";
+import { CommandKind } from "../../../state/apply/command.ts";
+import type { Outcome } from "../../../state/apply/outcome.ts";
+import {
+  noopStreamHandler,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../call.ts";
+import type { Headers } from "../header.ts";
+import { type CallObservers, clientOf } from "../observers/callObservers.ts";
+import type { ClientId } from "../observers/clientId.ts";
+import { type ReadContext, readNow } from "../reads/read.ts";
+import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
+
+export class LeaseService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  readonly #readContext: ReadContext;
+  readonly #observers: CallObservers;
+
+  constructor(member: MemberService, headers: Headers, writer: Writer, observers: CallObservers) {
+    this.#observers = observers;
+    this.#member = member;
+    this.#headers = headers;
+    this.#writer = writer;
+    this.#readContext = { member, headers, writer };
+  }
+
+  readonly grant: UnaryMethod = (call, message) => {
+    const request = decodeLeaseGrantRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { leases } = this.#member;
+    // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
+    const id = request.id === noLease ? leases.pickId() : request.id;
+    const ttlSec = Math.max(request.ttlSec, leases.ttlSecMin);
+    const body = encodeLeaseGrantRequest(this.#writer, { id, ttlSec });
+    this.#propose(call, CommandKind.leaseGrant, body);
+  };
+
+  readonly revoke: UnaryMethod = (call, message) => {
+    const request = decodeLeaseIdRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.#writer, request));
+  };
+
+  readonly timeToLive: UnaryMethod = (call, message) => {
+    const request = decodeLeaseTimeToLiveRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { id, keys } = request;
+    const { access, leases } = this.#readContext.member;
+    const onRejected = (error: EtcdError): void => call.fail(error);
+    const onResponse = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
+      if (manyKeys !== undefined) {
+        const response = { id, ...times };
+        readNow(
+          new LeaseKeysRead(this.#readContext, call, { response, keys: manyKeys }),
+          this.#readContext,
+        );
+        return;
+      }
+      // Check again: keys may have been attached or permissions revoked in the meantime.
+      const rejection = keys ? access.readLease(id) : undefined;
+      if (rejection !== undefined) call.fail(rejection);
+      else {
+        respond(call, () =>
+          encodeLeaseTimeToLiveResponse(this.#writer, this.#headers.current(), { id, ...times }),
+        );
+      }
+    };
+    // If there are many keys, permissions are checked while they are listed.
+    const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
+    if (denied !== undefined) call.fail(denied);
+    else leases.timeToLive(id, { keys }, { onResponse, onRejected });
+  };
+
+  /** Responds from the local state even without a leader, as etcd does. */
+  readonly leases: UnaryMethod = (call, message) => {
+    const fault = decodeEmptyRequest(message);
+    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+    const { access, leases } = this.#readContext.member;
+    const many = leases.longList();
+    if (many !== undefined) {
+      readNow(new LeaseListRead(this.#readContext, call, many), this.#readContext);
+      return;
+    }
+    respond(call, () => {
+      const ids = leases.list();
+      rejectBeforeRead(access, ids);
+      return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
+    });
+  };
+
+  readonly keepAlive: StreamMethod = (call) => {
+    if (!this.#member.rejectsClients)
+      return new KeepAliveCall(call, this.#member, this.#respondToRenewal, this.#observers);
+    call.fail(errLearnerRejects);
+    return noopStreamHandler;
+  };
+
+  readonly #respondToRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
+    encodeLeaseTtlResponse(this.#writer, this.#headers.at(revision), { id, ttlSec });
+
+  #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
+    this.#member.propose(kind, body, {
+      call,
+      user: this.#member.access.userName,
+      onOutcome: (outcome) => {
+        if (outcome.kind === "leaseGrant") {
+          const client = clientOf(call, this.#member.access);
+          this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client, "grant");
+        }
+        if (outcome.kind === "rejected") call.fail(outcome.error);
+        else call.respond(this.#encode(outcome));
+      },
+      onRejected: (error) => call.fail(error),
+    });
+  }
+
+  #encode(outcome: Outcome): Uint8Array {
+    if (outcome.kind === "leaseRevoke") {
+      return encodeHeaderOnly(this.#writer, this.#headers.at(outcome.revision));
+    }
+    if (outcome.kind !== "leaseGrant") return unreachable("outcome does not match the command");
+    return encodeLeaseTtlResponse(this.#writer, this.#headers.at(outcome.revision), outcome);
+  }
+}
+
+type Renewal = Parameters<RenewSink["onRenewed"]>[1];
+/** The bytes are valid until the next call. */
+type EncodeRenewal = (id: LeaseId, renewal: Renewal) => Uint8Array;
+
+/** Sends a response, or refuses the call if the response exceeds the send limit. */
+function respond(call: UnaryCall, encode: () => Uint8Array): void {
+  try {
+    call.respond(encode());
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    call.fail(error);
+  }
+}
+
+/**
+ * Renewals of one stream. The responses keep the order of the requests, except for leases that are
+ * about to end.
+ */
+class KeepAliveCall implements StreamHandler, RenewSink {
+  readonly #call: StreamCall;
+  readonly #member: MemberService;
+  readonly #encode: EncodeRenewal;
+  readonly #observers: CallObservers;
+  readonly #client: ClientId;
+  #pendingRenewals = 0;
+  #isHalfClosed = false;
+  #isOver = false;
+
+  constructor(
+    call: StreamCall,
+    member: MemberService,
+    encode: EncodeRenewal,
+    observers: CallObservers,
+  ) {
+    this.#observers = observers;
+    this.#client = clientOf(call, member.access);
+    this.#call = call;
+    this.#member = member;
+    this.#encode = encode;
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (this.#isOver) return;
+    const request = decodeLeaseIdRequest(message);
+    if (request instanceof Malformed) {
+      this.#end(errMalformed(request.reason));
+      return;
+    }
+    const denied = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
+    if (denied !== undefined) {
+      this.#end(denied);
+      return;
+    }
+    this.#pendingRenewals++;
+    this.#member.leases.renew(request.id, this);
+  }
+
+  /** Ends the call after the last response. */
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    this.#endIfDone();
+  }
+
+  /** Nothing to do: a client that does not read its responses is not read from either. */
+  onDrain(): void {}
+
+  onCancel(): void {
+    this.#isOver = true;
+  }
+
+  onRenewed(id: LeaseId, renewal: { readonly ttlSec: number; readonly revision: Revision }): void {
+    this.#pendingRenewals--;
+    if (this.#isOver) return;
+    const response = this.#encode(id, renewal);
+    const { leaseHolders } = this.#observers;
+    if (renewal.ttlSec > 0) leaseHolders.hold(id, renewal.ttlSec, this.#client, "renewal");
+    this.#observers.load?.onLeaseRenewal(this.#client, response.length);
+    this.#call.write(response);
+    this.#endIfDone();
+  }
+
+  onRejected(error: EtcdError): void {
+    this.#pendingRenewals--;
+    if (!this.#isOver) this.#end(error);
+  }
+
+  #endIfDone(): void {
+    if (this.#isOver || !this.#isHalfClosed || this.#pendingRenewals > 0) return;
+    this.#isOver = true;
+    this.#call.end();
+  }
+
+  #end(error: EtcdError): void {
+    this.#isOver = true;
+    this.#call.fail(error);
+  }
+}

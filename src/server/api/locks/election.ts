@@ -1,0 +1,156 @@
+// etcd's Election service. The first caller in the queue is the leader, and the value of its key is
+// what it proclaims.
+import { noLease } from "../../../base/brand.ts";
+import {
+  EtcdError,
+  errElectionExpired,
+  errElectionNoLeader,
+  errElectionNotLeader,
+  errLearnerRejects,
+  errMalformed,
+  errNoLeaderKey,
+} from "../../../base/errors.ts";
+import type { MemberService } from "../../../member/service.ts";
+import {
+  decodeCampaignRequest,
+  decodeLeaderRequest,
+  decodeProclaimRequest,
+  decodeResignRequest,
+  encodeCampaignResponse,
+  encodeLeaderResponse,
+  type LeaderKey,
+} from "../../../protocol/proto/electionCodec.ts";
+import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
+import { Malformed } from "../../../protocol/proto/reader.ts";
+import type { Writer } from "../../../protocol/proto/writer.ts";
+import { noopStreamHandler, type StreamMethod, type UnaryCall, type UnaryMethod } from "../call.ts";
+import type { Headers } from "../header.ts";
+import { firstOf, ObserveCall } from "./observe.ts";
+import { type KeyGeneration, toClientError } from "./queueCommands.ts";
+import type { WaitQueue } from "./waitQueue.ts";
+
+export class ElectionService {
+  readonly #member: MemberService;
+  readonly #queue: WaitQueue;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+
+  constructor(queue: WaitQueue, headers: Headers, writer: Writer) {
+    this.#member = queue.member;
+    this.#queue = queue;
+    this.#headers = headers;
+    this.#writer = writer;
+  }
+
+  /** Responds when the caller is the leader. */
+  readonly campaign: UnaryMethod = (call, message) => {
+    // Copy the request, since name and value are needed while the call waits.
+    const request = decodeCampaignRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { name } = request;
+    this.#queue.enter(
+      call,
+      { ...request, errExpired: errElectionExpired },
+      {
+        // As in etcd, the header has the revision at which the caller entered the queue.
+        onFirst: ({ key, createRevision: revision, lease, enteredRevision }) =>
+          call.respond(
+            encodeCampaignResponse(this.#writer, this.#headers.at(enteredRevision), {
+              name,
+              key,
+              revision,
+              lease,
+            }),
+          ),
+        onRejected: (error) => call.fail(error),
+      },
+    );
+  };
+
+  readonly proclaim: UnaryMethod = (call, message) => {
+    // Copy the request, since a lease may have to be granted first.
+    const request = decodeProclaimRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { leader, value } = request;
+    if (leader === undefined) return call.fail(errNoLeaderKey);
+    if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
+    // As in etcd, a proclamation without a lease gets one that is never renewed.
+    this.#queue.commands.grant({
+      onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
+      onRejected: (error) => call.fail(toClientError(error)),
+    });
+  };
+
+  readonly leader: UnaryMethod = (call, message) => {
+    const request = decodeLeaderRequest(Buffer.from(message));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    this.#member.readIndex({
+      onReady: () => {
+        const first = firstOf(this.#member.state, request.name);
+        if (first === undefined) call.fail(errElectionNoLeader);
+        else this.#respondWithLeader(call, first);
+      },
+      onRejected: (error) => call.fail(toClientError(error)),
+    });
+  };
+
+  /** Succeeds even if the caller is no longer the leader. */
+  readonly resign: UnaryMethod = (call, message) => {
+    const request = decodeResignRequest(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    if (request.leader === undefined) return call.fail(errNoLeaderKey);
+    this.#queue.commands.dequeue(generationOf(request.leader), {
+      call,
+      onDone: ({ revision }) => this.#responseHeader(call, revision),
+      onRejected: (error) => call.fail(toClientError(error)),
+    });
+  };
+
+  readonly observe: StreamMethod = (call) => {
+    if (!this.#member.rejectsClients) {
+      return new ObserveCall(this.#member, call, (row, revision) =>
+        encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
+      );
+    }
+    call.fail(errLearnerRejects);
+    return noopStreamHandler;
+  };
+
+  #proclaim(call: UnaryCall, leader: LeaderKey, value: Uint8Array): void {
+    const { lease } = leader;
+    this.#queue.commands.setValue(
+      generationOf(leader),
+      { value, lease },
+      {
+        call,
+        onDone: ({ succeeded, revision }) => {
+          if (succeeded) this.#responseHeader(call, revision);
+          else call.fail(errElectionNotLeader);
+        },
+        onRejected: (error) => call.fail(toClientError(error)),
+      },
+    );
+  }
+
+  #respondWithLeader(
+    call: UnaryCall,
+    { row, revision }: { row: Uint8Array; revision: number },
+  ): void {
+    try {
+      call.respond(encodeLeaderResponse(this.#writer, this.#headers.at(revision), row));
+    } catch (error) {
+      // The response exceeds the send limit.
+      if (!(error instanceof EtcdError)) throw error;
+      call.fail(error);
+    }
+  }
+
+  #responseHeader(call: UnaryCall, revision: number): void {
+    call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
+  }
+}
+
+const generationOf = ({ key, revision }: LeaderKey): KeyGeneration => ({
+  key,
+  createRevision: revision,
+});

@@ -1,0 +1,94 @@
+// The content of a request for the access log, with etcd's field names. It never contains values or
+// passwords, and its size is limited.
+import { isUtf8 } from "node:buffer";
+import { asBuffer, utf8Text } from "../../../base/bytes.ts";
+import {
+  type FieldDescriptor,
+  FieldKind,
+  type MessageDescriptor,
+} from "../../../protocol/proto/descriptors.ts";
+import { Reader, WireType } from "../../../protocol/proto/reader.ts";
+
+export type LogField = string | number | boolean | LogFields | readonly LogField[];
+export interface LogFields {
+  readonly [name: string]: LogField;
+}
+
+/** Longer keys are cut off. */
+export const keyBytesMax = 1_024;
+/** Most facts of one request. If there are more, the last fact is `"cut": true`. */
+export const fieldValuesMax = 1_000;
+
+/** Fields with users' data or credentials, which are left out. */
+const secrets: ReadonlySet<string> = new Set(["value", "password", "hashedPassword"]);
+/** Ids that are formatted as by `etcdctl`. */
+const ids: ReadonlySet<string> = new Set(["ID", "lease", "memberID", "targetID"]);
+
+interface Budget {
+  left: number;
+}
+
+/** @param message of a client. If it is damaged, the facts contain the fields before the damage. */
+export function logFieldsOf(message: Uint8Array, type: MessageDescriptor): LogFields {
+  return readLogFields(new Reader(message), type, { left: fieldValuesMax });
+}
+
+function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget): LogFields {
+  const facts: Record<string, LogField> = {};
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    const field = type.byNumber.get(tag >>> 3);
+    if (field === undefined || secrets.has(field.name) || isPacked(field, tag)) {
+      reader.skip(tag, 0);
+      continue;
+    }
+    if (budget.left-- <= 0) {
+      facts.cut = true;
+      break;
+    }
+    const logField = readLogField(reader, field, budget);
+    const known = facts[field.name];
+    if (!field.repeated) facts[field.name] = logField;
+    else if (Array.isArray(known)) known.push(logField);
+    else facts[field.name] = [logField];
+  }
+  return facts;
+}
+
+/** Whether a field is packed. Only the filters of a watch are, which are left out. */
+const isPacked = ({ repeated, kind }: FieldDescriptor, tag: number): boolean =>
+  repeated && kind === FieldKind.enumeration && (tag & 7) === WireType.bytes;
+
+function readLogField(reader: Reader, field: FieldDescriptor, budget: Budget): LogField {
+  switch (field.kind) {
+    case FieldKind.message: {
+      const outer = reader.enter();
+      const facts = field.message === undefined ? {} : readLogFields(reader, field.message, budget);
+      reader.leave(outer);
+      return facts;
+    }
+    case FieldKind.bytes:
+      return keyText(reader.bytes());
+    case FieldKind.string:
+      return keyText(Buffer.from(reader.string()));
+    case FieldKind.bool:
+      return reader.bool();
+    case FieldKind.enumeration: {
+      const number = reader.int32();
+      return field.values?.names.get(number) ?? number;
+    }
+    case FieldKind.int64:
+    case FieldKind.uint64:
+      return ids.has(field.name)
+        ? BigInt(reader.uint64Text()).toString(16)
+        : Number(reader.int64Text());
+    default:
+      return reader.int32();
+  }
+}
+
+/** UTF-8 bytes as text, others in hexadecimal after `0x`. */
+export function keyText(bytes: Uint8Array): string {
+  const shown = bytes.subarray(0, keyBytesMax);
+  const cut = shown.length < bytes.length ? "…" : "";
+  return (isUtf8(bytes) ? utf8Text(shown) : `0x${asBuffer(shown).toString("hex")}`) + cut;
+}

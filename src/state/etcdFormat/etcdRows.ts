@@ -1,0 +1,282 @@
+// Turns what etcd's own file holds into the rows of a store, with which the members of a new cluster
+// begin. The counterpart of etcdFile.ts, which names the buckets.
+
+import { LogIndex, noLease, Term } from "../../base/brand.ts";
+import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc.ts";
+import { features } from "../../base/features.ts";
+import { requireSetting } from "../../protocol/config/settings.ts";
+import { decodeRole, decodeUser } from "../../protocol/proto/authCodec.ts";
+import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed, Reader } from "../../protocol/proto/reader.ts";
+import { rowFieldBytesMax, writeTombstone } from "../../protocol/proto/row.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { type EngineRow, Table, type TableRow } from "../../storage/engine.ts";
+import { type AlarmRecord, alarmRow } from "../apply/alarms.ts";
+import { configurationsKey, encodeConfigurations } from "../apply/configurationRecord.ts";
+import type { MemberAttributes } from "../apply/memberRecord.ts";
+import { memberRow } from "../apply/members.ts";
+import { fingerprintRow, provisionalRevision, restoredRow } from "../apply/restoredState.ts";
+import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
+import { firstAuthRevision } from "../auth/authState.ts";
+import { type ConfigRow, configBucket, readConfigRow } from "../config/configRows.ts";
+import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
+import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
+import { RowFlag, StoredHead } from "../mvcc/rows/row.ts";
+import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
+import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
+
+/** Changes of one transaction that the store can number. */
+const subMax = 0xffff_ffff;
+/** The engine's limit for a key is 511 bytes, and the rows of users and roles need one of them. */
+const nameBytesMax = 510;
+/** Leaves 7 * 10^12 safe integers for later writes. */
+const restoredRevisionMax = 9e15;
+
+export interface NewCluster {
+  /** All members, which are voters. */
+  readonly members: readonly MemberAttributes[];
+  /**
+   * Added to the revision; everything before counts as compacted then. 0: the revision stays, and so
+   * does the history. "auto": the first leader chooses the revision (restoredState.ts).
+   */
+  readonly bumpRevision: number | "auto";
+  /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
+  readonly revisionFloor?: number | undefined;
+}
+
+/** Where the log of each member begins: etcd's has one entry for each of them. */
+export const firstApplied = ({ members }: NewCluster): Applied => ({
+  index: LogIndex(members.length),
+  term: Term(1),
+});
+
+export class EtcdRows {
+  /** The settings and quotas. Final after the last row. */
+  readonly config: ConfigRow[] = [];
+  readonly #database: EtcdDatabase;
+  readonly #cluster: NewCluster;
+  readonly #applied: Applied;
+  readonly #meta: EtcdMeta;
+  readonly #head = new StoredHead();
+  #lastKey = emptyBytes;
+  #revision = 1;
+  #digest = 0;
+  /** Of the leases and alarms. */
+  #leaseAndAlarmDigest = 0;
+  #hasCorruptAlarm = false;
+  #featureLevel = 0;
+  #configDigest: number | undefined;
+
+  constructor(database: EtcdDatabase, cluster: NewCluster) {
+    this.#database = database;
+    this.#meta = database.meta;
+    this.#cluster = cluster;
+    this.#applied = firstApplied(cluster);
+  }
+
+  /** Final after the last row. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Final after the last row. */
+  get featureLevel(): number {
+    return this.#featureLevel;
+  }
+
+  /** Final after the last row. */
+  get hasCorruptAlarm(): boolean {
+    return this.#hasCorruptAlarm;
+  }
+
+  /**
+   * Distinguishes states by keys, history, leases, alarms and the revision of users. It leaves out what
+   * differs among the members of one etcd, such as salts. Final after the last row.
+   */
+  get fingerprint(): string {
+    const facts = [this.#meta.compacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
+    const bytes = utf8Bytes(`${facts} ${this.#leaseAndAlarmDigest}`);
+    return `${this.#revision}-${crc32c(bytes, 0, bytes.length, this.#digest).toString(16)}`;
+  }
+
+  /**
+   * All rows, each with memory of its own. The last ones describe the whole, so the store must not
+   * be used without them.
+   *
+   * @throws {BoltFileError} for a damaged file.
+   */
+  *rows(): Generator<TableRow, void> {
+    const database = this.#database;
+    for (const change of database.changes()) {
+      const row = this.#keyRow(change);
+      if (row !== undefined) yield row;
+    }
+    for (const { key } of database.rows("alarm")) {
+      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
+      const alarm = alarmOf(key, this.#cluster);
+      this.#hasCorruptAlarm ||= alarm.kind === AlarmKind.corrupt;
+      yield { table: Table.alarm, ...alarmRow(alarm) };
+    }
+    for (const { key, value } of database.rows("lease")) {
+      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
+      yield { table: Table.lease, ...this.#leaseRow(value) };
+    }
+    for (const { key, value } of database.rows("authRoles")) {
+      checkNamed(key, decodeRole(value));
+      yield { table: Table.auth, key: roleKey(utf8Text(key)), value: copyBytes(value) };
+    }
+    for (const { key, value } of database.rows("authUsers")) {
+      checkNamed(key, decodeUser(Buffer.from(value)));
+      yield { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
+    }
+    for (const row of database.rows(configBucket)) yield this.#configRow(row);
+    // The members in the file belong to the cluster that it comes from.
+    yield* this.#lastRows();
+  }
+
+  #keyRow(change: EtcdChange): TableRow | undefined {
+    const { key, value, revision: main, subRevision: sub, isDeletion: isTombstone } = change;
+    if (compareBytes(this.#lastKey, key) >= 0) throw damaged("revisions are out of order");
+    this.#lastKey = key;
+    if (sub > subMax) throw damaged(`revision ${main} with change ${sub}`);
+    this.#revision = Math.max(this.#revision, main);
+    // A row without content only raises the revision.
+    if (value.length === 0) return undefined;
+    // Only some releases of etcd keep a tombstone at the compacted revision.
+    if (!isTombstone || main > this.#meta.compacted) {
+      this.#digest = crc32c(value, 0, value.length, crc32c(key, 0, key.length, this.#digest));
+    }
+    const stored = Buffer.allocUnsafeSlow(1 + value.length);
+    stored[0] = RowFlag.put;
+    stored.set(value, 1);
+    const head = this.#head;
+    head.read(stored);
+    const { from, to } = head.key;
+    const isComplete = from < to && to <= stored.length && head.main === (isTombstone ? 0 : main);
+    if (!isComplete) throw damaged(`revision ${main} without its key`);
+    const revision = Buffer.allocUnsafeSlow(revisionKeyBytes);
+    writeKeyOf(revision, 0, main, sub);
+    return {
+      table: Table.key,
+      key: revision,
+      value: isTombstone ? tombstoneOf(head, main) : stored,
+    };
+  }
+
+  /** Only the settings and quotas that still exist decide which releases can run the new cluster. */
+  #configRow({ key, value }: EngineRow): TableRow {
+    const row = readConfigRow(key, value);
+    if (row === undefined) {
+      throw new BoltFileError(
+        `it has the setting ${JSON.stringify(utf8Text(key))}, which needs a later release of Quorlet`,
+      );
+    }
+    if (row.kind !== "version") {
+      this.config.push(row);
+      const feature = row.kind === "setting" ? requireSetting(row.name).feature : "settings";
+      this.#featureLevel = Math.max(this.#featureLevel, features[feature].level);
+      const bytes = Buffer.concat([key, value]);
+      this.#configDigest = crc32c(bytes, 0, bytes.length, this.#configDigest) >>> 0;
+    }
+    return { table: Table.meta, key: copyBytes(key), value: copyBytes(value) };
+  }
+
+  /** leasepb.Lease: id, TTL and remaining time, in seconds. */
+  #leaseRow(value: Uint8Array): EngineRow {
+    const reader = new Reader(value);
+    let [id, ttlSec, remainingSec] = [noLease, 0, 0];
+    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+      if (tag === 0x08) id = reader.leaseId();
+      else if (tag === 0x10) ttlSec = reader.int64();
+      else if (tag === 0x18) remainingSec = reader.int64();
+      else reader.skip(tag, 3);
+    }
+    if (reader.fault !== undefined || id === noLease) throw damaged("invalid lease record");
+    const changedIndex = this.#applied.index;
+    return { key: leaseRowKey(id), value: leaseRow({ id, ttlSec, remainingSec, changedIndex }) };
+  }
+
+  *#lastRows(): Generator<TableRow, void> {
+    const { members, bumpRevision, revisionFloor = 0 } = this.#cluster;
+    const { index } = this.#applied;
+    const voters = members.map(({ id }) => id);
+    const hasUsers = this.#meta.authRevision > firstAuthRevision;
+    for (const member of members) yield { table: Table.members, ...memberRow(member) };
+    if (hasUsers) {
+      const value = switchRow(this.#meta.isAuthEnabled, this.#meta.authRevision);
+      yield { table: Table.auth, key: switchKey, value };
+    }
+    yield {
+      table: Table.meta,
+      key: configurationsKey,
+      value: encodeConfigurations([{ index, membership: { voters, outgoing: [], learners: [] } }]),
+    };
+    let { compacted } = this.#meta;
+    this.#revision = Math.max(this.#revision, compacted);
+    const isProvisional = bumpRevision === "auto";
+    if (bumpRevision !== 0) {
+      compacted = this.#revision = isProvisional
+        ? provisionalRevision(Math.max(this.#revision, revisionFloor))
+        : this.#revision + bumpRevision;
+    }
+    if (this.#revision > restoredRevisionMax) {
+      throw new BoltFileError(
+        `the restored revision must be at most ${restoredRevisionMax}, but would be ${this.#revision}`,
+      );
+    }
+    const restored = { revision: this.#revision, isProvisional, configDigest: this.#configDigest };
+    yield { table: Table.meta, ...restoredRow(restored) };
+    yield {
+      table: Table.meta,
+      ...fingerprintRow(`${this.fingerprint} ${this.#configDigest ?? ""}`),
+    };
+    yield {
+      table: Table.meta,
+      key: savedStateKey,
+      value: encodeSavedState({
+        applied: this.#applied,
+        revision: this.#revision,
+        compacted,
+        // The member removes the rest after its start.
+        swept: this.#meta.sweptRevision,
+        digest: this.#digest | 0,
+        hasUsers,
+        featureLevel: this.#featureLevel,
+        isPartlyWritten: false,
+      }),
+    };
+  }
+}
+
+function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(1 + rowFieldBytesMax + key.to - key.from);
+  bytes[0] = RowFlag.tombstone;
+  return copyBytes(bytes.subarray(0, writeTombstone(bytes, 1, key, main)));
+}
+
+/** etcdserverpb.AlarmMember: member and kind. */
+function alarmOf(key: Uint8Array, { members }: NewCluster): AlarmRecord {
+  const reader = new Reader(key);
+  let [memberId, kind] = [0n, 0];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x08) memberId = reader.uint64Exact();
+    else if (tag === 0x10) kind = reader.int32();
+    else reader.skip(tag, 2);
+  }
+  if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
+  if (kind !== AlarmKind.noSpace) return { memberId, kind };
+  // A member ends only its own alarm, so a new one takes it over. All members must choose the same
+  // one, in whatever order they were named.
+  const [owner = memberId] = members.map(({ id }) => id).sort((a, b) => Number(a - b));
+  return { memberId: owner, kind };
+}
+
+function checkNamed(key: Uint8Array, found: { readonly name: string } | Malformed): void {
+  if (key.length > nameBytesMax) {
+    throw new BoltFileError(`a user or role has a name of more than ${nameBytesMax} bytes`);
+  }
+  if (found instanceof Malformed || found.name !== utf8Text(key)) {
+    throw damaged("invalid user or role record");
+  }
+}

@@ -1,0 +1,223 @@
+// Reads a range at one revision in steps, with writes in between. In the order of keys, each step
+// returns rows; with another order, rows follow after all keys were visited. The caller must hold
+// the revision (revisionHolds.ts).
+import { copyOf } from "../../../base/bytes.ts";
+import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
+import type { KeyVersion } from "../index/keyHistory.ts";
+import type { KeyBounds } from "../index/sortedKeys.ts";
+import type { ListRow, RowCursor, StepBounds } from "../rows/rowCursor.ts";
+import type { StoreState } from "../state.ts";
+import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
+import { Match, rankOf } from "./sortedRuns.ts";
+import { TopResults } from "./topResults.ts";
+
+export class RangeSteps {
+  readonly #state: StoreState;
+  readonly #query: RangeQuery;
+  readonly #revision: number;
+  readonly #subRevisionEnd: number | undefined;
+  readonly #range: KeyBounds;
+  readonly #rowsMax: number;
+  readonly #hasFilter: boolean;
+  /** Undefined if the response is in the order of keys. */
+  readonly #topResults: TopResults | undefined;
+  /** Number of matching keys after which only counting is left. */
+  readonly #matchingKeysMax: number;
+  /** Whether the keys were counted at the start. */
+  readonly #wasCountedAtStart: boolean;
+  #count: number;
+  #matched = 0;
+  #returnedCount = 0;
+  /** Key at which the next step continues; undefined if nothing relevant is left. */
+  #nextKey: Uint8Array | undefined;
+  /** Its positions are the keys, and then the sorted results. */
+  readonly #cursor: RowCursor;
+  /** The next sorted results, whose rows were asked for; the first one is last. */
+  readonly #wantedResults: Match[] = [];
+  #endsWithRow = false;
+  /** With `endWithRow`, the latest match. Its row is read at the next match, or in the last step. */
+  #unread: Pick<KeyVersion, "modified" | "sub"> | undefined;
+
+  /**
+   * @param revision must not be compacted or in the future.
+   * @param subEnd within a transaction: its changes from this sub revision on are not seen.
+   */
+  constructor(state: StoreState, query: RangeQuery, revision: number, subEnd?: number) {
+    const { limit, sortOrder } = query;
+    this.#state = state;
+    this.#cursor = state.rows.cursor((list) =>
+      this.#nextKey === undefined ? this.#listResults(list) : this.#listKeys(this.#nextKey, list),
+    );
+    this.#query = query;
+    this.#revision = revision;
+    this.#subRevisionEnd = subEnd;
+    this.#range = keyRange(query.key, query.rangeEnd);
+    this.#nextKey = this.#range.from;
+    this.#rowsMax = query.countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
+    this.#hasFilter = hasFilter(query);
+    this.#wasCountedAtStart = revision === state.revision;
+    this.#count = this.#wasCountedAtStart ? state.index.countAlive(this.#range) : 0;
+    const isDown = sortOrder === Order.descend;
+    const isByKey = query.countOnly || (query.sortTarget === Target.key && !isDown);
+    // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
+    const isCut = isByKey || (sortOrder === Order.none && !this.#hasFilter);
+    this.#matchingKeysMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
+    if (!isByKey) this.#topResults = new TopResults({ isDown, limit: this.#rowsMax });
+  }
+
+  /** Living keys in the whole range; correct after the last step. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Whether the limit left out some rows; correct after the last step. */
+  get more(): boolean {
+    return !this.#query.countOnly && this.#matched > this.#rowsMax;
+  }
+
+  /** Bytes of rows that were read for sorting and will all be returned. */
+  get waitingBytes(): number {
+    const returnsAll = !this.#query.keysOnly && this.#matched <= this.#rowsMax;
+    return returnsAll ? (this.#topResults?.bytes ?? 0) : 0;
+  }
+
+  /** The memory of the results that wait to be sorted or returned. */
+  get sortBytes(): number {
+    return this.#topResults?.memoryBytes ?? 0;
+  }
+
+  /**
+   * Makes the last step return the last row, however many keys must be visited after it. Call it before
+   * the first step of a range in the order of keys.
+   */
+  endWithRow(): void {
+    this.#endsWithRow = true;
+  }
+
+  /**
+   * @param rows receives the rows of this step.
+   * @returns false if everything was read.
+   */
+  step(bounds: StepBounds, rows: Uint8Array[]): boolean {
+    const best = this.#topResults;
+    if (best?.needsPruning === true) best.pick(bounds.rows);
+    else if (!this.#cursor.beginStep(bounds)) return true;
+    else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
+    else if (best !== undefined) return this.#returnResults(best, rows);
+    if (this.#nextKey !== undefined || best !== undefined) return true;
+    if (this.#unread !== undefined && this.#cursor.isStepOver) return true;
+    this.#returnUnread(rows);
+    return false;
+  }
+
+  /** See `RowCursor.wantRows`. Call it before the first step. */
+  wantRows(): boolean {
+    return this.#cursor.wantRows();
+  }
+
+  #listKeys(from: Uint8Array, list: ListRow): void {
+    const isSorted = this.#topResults !== undefined;
+    let rowsLeft = (isSorted ? this.#matchingKeysMax : this.#rowsMax) - this.#matched;
+    if (rowsLeft <= 0 || (isSorted && this.#query.sortTarget !== Target.value)) return;
+    this.#state.index.visit({ from, to: this.#range.to }, (slot) => {
+      const version = this.#versionOf(slot);
+      const isRead = version !== undefined && (!this.#hasFilter || passes(this.#query, version));
+      return list(isRead ? version : undefined) && (!isRead || --rowsLeft > 0);
+    });
+  }
+
+  #listResults(list: ListRow): void {
+    if (this.#unread !== undefined) list(this.#unread);
+    const wanted = this.#wantedResults;
+    while (this.#returnedCount + wanted.length < this.#rowsMax) {
+      const match = this.#topResults?.take();
+      if (match === undefined) break;
+      wanted.push(match);
+      if (!list(match.row.length > 0 ? undefined : { modified: match.main, sub: match.sub })) break;
+    }
+    wanted.reverse();
+  }
+
+  #versionOf(slot: number): KeyVersion | undefined {
+    const { index } = this.#state;
+    return this.#subRevisionEnd === undefined
+      ? index.at(slot, this.#revision)
+      : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
+  }
+
+  #scan(from: Uint8Array, rows: Uint8Array[]): void {
+    const { index } = this.#state;
+    const matches: Match[] = [];
+    this.#nextKey = undefined;
+    index.visit({ from, to: this.#range.to }, (slot) => {
+      if (this.#wasCountedAtStart && this.#matched >= this.#matchingKeysMax) return false;
+      if (this.#cursor.isStepOver) {
+        this.#nextKey = copyOf(index.key(slot));
+        return false;
+      }
+      this.#cursor.advance();
+      const version = this.#versionOf(slot);
+      if (version !== undefined) this.#take(version, rows, matches);
+      return true;
+    });
+    if (this.#nextKey === undefined) this.#cursor.skipListed();
+    this.#topResults?.add(matches);
+  }
+
+  #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
+    if (!this.#wasCountedAtStart) this.#count++;
+    if (this.#matched >= this.#matchingKeysMax) return;
+    if (this.#hasFilter && !passes(this.#query, version)) return;
+    this.#matched++;
+    if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
+    else if (this.#matched > this.#rowsMax) return;
+    else if (this.#endsWithRow) {
+      this.#returnUnread(rows);
+      this.#unread = { modified: version.modified, sub: version.sub };
+    } else rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+  }
+
+  #returnUnread(rows: Uint8Array[]): void {
+    if (this.#unread === undefined) return;
+    rows.push(this.#responseRow(this.#cursor.read(this.#unread.modified, this.#unread.sub)));
+    this.#unread = undefined;
+  }
+
+  #matchOf(version: KeyVersion): Match {
+    const { modified: main, sub } = version;
+    const place = this.#matched;
+    switch (this.#query.sortTarget) {
+      case Target.version:
+        return new Match(version.version, place, version);
+      case Target.create:
+        return new Match(version.created, place, version);
+      case Target.mod:
+        return new Match(main, place, version);
+      case Target.value: {
+        const row = this.#cursor.read(main, sub);
+        return new Match(rankOf(rowValue(row)), place, version, row);
+      }
+      default:
+        return new Match(place, place, version);
+    }
+  }
+
+  /** @returns false if all rows were returned. */
+  #returnResults(best: TopResults, rows: Uint8Array[]): boolean {
+    const cursor = this.#cursor;
+    for (; this.#returnedCount < this.#rowsMax; this.#returnedCount++) {
+      if (cursor.isStepOver) return true;
+      const match = this.#wantedResults.pop() ?? best.take();
+      if (match === undefined) break;
+      cursor.advance();
+      const hasRow = match.row.length > 0;
+      if (hasRow) cursor.count(match.row.length);
+      rows.push(this.#responseRow(hasRow ? match.row : cursor.read(match.main, match.sub)));
+    }
+    return false;
+  }
+
+  #responseRow(row: Uint8Array): Uint8Array {
+    return this.#query.keysOnly ? withoutValue(row) : row;
+  }
+}

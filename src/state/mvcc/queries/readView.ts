@@ -1,0 +1,387 @@
+// Ranges at a revision, evaluated in etcd's order: fetch by key → filter → sort → limit → drop
+// values.
+
+import type { LeaseId, Revision } from "../../../base/brand.ts";
+import { compareBytes, copyOf, spanOf } from "../../../base/bytes.ts";
+import { errCompacted, errFutureRevision } from "../../../base/errors.ts";
+import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
+import type { UsageRequest } from "../../../protocol/usage/report.ts";
+import type { KeyVersion } from "../index/keyHistory.ts";
+import { noKey } from "../index/keyTable.ts";
+import type { KeyBounds } from "../index/sortedKeys.ts";
+import type { StoreState } from "../state.ts";
+import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
+import { keysPutAfter } from "./putKeys.ts";
+import {
+  hasFilter,
+  isByKey,
+  keyRange,
+  Order,
+  passes,
+  type RangeQuery,
+  Target,
+} from "./rangeQuery.ts";
+import { RangeSteps } from "./rangeSteps.ts";
+import type { ResponseBytes } from "./responseBytes.ts";
+import { type UsageBounds, UsageScan } from "./usageScan.ts";
+
+export interface RangeRows {
+  readonly rows: readonly Uint8Array[];
+  readonly more: boolean;
+  readonly count: number;
+}
+
+/** The ranges are only computed while the store is cold. */
+export interface RangesToRead {
+  ranges(): readonly RangeQuery[];
+}
+
+/** Keys before filters, sorting and limit; `count` covers the whole range. */
+interface Found {
+  readonly versions: readonly KeyVersion[];
+  readonly count: number;
+}
+
+const noRows: readonly Uint8Array[] = [];
+const nothing: RangeRows = { rows: noRows, more: false, count: 0 };
+
+export class ReadView {
+  readonly #state: StoreState;
+
+  constructor(state: StoreState) {
+    this.#state = state;
+  }
+
+  /**
+   * @param responseBytes the response that the rows belong to; undefined: no size limit.
+   * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
+   */
+  range(query: RangeQuery, responseBytes?: ResponseBytes): RangeRows {
+    const current = this.#state.revision;
+    const rejection = this.rejectionAt(query.revision);
+    if (rejection !== undefined) throw rejection;
+    this.#state.counters.ranges++;
+    this.#state.rows.attempt = responseBytes;
+    const revision = query.revision <= 0 ? current : query.revision;
+    if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
+    const range = keyRange(query.key, query.rangeEnd);
+    if (query.countOnly) return { ...nothing, count: this.#count(range, revision) };
+    if (revision === current && isByKey(query) && !query.keysOnly)
+      return this.#listNow(query, range, responseBytes);
+    return this.#buildResult(query, this.#list(query, range, revision), responseBytes);
+  }
+
+  /**
+   * Reads a range in steps.
+   * @param revision must not be compacted or in the future; the caller holds it.
+   * @param subEnd see RangeSteps.
+   */
+  steps(query: RangeQuery, revision: number, subEnd?: number): RangeSteps {
+    return new RangeSteps(this.#state, query, revision, subEnd);
+  }
+
+  /** See `StateReader.wantRows`. */
+  wantRows(read: RangesToRead, isAllowed?: (query: RangeQuery) => boolean): boolean {
+    if (!this.#state.rows.isCold) return false;
+    let mustFetch = false;
+    for (const query of read.ranges()) {
+      if (isAllowed?.(query) === false || this.rejectionAt(query.revision) !== undefined) continue;
+      const revision = query.revision > 0 ? query.revision : this.#state.revision;
+      if (this.steps(query, revision).wantRows()) mustFetch = true;
+    }
+    return mustFetch;
+  }
+
+  /** Counts the stored bytes by prefix in steps, at the current revision. */
+  usage(request: UsageRequest, bounds: UsageBounds): UsageScan {
+    return new UsageScan(this.#state, request, bounds);
+  }
+
+  /** Counts a range that is only read by `steps`. */
+  noteRange(): void {
+    this.#state.counters.ranges++;
+  }
+
+  /** Number of deleted keys that still have history, and of all keys in a range. */
+  countDead(range: KeyBounds): { readonly dead: number; readonly all: number } {
+    return this.#state.index.countDead(range);
+  }
+
+  /** Why a range at `revision` (0 or less: the current one) cannot be read; undefined if it can. */
+  rejectionAt(revision: number): typeof errCompacted | undefined {
+    if (revision > this.#state.revision) return errFutureRevision;
+    if (revision > 0 && revision < this.#state.compacted) return errCompacted;
+    return undefined;
+  }
+
+  /**
+   * The row of a key (latin1) at a revision that is not compacted; undefined if the key did not
+   * exist.
+   */
+  rowAt(key: string, revision: Revision): Uint8Array | undefined {
+    const version = this.versionAt(key, revision);
+    return version === undefined ? undefined : this.rowOf(version);
+  }
+
+  /** The version whose row `rowAt` returns. */
+  versionAt(key: string, revision: number): KeyVersion | undefined {
+    const { index } = this.#state;
+    const slot = index.findText(key);
+    return slot === noKey ? undefined : index.at(slot, revision);
+  }
+
+  /** Whether `rowAt` may wait for the disk. */
+  mayWaitAt(key: string, revision: number): boolean {
+    return this.#state.rows.isCold && this.#mayWaitFor(this.versionAt(key, revision));
+  }
+
+  /** Whether reading a key or range at once may wait for the disk. */
+  mayWait({ key, rangeEnd, revision = 0 }: Pick<RangeQuery, "key"> & Partial<RangeQuery>): boolean {
+    if (!this.#state.rows.isCold) return false;
+    return (rangeEnd?.length ?? 0) > 0 || revision > 0 || this.#mayWaitFor(this.version(key));
+  }
+
+  /** Whether all living keys in a range pass a test; undefined if there is none. */
+  every(range: KeyBounds, test: (version: KeyVersion) => boolean): boolean | undefined {
+    const { index } = this.#state;
+    let passed: boolean | undefined;
+    index.visit(range, (slot) => {
+      this.#state.countWork();
+      const version = index.current(slot);
+      if (version !== undefined) passed = test(version);
+      return passed !== false;
+    });
+    return passed;
+  }
+
+  /**
+   * Versions of up to `keysMax` keys at a revision, in ascending order.
+   * @returns them, and the key at which to continue; undefined at the end.
+   */
+  someVersions(
+    range: KeyBounds,
+    { revision, keysMax }: { readonly revision: number; readonly keysMax: number },
+  ): { readonly versions: readonly KeyVersion[]; readonly next: Uint8Array | undefined } {
+    const { index } = this.#state;
+    const versions: KeyVersion[] = [];
+    let next: Uint8Array | undefined;
+    let seen = 0;
+    index.visit(range, (slot) => {
+      if (seen++ === keysMax) {
+        next = copyOf(index.key(slot));
+        return false;
+      }
+      const version = index.at(slot, revision);
+      if (version !== undefined) versions.push(version);
+      return true;
+    });
+    return { versions, next };
+  }
+
+  /** Visits keys (latin1) in order until `visit` returns false. A deleted key has no version. */
+  visitKeys(
+    range: KeyBounds,
+    visit: (key: string, version: KeyVersion | undefined) => boolean,
+  ): void {
+    const { index } = this.#state;
+    index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
+  }
+
+  /** The same, but creates the text of a key only on request. */
+  visitVersions(
+    range: KeyBounds,
+    visit: (key: () => string, version: KeyVersion | undefined) => boolean,
+  ): void {
+    const { index } = this.#state;
+    index.visit(range, (slot) => visit(() => index.text(slot), index.current(slot)));
+  }
+
+  keyChanges(query: ChangesQuery): FoundChanges {
+    return keyChanges(this.#state, query);
+  }
+
+  /** See putKeys.ts. */
+  keysPutAfter(since: Parameters<typeof keysPutAfter>[1]): ReadonlySet<string> | undefined {
+    return keysPutAfter(this.#state, since);
+  }
+
+  /** The last change of a key (latin1) up to a revision; `version` is 0 for a deletion. */
+  lastChange(key: string, upTo: number): { revision: number; version: number } | undefined {
+    const { index } = this.#state;
+    const slot = index.findText(key);
+    if (slot === noKey) return undefined;
+    const put = index.at(slot, upTo);
+    if (put !== undefined) return { revision: put.modified, version: put.version };
+    const revision = index.lastDeletion(slot, upTo);
+    return revision === undefined ? undefined : { revision, version: 0 };
+  }
+
+  /** Current version of a key; undefined if it does not exist. */
+  version(key: Uint8Array): KeyVersion | undefined {
+    const { index } = this.#state;
+    const slot = index.find(spanOf(key));
+    return slot === noKey ? undefined : index.current(slot);
+  }
+
+  rowOf(version: KeyVersion): Uint8Array {
+    this.#state.countWork();
+    return this.#state.rows.read(version.modified, version.sub);
+  }
+
+  /** The length of a key's present value; 0 if the key does not exist. */
+  valueBytes(key: Uint8Array): number {
+    const version = this.version(key);
+    return version === undefined ? 0 : this.#state.rows.valueBytes(version.modified, version.sub);
+  }
+
+  leaseOf({ modified, sub }: KeyVersion): LeaseId {
+    return this.#state.rows.lease(modified, sub);
+  }
+
+  #mayWaitFor(version: KeyVersion | undefined): boolean {
+    return version !== undefined && this.#state.rows.mayWait(version.modified, version.sub);
+  }
+
+  #point(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {
+    const { index, rows } = this.#state;
+    const slot = index.find(spanOf(query.key));
+    if (slot === noKey) return nothing;
+    if (revision >= index.main(slot) && !hasFilter(query)) {
+      if (!index.isAlive(slot)) return nothing;
+      if (query.countOnly) return { rows: noRows, more: false, count: 1 };
+      const read = rows.read(index.main(slot), index.sub(slot));
+      const row = query.keysOnly ? withoutValue(read) : read;
+      responseBytes?.add(row, read);
+      return { rows: [row], more: false, count: 1 };
+    }
+    const version = index.at(slot, revision);
+    if (version === undefined) return nothing;
+    if (query.countOnly) return { rows: noRows, more: false, count: 1 };
+    return this.#buildResult(query, { versions: [version], count: 1 }, responseBytes);
+  }
+
+  /**
+   * A fast path for the usual range. It returns the same as `#list`, without creating a version
+   * object per key.
+   */
+  #listNow(query: RangeQuery, range: KeyBounds, responseBytes?: ResponseBytes): RangeRows {
+    const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
+    const { index, rows: source } = this.#state;
+    const rows: Uint8Array[] = [];
+    let more = false;
+    index.visit(range, (slot) => {
+      if (!index.isAlive(slot)) return true;
+      more = rows.length === rowsMax;
+      if (more) return false;
+      this.#state.countWork();
+      const row = source.read(index.main(slot), index.sub(slot));
+      responseBytes?.add(row);
+      rows.push(row);
+      return true;
+    });
+    return { rows, more, count: more ? index.countAlive(range) : rows.length };
+  }
+
+  #list(query: RangeQuery, range: KeyBounds, revision: number): Found {
+    const filtered = hasFilter(query);
+    // One key more than the limit shows whether there are more. With an order or a filter, all keys
+    // are fetched first. As in etcd, order NONE with a target other than KEY applies the limit
+    // before sorting.
+    const fetchMax =
+      query.limit > 0 && query.sortOrder === Order.none && !filtered
+        ? query.limit + 1
+        : Number.MAX_SAFE_INTEGER;
+    const { index } = this.#state;
+    const found: KeyVersion[] = [];
+    index.visit(range, (slot) => {
+      const version = index.at(slot, revision);
+      if (version !== undefined) found.push(version);
+      return found.length < fetchMax;
+    });
+    const count = found.length < fetchMax ? found.length : this.#count(range, revision);
+    return { versions: found, count };
+  }
+
+  #buildResult(
+    query: RangeQuery,
+    { versions, count }: Found,
+    responseBytes?: ResponseBytes,
+  ): RangeRows {
+    const kept = hasFilter(query) ? versions.filter((version) => passes(query, version)) : versions;
+    const sorted = this.#sorted(query, kept, responseBytes);
+    const more = query.limit > 0 && sorted.length > query.limit;
+    const cut = more ? sorted.slice(0, query.limit) : sorted;
+    const rows: Uint8Array[] = [];
+    for (const version of cut) {
+      const read = this.rowOf(version);
+      const row = query.keysOnly ? withoutValue(read) : read;
+      responseBytes?.add(row, read);
+      rows.push(row);
+    }
+    return { rows, more, count };
+  }
+
+  /**
+   * Equal items stay in the order of keys, in both directions; etcd does not specify this. Unknown
+   * targets do not sort.
+   */
+  #sorted(
+    query: RangeQuery,
+    found: readonly KeyVersion[],
+    responseBytes: ResponseBytes | undefined,
+  ): readonly KeyVersion[] {
+    const down = query.sortOrder === Order.descend;
+    switch (query.sortTarget) {
+      case Target.key:
+        return down ? found.toReversed() : found;
+      case Target.version:
+        return sortedBy(found, down, (a, b) => a.version - b.version);
+      case Target.create:
+        return sortedBy(found, down, (a, b) => a.created - b.created);
+      case Target.mod:
+        return sortedBy(found, down, (a, b) => a.modified - b.modified);
+      case Target.value:
+        // All values are read for sorting, but their size only counts if the response returns all of
+        // them.
+        return this.#sortedByValue(
+          found,
+          down,
+          returnsAll(query, found) ? responseBytes?.fork() : undefined,
+        );
+      default:
+        return found;
+    }
+  }
+
+  #sortedByValue(
+    found: readonly KeyVersion[],
+    down: boolean,
+    responseBytes: ResponseBytes | undefined,
+  ): readonly KeyVersion[] {
+    const pairs = found.map((version) => {
+      const row = this.rowOf(version);
+      responseBytes?.add(row);
+      return { version, value: rowValue(row) };
+    });
+    return sortedBy(pairs, down, (a, b) => compareBytes(a.value, b.value)).map((p) => p.version);
+  }
+
+  #count(range: KeyBounds, revision: number): number {
+    const { index } = this.#state;
+    if (revision >= this.#state.revision) return index.countAlive(range);
+    let count = 0;
+    index.visit(range, (slot) => {
+      if (index.at(slot, revision) !== undefined) count++;
+      return true;
+    });
+    return count;
+  }
+}
+
+function sortedBy<T>(items: readonly T[], down: boolean, order: (a: T, b: T) => number): T[] {
+  return items.toSorted(down ? (a, b) => order(b, a) : order);
+}
+
+function returnsAll({ keysOnly, limit }: RangeQuery, found: readonly KeyVersion[]): boolean {
+  return !keysOnly && (limit <= 0 || found.length <= limit);
+}

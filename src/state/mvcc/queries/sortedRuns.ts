@@ -1,0 +1,135 @@
+// Sorts finds that arrive in steps: those of one step form a sorted run, and the runs are merged
+// while finds are taken. Runs consist of plain numbers and bytes: for the garbage collector, a
+// million finds are a few hundred objects.
+import { compareBytes, emptyBytes, totalBytes } from "../../../base/bytes.ts";
+import { MergedRuns, type Run } from "../../../base/collections/mergedRuns.ts";
+import { rowValue } from "../../../protocol/proto/row.ts";
+
+/** A class, since V8 allocates literals slowly once a field has held both kinds of number. */
+export class Match {
+  /** Sort key; for values, a number made from their first bytes. */
+  readonly rank: number;
+  /** Order of finds that are otherwise equal, ascending. */
+  readonly tieBreaker: number;
+  readonly main: number;
+  readonly sub: number;
+  /** Empty unless rows are sorted by value. */
+  readonly row: Uint8Array;
+
+  constructor(
+    rank: number,
+    place: number,
+    at: { readonly modified: number; readonly sub: number },
+    row = emptyBytes,
+  ) {
+    this.rank = rank;
+    this.tieBreaker = place;
+    this.main = at.modified;
+    this.sub = at.sub;
+    this.row = row;
+  }
+}
+
+const rankedBytes = 6;
+
+/** The first bytes of a value as a number, which sorts like those bytes. */
+export function rankOf(value: Uint8Array): number {
+  let rank = 0;
+  for (let i = 0; i < rankedBytes; i++) rank = rank * 256 + (value[i] ?? 0);
+  return rank;
+}
+
+export class SortedRuns {
+  readonly #isDescending: boolean;
+  readonly #runs = new MergedRuns<Match>((a, b) => this.compare(a, b));
+  #count = 0;
+  #bytes = 0;
+
+  constructor(isDescending: boolean) {
+    this.#isDescending = isDescending;
+  }
+
+  /** Number of finds that were not taken yet. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Size of their rows. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Adds the finds of one step, a few hundred or thousand, and sorts the array in place. */
+  add(matches: Match[]): void {
+    if (matches.length === 0) return;
+    matches.sort((a, b) => this.compare(a, b));
+    this.#count += matches.length;
+    for (const { row } of matches) this.#bytes += row.length;
+    this.#runs.add(new PackedRun(matches));
+  }
+
+  /** The next find in order; undefined if all were taken. */
+  take(): Match | undefined {
+    const next = this.#runs.take();
+    if (next === undefined) return undefined;
+    this.#count--;
+    this.#bytes -= next.row.length;
+    return next;
+  }
+
+  /** Negative if `a` comes first. */
+  compare(a: Match, b: Match): number {
+    const up = a.rank - b.rank || compareRows(a.row, b.row);
+    return (this.#isDescending ? -up : up) || a.tieBreaker - b.tieBreaker;
+  }
+}
+
+function compareRows(a: Uint8Array, b: Uint8Array): number {
+  return a.length === 0 ? 0 : compareBytes(rowValue(a), rowValue(b));
+}
+
+/** Numbers stored for each find. */
+const fields = 5;
+
+class PackedRun implements Run<Match> {
+  /** For each find: rank, place, main, sub, and the end of its row. */
+  readonly #numbers: Float64Array;
+  readonly #rows: ArrayBuffer;
+  #at = 0;
+  next: Match;
+
+  /** @param matches sorted, not empty. */
+  constructor(matches: readonly Match[]) {
+    this.#numbers = new Float64Array(fields * matches.length);
+    const bytes = totalBytes(matches.map(({ row }) => row));
+    this.#rows = new ArrayBuffer(bytes);
+    const rows = new Uint8Array(this.#rows);
+    let end = 0;
+    for (const [at, { rank, tieBreaker: place, main, sub, row }] of matches.entries()) {
+      if (row.length > 0) rows.set(row, end);
+      end += row.length;
+      this.#numbers.set([rank, place, main, sub, end], fields * at);
+    }
+    this.next = this.#find();
+  }
+
+  /** @returns false if nothing is left. */
+  advance(): boolean {
+    this.#at++;
+    if (fields * this.#at >= this.#numbers.length) return false;
+    this.next = this.#find();
+    return true;
+  }
+
+  #find(): Match {
+    const from = fields * this.#at;
+    const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
+    const at = { modified: this.#number(from + 2), sub: this.#number(from + 3) };
+    const row = new Uint8Array(this.#rows, rowFrom, this.#number(from + 4) - rowFrom);
+    return new Match(this.#number(from), this.#number(from + 1), at, row);
+  }
+
+  #number(at: number): number {
+    return this.#numbers[at] ?? 0;
+  }
+}

@@ -1,0 +1,239 @@
+// Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
+import { unreachable } from "../../../base/assert.ts";
+import type { LeaseId } from "../../../base/brand.ts";
+import { copyBytes } from "../../../base/bytes.ts";
+import { rowLease, rowValue } from "../../../protocol/proto/row.ts";
+import { type ColdReads, type Engine, Table } from "../../../storage/engine.ts";
+import type { ResponseBytes } from "../queries/responseBytes.ts";
+import { revisionKeyBytes, writeKeyOf } from "../revision.ts";
+import { LargeRows } from "./largeRows.ts";
+import { ReadAhead } from "./readAhead.ts";
+import type { RecentRows } from "./recentRows.ts";
+import { rowOfStored } from "./row.ts";
+import type { ValueSource } from "./rowCopy.ts";
+import { type ListRow, RowCursor } from "./rowCursor.ts";
+
+/** One slot per hash of a revision. */
+const cachedRows = 4096;
+const cachedRowBytesMax = 4096;
+const largeRowBytesMin = 65_536;
+
+const slabBytes = 65_536;
+
+/** What a step has asked for. */
+export interface Wanted {
+  /** Keys of single rows, one after the other. */
+  readonly keys: Uint8Array;
+  /** Sequential readers that wait for their next run. */
+  readonly runs: readonly ReadAhead[];
+}
+
+interface RowCache {
+  readonly rows: (Uint8Array | undefined)[];
+  readonly mainRevisions: Float64Array;
+  readonly subRevisions: Float64Array;
+  bytes: number;
+}
+
+const newCache = (): RowCache => ({
+  rows: new Array<Uint8Array | undefined>(cachedRows).fill(undefined),
+  mainRevisions: new Float64Array(cachedRows),
+  subRevisions: new Float64Array(cachedRows),
+  bytes: 0,
+});
+
+export class Rows {
+  readonly recent: RecentRows;
+  readonly largeRows: LargeRows;
+  /** The read that runs in one step. It is told when it waits for the disk. */
+  attempt: ResponseBytes | undefined;
+  readonly #engine: Engine;
+  readonly #cold: ColdReads | undefined;
+  /** Main and sub revisions of the rows that the current read has asked for. */
+  #wanted: number[] = [];
+  #wantedRuns: ReadAhead[] = [];
+  readonly #key = Buffer.alloc(revisionKeyBytes);
+  #cacheBytesMax: number;
+  /** Created by the first read of an older row, since many stores have none. */
+  #cache: RowCache | undefined;
+  /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
+  #slab = new Uint8Array(0);
+  #slabMemory = this.#slab.buffer;
+  #slabEnd = 0;
+
+  /** @param cacheBytesMax limits the cache of small rows and, separately, that of large rows. */
+  constructor(engine: Engine, recent: RecentRows, cacheBytesMax: number) {
+    this.#cacheBytesMax = cacheBytesMax;
+    this.largeRows = new LargeRows(cacheBytesMax);
+    this.#engine = engine;
+    this.#cold = engine.cold;
+    this.recent = recent;
+  }
+
+  /** Follows the memory budget. The caches shrink as their rows are replaced. */
+  resize(recentBytesMax: number, cacheBytesMax: number): void {
+    this.recent.budgetBytes = recentBytesMax;
+    this.#cacheBytesMax = this.largeRows.ownBytes = cacheBytesMax;
+  }
+
+  /** Number of rows in the engine. */
+  get storedCount(): number {
+    return this.#engine.rowCount(Table.key);
+  }
+
+  /** Whether reads have recently waited for the disk. Readers leave this to a `RowCursor`. */
+  get isCold(): boolean {
+    return this.#cold?.isCold === true;
+  }
+
+  /** See `ColdReads.waitCount`. A step ends when it changes. */
+  get waitCount(): number {
+    return this.#cold?.waitCount ?? 0;
+  }
+
+  /** For the metrics. */
+  get coldNumbers(): Readonly<Record<"cold" | "waits" | "preloadedBytes", number>> {
+    const preloadedBytes = this.#cold?.preloadedBytes ?? 0;
+    return { cold: Number(this.isCold), waits: this.waitCount, preloadedBytes };
+  }
+
+  /** Whether reading the row now may wait for the disk. */
+  mayWait(main: number, sub: number): boolean {
+    return this.isCold && main < this.recent.first && this.#cached(main, sub) === undefined;
+  }
+
+  /** Asks the member to fetch a row before the read's next step. @returns false if that is not needed. */
+  want(main: number, sub: number): boolean {
+    return this.mayWait(main, sub) && this.#wanted.push(main, sub) > 0;
+  }
+
+  /** For one reader that takes several steps. */
+  cursor(listNext?: (list: ListRow) => void): RowCursor {
+    return new RowCursor(this, listNext);
+  }
+
+  /** For one reader of consecutive rows. */
+  readAhead(): ReadAhead {
+    return new ReadAhead(this.#cold, (ahead) => this.#wantedRuns.push(ahead));
+  }
+
+  /** `ReadAhead.want` for a position in the history. */
+  wantFrom(ahead: ReadAhead, main: number, sub: number): boolean {
+    if (main >= this.recent.first) return false;
+    writeKeyOf(this.#key, 0, main, sub);
+    return ahead.want(this.#key);
+  }
+
+  /** @returns what was asked for since the last call, if anything. */
+  takeWanted(): Wanted | undefined {
+    const wanted = this.#wanted;
+    const runs = this.#wantedRuns;
+    if (wanted.length === 0 && runs.length === 0) return undefined;
+    this.#wanted = [];
+    this.#wantedRuns = [];
+    const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
+    for (let i = 0; i < wanted.length; i += 2)
+      writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
+    return { keys: new Uint8Array(keys.buffer, keys.byteOffset, keys.length), runs };
+  }
+
+  /** @param keys parts of results of `takeWanted`. */
+  fetch(keys: Uint8Array, done: () => void): void {
+    (this.#cold ?? unreachable("only a cold store asks for rows")).fetch(
+      keys,
+      revisionKeyBytes,
+      done,
+    );
+  }
+
+  /** The row of a revision in the index. The bytes may be shared and must not be changed. */
+  read(main: number, sub: number): Uint8Array {
+    return this.recent.get(main, sub) ?? this.#readWritten(main, sub);
+  }
+
+  /** The same for a read of very many rows, which would only flush the cache. */
+  readInBulk(main: number, sub: number): Uint8Array {
+    const recent = this.recent.get(main, sub);
+    if (recent !== undefined) return recent;
+    writeKeyOf(this.#key, 0, main, sub);
+    const stored = this.#engine.peekKeyRow?.(this.#key);
+    if (stored === undefined) return this.#readWritten(main, sub);
+    if (this.#slabEnd + stored.length > this.#slab.length) {
+      this.#slab = new Uint8Array(Math.max(slabBytes, stored.length));
+      this.#slabMemory = this.#slab.buffer;
+      this.#slabEnd = 0;
+    }
+    const from = this.#slabEnd;
+    this.#slab.set(stored, from);
+    this.#slabEnd += stored.length;
+    // Without the flag, as `rowOfStored`.
+    return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
+  }
+
+  /** The length of a row's value. The row is neither copied nor cached, if that can be avoided. */
+  valueBytes(main: number, sub: number): number {
+    const copy = this.recent.copyAt(main, sub);
+    return copy?.source.valueBytes ?? rowValue(this.#peek(main, sub)).length;
+  }
+
+  /** The same for its lease. */
+  lease(main: number, sub: number): LeaseId {
+    return this.recent.copyAt(main, sub)?.lease ?? rowLease(this.#peek(main, sub));
+  }
+
+  /** Where a copy of the row can read its value later. */
+  sourceOf(main: number, sub: number): ValueSource {
+    const copy = this.recent.copyAt(main, sub);
+    if (copy !== undefined) return copy.source;
+    const valueBytes = this.valueBytes(main, sub);
+    return { main, sub, isCopy: false, valueBytes, readValue: this.#readValue };
+  }
+
+  readonly #readValue = ({ main, sub, isCopy }: ValueSource): Uint8Array =>
+    rowValue(isCopy ? this.#readWritten(main, sub) : this.read(main, sub));
+
+  /** The result is valid until the next read. */
+  #peek(main: number, sub: number): Uint8Array {
+    const recent = this.recent.get(main, sub);
+    if (recent !== undefined) return recent;
+    writeKeyOf(this.#key, 0, main, sub);
+    return rowOfStored(this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub));
+  }
+
+  #get(main: number, sub: number): Uint8Array {
+    writeKeyOf(this.#key, 0, main, sub);
+    const waitCount = this.#cold?.waitCount;
+    // After a page fault in `get`, the kernel would read hundreds of kilobytes around the row.
+    const peeked = this.isCold ? this.#engine.peekKeyRow?.(this.#key, true) : undefined;
+    const stored = peeked ? copyBytes(peeked) : this.#engine.get(Table.key, this.#key);
+    if (this.#cold?.waitCount !== waitCount) this.attempt?.onWait();
+    return stored ?? unreachable(`the store lacks revision ${main}.${sub} that the index knows`);
+  }
+
+  #cached(main: number, sub: number): Uint8Array | undefined {
+    this.#cache ??= newCache();
+    const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
+    const slot = slotOf(main, sub);
+    const isHit = mains[slot] === main && subs[slot] === sub;
+    return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
+  }
+
+  #readWritten(main: number, sub: number): Uint8Array {
+    const cached = this.#cached(main, sub);
+    if (cached !== undefined) return cached;
+    const row = rowOfStored(this.#get(main, sub));
+    if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
+      const slot = slotOf(main, sub);
+      // A full cache empties the slot, which makes space for later rows.
+      this.#cache.bytes -= this.#cache.rows[slot]?.length ?? 0;
+      const fits = this.#cache.bytes + row.length <= this.#cacheBytesMax;
+      if (fits) this.#cache.bytes += row.length;
+      this.#cache.rows[slot] = fits ? row : undefined;
+      this.#cache.mainRevisions[slot] = main;
+      this.#cache.subRevisions[slot] = sub;
+    } else if (row.length >= largeRowBytesMin) this.largeRows.add(main, sub, row);
+    return row;
+  }
+}
+
+const slotOf = (main: number, sub: number): number => (main + 31 * sub) & (cachedRows - 1);

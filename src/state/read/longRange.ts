@@ -1,0 +1,152 @@
+// A range with many keys or bytes, read and encoded in steps, so that other requests need not wait
+// for all of it. The response shows the state at one revision, as if it had been read at once.
+
+import type { Revision } from "../../base/brand.ts";
+import { errSortTooLarge } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
+import type { RangeRequest } from "../../protocol/proto/kv.ts";
+import { encodeRows } from "../../protocol/proto/rangeParts.ts";
+import { sendBytesMax } from "../../protocol/proto/writer.ts";
+import type { LongRangeOutcome, RangeOutcome } from "../apply/outcome.ts";
+import { isByKey, keyRange, Order, Target } from "../mvcc/queries/rangeQuery.ts";
+import { ResponseBytes } from "../mvcc/queries/responseBytes.ts";
+import type { RowSource } from "../mvcc/queries/rowSource.ts";
+import type { Store } from "../mvcc/store.ts";
+import { range } from "./range.ts";
+import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { type ReadProgress, ReadTask } from "./readTask.ts";
+import { MeasuredRows, StreamedRows } from "./streamedRows.ts";
+
+export interface LongReadLimits {
+  /** Most bytes of encoded rows; a longer response is rejected. */
+  readonly bytesMax: number;
+  readonly bounds: ReadBounds;
+}
+
+export type LongRange = ReadTask<LongRangeOutcome>;
+
+/** @throws {EtcdError} for a compacted or future revision, or a response that is too large. */
+function* longRange(
+  store: Store,
+  request: RangeRequest,
+  { bytesMax, bounds }: LongReadLimits,
+  progress: ReadProgress,
+): Task<LongRangeOutcome> {
+  const error = store.read.rejectionAt(request.revision);
+  if (error !== undefined) throw error;
+  const { revision } = store;
+  const release = store.hold(request.revision > 0 ? request.revision : revision);
+  try {
+    return yield* readRange(store, request, {
+      revision,
+      bounds,
+      size: new ResponseBytes(bytesMax),
+      progress,
+    });
+  } finally {
+    release();
+  }
+}
+
+interface RangeContext {
+  readonly revision: Revision;
+  readonly bounds: ReadBounds;
+  /** Of the whole response. */
+  readonly size: ResponseBytes;
+  readonly progress: ReadProgress;
+}
+
+/** Reads and encodes one range of a response at `revision`. The caller holds the history. */
+export function* readRange(
+  store: Store,
+  request: RangeRequest,
+  { revision, bounds, size, progress }: RangeContext,
+): Task<LongRangeOutcome> {
+  const { step, keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
+  const readRevision = request.revision > 0 ? request.revision : revision;
+  const steps = store.read.steps(request, readRevision);
+  const parts: Uint8Array[] = [];
+  const measured = new MeasuredRows();
+  for (let rowCount = 0; ; yield) {
+    const rows: Uint8Array[] = [];
+    const hasMore = steps.step(step, rows);
+    if (rows.length > 0) {
+      const part = encodeRows(rows);
+      size.add(part);
+      measured.add(rows, part);
+      if (size.bytes <= keptBytesMax) parts.push(part);
+      else parts.length = 0;
+      rowCount += rows.length;
+    }
+    size.expect(steps.waitingBytes);
+    measured.sortBytes = Math.max(measured.sortBytes, steps.sortBytes);
+    if (measured.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
+    if (size.bytes > keptBytesMax) progress.streamedBytes = measured.memoryBytes;
+    if (hasMore) continue;
+    const { more, count } = steps;
+    const isDropped = rowCount > 0 && parts.length === 0;
+    const source: RowSource = {
+      isLost: () => store.isReplaced,
+      hold: (response) => store.hold(readRevision, response),
+      open: () => store.read.steps(request, readRevision),
+    };
+    const later = isDropped && { later: new StreamedRows(source, measured) };
+    return { kind: "longRange", revision, rowCount, parts, more, count, ...later };
+  }
+}
+
+/**
+ * Reads a range at once, or prepares it for reading in steps.
+ * @throws {EtcdError} as `range`.
+ */
+export function beginRange(
+  store: Store,
+  request: RangeRequest,
+  { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
+): RangeOutcome | LongRange {
+  const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), bounds };
+  if (request.rangeEnd.length === 0)
+    return range(store, request, new ResponseBytes(parts.bytesMax));
+  const keys = keysToScan(store, request);
+  // Only the steps can ask for rows that are selected by sorting.
+  const isLong =
+    keys >= bounds.singleStepKeysMax || (isSorted(request) && store.read.mayWait(request));
+  if (isLong) return startLongRange(store, request, parts, keys);
+  const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
+  try {
+    return range(store, request, responseBytes);
+  } catch (error) {
+    if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
+    return startLongRange(store, request, parts, keys);
+  }
+}
+
+const isSorted = ({ countOnly, sortTarget, sortOrder }: RangeRequest): boolean =>
+  !countOnly && (sortTarget !== Target.key || sortOrder === Order.descend);
+
+function startLongRange(
+  store: Store,
+  request: RangeRequest,
+  parts: LongReadLimits,
+  keys: number,
+): LongRange {
+  const rejection = store.read.rejectionAt(request.revision);
+  if (rejection !== undefined) throw rejection;
+  store.read.noteRange();
+  return new ReadTask(
+    (current, progress) => longRange(current, request, parts, progress),
+    (access) => access.read(request),
+    keys,
+  );
+}
+
+/** Number of keys to visit, including deleted ones. Infinity if values must be read for sorting. */
+export function keysToScan(store: Store, request: RangeRequest): number {
+  const { key, rangeEnd, revision, limit, countOnly, sortTarget } = request;
+  if (rangeEnd.length === 0) return 1;
+  const isOfNow = revision <= 0 || revision >= store.revision;
+  if (countOnly && isOfNow) return 0;
+  if (sortTarget === Target.value && !countOnly) return Number.POSITIVE_INFINITY;
+  const { dead, all } = store.read.countDead(keyRange(key, rangeEnd));
+  return limit > 0 && isOfNow && isByKey(request) ? Math.min(all, limit + dead) : all;
+}

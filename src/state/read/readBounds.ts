@@ -1,0 +1,35 @@
+// How much of a read is done at once. The rest of a longer one is done in later turns, so that
+// other requests need not wait for all of it.
+
+import { partBytesMin } from "../../protocol/proto/rangeParts.ts";
+import { ReadBytes, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
+import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
+
+export interface ReadBounds {
+  /**
+   * Reads that visit fewer keys than this, including deleted ones, are done at once, unless they
+   * return many bytes.
+   */
+  readonly singleStepKeysMax: number;
+  /** A read that exceeds this starts again in steps. */
+  readonly singleStepBytesMax: number;
+  readonly step: StepBounds;
+  /** The rows of a longer response are measured and dropped; see streamedRows.ts. Default: no limit. */
+  readonly keptBytesMax?: number;
+  /** The memory for sorting the results of one response. Default: no limit. */
+  readonly sortBytesMax?: number;
+}
+
+/** A step takes about a millisecond; a put beside it waits for one in each of its turns. */
+export const defaultReadBounds: ReadBounds = {
+  singleStepKeysMax: 2_048,
+  singleStepBytesMax: 2 * partBytesMin,
+  step: { keys: 1_024, rows: 256, bytes: partBytesMin },
+};
+
+/** Measures a read that is tried at once, for a response of at most `bytesMax`. */
+export const bytesOfAttempt = (
+  bytesMax: number,
+  { singleStepBytesMax }: ReadBounds,
+): ResponseBytes =>
+  bytesMax <= singleStepBytesMax ? new ResponseBytes(bytesMax) : new ReadBytes(singleStepBytesMax);

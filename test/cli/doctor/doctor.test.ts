@@ -1,0 +1,343 @@
+// The command doctor against Quorlet and etcd, and its diagnosis of given states.
+import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
+import { test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
+import { quorlet } from "../../../bench/harness/programs.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { diagnose } from "../../../src/cli/doctor/diagnosis.ts";
+import type { MemberState, Status } from "../../../src/cli/doctor/memberState.ts";
+import { reportLines } from "../../../src/cli/doctor/report.ts";
+import { Cluster } from "../../../src/quorlet.ts";
+import {
+  instanceHeader,
+  instancesMax,
+  PeerInstances,
+} from "../../../src/server/transport/instances.ts";
+import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { retryTransient } from "../../support/turns.ts";
+import { ownCtl } from "../testEnvironment.ts";
+
+async function loseMembers(cluster: ProcessCluster, version: string): Promise<void> {
+  const args = ["doctor", "--command-timeout=1s", `--endpoints=${cluster.endpoint}`];
+  const shows = (text: RegExp): Promise<void> =>
+    retryTransient(async () => {
+      const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+      assert.match(stdout, text);
+      assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
+    }, `${text}`);
+  await shows(new RegExp(`leader +${version}\\S+ +[\\d.]+ms .*m1 +- +direct.*survive 1 more`, "s"));
+  const json = await ownCtl({
+    tool: "quorlet",
+    args: [...args, "--command-timeout=60s", "-w", "json"],
+  });
+  assert.equal(JSON.parse(json.stdout).members.length, 3);
+  await cluster.kill9(2);
+  await shows(/ down\n.*survive 0 more.*m3 is unreachable.*Start the member/s);
+  await cluster.kill9(1);
+  await shows(/There is no quorum/);
+}
+
+test("doctor reports the loss of Quorlet members", async () => {
+  await using cluster = await ProcessCluster.start();
+  await loseMembers(cluster, "0");
+});
+
+const program = findEtcd();
+test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason }, async () => {
+  assert.ok(program);
+  await using cluster = await ProcessCluster.start({ program });
+  await loseMembers(cluster, "3");
+});
+
+test("a member of a new cluster without a quorum is not shown as an arbiter", async (t) => {
+  const urls = (await freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
+  const [clientUrls, peerUrls] = [urls.slice(0, 2), urls.slice(2)];
+  for (const [i, url] of clientUrls.entries()) {
+    const args = [
+      quorlet.path,
+      `--name=m${i}`,
+      `--data-dir=${tempDir()}`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peerUrls[i]}`,
+      `--initial-advertise-peer-urls=${peerUrls[i]}`,
+      `--initial-cluster=${peerUrls.map((peer, at) => `m${at}=${peer}`)}`,
+    ];
+    const member = new Child({ command: process.execPath, args });
+    t.after(() => member.kill9());
+  }
+  await retryTransient(async () => {
+    const args = ["doctor", `--endpoints=${clientUrls}`];
+    const { stdout } = await ownCtl({ tool: "quorlet", args });
+    assert.match(stdout, /^m0 +follower .*\nm1 +follower /m);
+  }, "both members");
+});
+
+/** Writes until doctor reports the problem, because a member notices a disk fault at its next write. */
+async function reportsDiskFault(cluster: Cluster, expected: RegExp): Promise<void> {
+  const client = cluster.client();
+  const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
+  await cluster.faults.applied();
+  await retryTransient(async () => {
+    await client.put("a", "1", { timeoutMs: 1_000 }).catch(() => {});
+    const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+    assert.match(stdout, expected);
+    assert.equal(code, 1);
+  }, `${expected}`);
+}
+
+test("doctor counts a voter with a hung disk as failed", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  cluster.faults.hangDisk("m3");
+  await reportsDiskFault(cluster, /survive 0 more.*m3 has a disk that does not complete writes/s);
+});
+
+test("doctor counts a voter with a full disk as failed, and alarm list works there", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  cluster.faults.fillDisk("m3");
+  await reportsDiskFault(cluster, /survive 0 more.*m3 has a full disk/s);
+  const at = [`--endpoints=${cluster.endpoints[2]}`, "--command-timeout=60s"];
+  assert.match((await ownCtl({ args: ["put", "a", "2", ...at] })).stderr, /space exceeded/);
+  const alarms = await ownCtl({ args: ["alarm", "list", ...at] });
+  assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
+});
+
+for (const fault of ["fillDisk", "hangDisk"] as const) {
+  test(`doctor counts an arbiter as failed after ${fault}, although only the leader reaches it`, async () => {
+    await using cluster = await Cluster.start({ members: 3, arbiter: true });
+    await cluster.client().put("a", "0");
+    cluster.faults[fault]("m3");
+    await reportsDiskFault(cluster, /survive 0 more.*m3 is connected to the leader, but does not/s);
+    cluster.faults.heal();
+    const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
+    await retryTransient(async () => {
+      assert.match((await ownCtl({ tool: "quorlet", args })).stdout, /survive 1 more/);
+    }, "the arbiter's recovery");
+  });
+}
+
+/** Healthy members, of which the first has this status. */
+function membersWith(first: Partial<Status>, count = 3): MemberState[] {
+  const ids = Array.from({ length: count }, (_, at) => `${at + 1}`);
+  const links = Object.fromEntries(
+    ids.map((id) => [id, { state: "direct", roundTripMs: 120 } as const]),
+  );
+  const healthy: Status = {
+    leader: "2",
+    version: "1.0.0",
+    commitIndex: 9_000,
+    appliedIndex: 9_000,
+    errors: [],
+    links,
+    clockOffsetMs: [60_000, 60_010],
+  };
+  return ids.map((id) => ({
+    id,
+    name: `m${id}`,
+    isLearner: false,
+    status: { ...healthy, ...(id === "1" && first) },
+  }));
+}
+
+test("long operations are listed with their progress, and are not problems", () => {
+  const operations = [
+    { kind: "defragment", ratio: 0.456, remainingSec: 39.2 },
+    { kind: "snapshot_send", peer: "3", ratio: 0.1, remainingSec: 600 },
+    { kind: "compaction", ratio: 0 },
+  ];
+  const text = reportLines(diagnose(membersWith({ operations }), (words) => words)).join("\n");
+  assert.match(text, /^m1 is defragmenting: 45 %, about 40 s left\.$/m);
+  assert.match(text, /^m3 is receiving a snapshot: 10 %, about 10 min left\.$/m);
+  assert.match(text, /^m1 is compacting: 0 %\.$/m);
+  assert.match(text, /No problems found/);
+});
+
+test("each fault is reported as one problem", () => {
+  const rows: readonly (readonly [Partial<Status>, RegExp])[] = [
+    [{}, /^$/],
+    [{ clockOffsetMs: [58_000, 60_000] }, /^$/],
+    [{ clockOffsetMs: [0, 10] }, /^m1 has a clock skew of at least 59990 ms/],
+    [{ syncMs: 300, syncTotalMs: 900, fastSyncs: 0 }, /300 ms for a disk sync/],
+    [{ syncMs: 150, syncTotalMs: 15_000, fastSyncs: 80 }, /150 ms for a disk sync/],
+    [{ writeObstacle: "store backlog full" }, /until its store has caught up/],
+    [{ writeObstacle: "commit stalled" }, /writes that do not commit/],
+    [
+      { disks: [{ directory: "log", sizeBytes: 1e9, availableBytes: 9e7 }] },
+      /nearly full.*its log/,
+    ],
+    [{ disks: [{ directory: "log", sizeBytes: 1e9, availableBytes: 2e8 }] }, /^$/],
+    [{ disks: [{ directory: "log", sizeBytes: 1e12, availableBytes: 1e10 }] }, /^$/],
+    [{ acceptingPeers: { 3: false } }, /^m3 is connected to the leader, but does not accept/],
+    [{ appliedIndex: 1 }, /8999 entries behind/],
+    [{ quotaPercent: 91 }, /91% of its quota/],
+    [{ version: "0.9.0" }, /different versions/],
+    [{ peerCertificateDays: -1 }, /has expired/],
+    [{ errors: ["memberID:1 alarm:NOSPACE "] }, /^m1 has raised the alarm NOSPACE.*alarm disarm/],
+    [{ links: { 3: { state: "relayed" } } }, /between m1 and m3 is relayed/],
+  ];
+  for (const [status, expected] of rows) {
+    const { problems } = diagnose(membersWith(status));
+    assert.match(problems.flatMap(Object.values).join(" "), expected);
+    assert.ok(problems.length <= 1, `${expected}`);
+  }
+});
+
+test("a full store is reported for each member, with the compaction command only once", () => {
+  const full = { quotaPercent: 100, compactableRevision: 9, errors: ["memberID:1 alarm:NOSPACE "] };
+  const members = membersWith({}).map((member) => ({
+    ...member,
+    status: { ...(member.status as Status), ...full },
+  }));
+  assert.deepEqual(
+    diagnose(members).problems.map(({ remedy }) => remedy.includes("quorlet compaction 9")),
+    [true, false, false, false],
+  );
+});
+
+test("a setting that differs is reported with the value of each member that has it", () => {
+  const members = membersWith({}, 4).map((member, at) => {
+    const settings = at === 3 ? {} : { "max-txn-ops": at === 0 ? "5" : "128", "max-learners": "1" };
+    return { ...member, status: { ...(member.status as Status), settings } };
+  });
+  assert.deepEqual(
+    diagnose(members).problems.map(({ problem }) => problem),
+    ["--max-txn-ops differs between the members: 5 on m1; 128 on m2, m3."],
+  );
+});
+
+test("the remedy for a flag that differs names the setting that replaces it", () => {
+  const members = membersWith({}).map((member, at) => {
+    const settings = { "quota-backend-bytes": `${at}` };
+    return { ...member, status: { ...(member.status as Status), settings } };
+  });
+  assert.match(diagnose(members).problems[0]?.remedy ?? "", /remove the flag.* storage-quota/);
+});
+
+test("the history ID is shown", () => {
+  const text = reportLines(diagnose(membersWith({ historyId: "a1" }))).join("\n");
+  assert.match(text, /History ID: a1\n.*No problems/s);
+});
+
+test("two clusters are both shown, even with equal cluster and member IDs", async () => {
+  await using a = await Cluster.start({ members: 1 });
+  await using b = await Cluster.start({ members: 1 });
+  await Promise.all([a, b].map((cluster) => cluster.client().put("k", "v")));
+  const args = ["doctor", "--command-timeout=60s", `--endpoints=${a.endpoints},${b.endpoints}`];
+  const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+  assert.match(stdout, /^(At .*?\nm1 +leader.*?){2}Problem: The endpoints lead to 2 different/s);
+  assert.doesNotMatch(stdout, /remove|replace|copies|^.{81}/im);
+  assert.equal(code, 1);
+  const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  const { clusters } = JSON.parse(json.stdout);
+  assert.deepEqual(
+    [clusters[0].urls, clusters[1].urls],
+    [[`http://${a.endpoints}`], [`http://${b.endpoints}`]],
+  );
+});
+
+test("a second instance of a member is reported, but not its instance before a restart", () => {
+  const problemsAt = (earliestMs: number): string => {
+    const [, ...others] = membersWith({}).map((member) => ({
+      ...member,
+      status: { ...(member.status as Status), peerInstances: [{ peer: "1", id: "b", earliestMs }] },
+    }));
+    const first = membersWith({ instance: { id: "a", latestMs: 1_000 } }).slice(0, 1);
+    return diagnose([...first, ...others])
+      .problems.map(({ problem }) => problem)
+      .join();
+  };
+  assert.equal(problemsAt(900), "");
+  assert.match(
+    problemsAt(1_100),
+    /^Two copies of m1 are running: .* connects to m2 with its ID\.$/,
+  );
+});
+
+test("doctor reports two copies of a member at two endpoints", async () => {
+  const [dataDir, copyDir] = [tempDir(), tempDir()];
+  await (await Cluster.start({ members: 1, dataDir })).close();
+  cpSync(dataDir, copyDir, { recursive: true });
+  await using original = await Cluster.start({ members: 1, dataDir });
+  await using copy = await Cluster.start({ members: 1, dataDir: copyDir });
+  const args = ["doctor", `--endpoints=${original.endpoints},${copy.endpoints}`];
+  assert.match((await ownCtl({ tool: "quorlet", args })).stdout, /Two copies of m1 are running/);
+  const { stdout } = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  assert.equal(JSON.parse(stdout).members[0].status.settings["max-txn-ops"], "128");
+});
+
+test("a member remembers a limited number of peer instances", () => {
+  const instances = new PeerInstances();
+  for (let i = 0; i <= instancesMax; i++)
+    instances.onHandshake("1", { [instanceHeader]: `${i}`.padStart(16, "0") });
+  assert.equal(instances.recent.length, instancesMax);
+});
+
+test("a voter under log repair is reported and does not count towards fault tolerance", () => {
+  const errors = ["the log was damaged and is being repaired; the member cannot vote"];
+  const { problems, failuresTolerated } = diagnose(membersWith({ errors }));
+  assert.match(problems.flatMap(Object.values).join(" "), /m1 .*repaired.*Keep the other voters/);
+  assert.equal(failuresTolerated, 0);
+});
+
+test("a recovery is unfinished until the cluster has three voters", () => {
+  for (const [recoveryMethod, isOfInit, count, expected] of [
+    ["restore", true, 1, /only one voter.*run join/],
+    ["restore", true, 2, /only 2 voters/],
+    ["restore", true, 3, /^$/],
+    ["restore", false, 1, /^$/],
+    ["force-new-cluster", false, 1, /only one voter.*member add/],
+    [undefined, true, 1, /^$/],
+  ] as const) {
+    const { problems } = diagnose(membersWith({ recoveryMethod }, count), undefined, { isOfInit });
+    assert.match(problems.flatMap(Object.values).join(" "), expected);
+  }
+});
+
+test("a drill needs no further voters", () => {
+  const members = membersWith({ recoveryMethod: "restore", isDrill: true }, 1);
+  assert.deepEqual(diagnose(members, undefined, { isOfInit: true }).problems, []);
+});
+
+test("fault tolerance accounts for relays, learners and members that only peers reach", () => {
+  const links = { 3: { state: "relayed" } } as const;
+  const clusters = [
+    membersWith({}, 5),
+    membersWith({ links }),
+    membersWith({}).map((member, at) => ({ ...member, isLearner: at === 0 })),
+    membersWith({}).with(0, { id: "1", name: "m1", isLearner: false, error: "timeout" }),
+  ];
+  assert.deepEqual(
+    clusters.map((members) => diagnose(members).failuresTolerated),
+    [2, 0, 0, 1],
+  );
+});
+
+test("a member that could not be checked is no problem, and does not count towards fault tolerance", () => {
+  const unchecked = { id: "a", name: "arbiter", isLearner: false, isUnchecked: true } as const;
+  const status = {
+    leader: "1",
+    version: "3.5.0",
+    commitIndex: 1,
+    appliedIndex: 1,
+    errors: [],
+    links: {},
+  };
+  const voter = (id: string): MemberState => ({ id, name: `m${id}`, isLearner: false, status });
+  const { problems, failuresTolerated } = diagnose([voter("1"), voter("2"), unchecked]);
+  assert.deepEqual([problems, failuresTolerated], [[], 0]);
+});
+
+test("the report fits 80 columns and escapes control characters", () => {
+  const members = membersWith({ quotaPercent: 100, syncMs: 1_234, peerCertificateDays: 3_650 }, 9);
+  const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));
+  for (const line of reportLines(diagnose(named)).join("\n").split("\n"))
+    assert.match(line, /^\P{Cc}{0,80}$/u);
+});
+
+test("a few delayed syncs of a new member are not reported as a slow disk", () => {
+  const members = membersWith({ syncMs: 183, syncTotalMs: 1_464, fastSyncs: 4 });
+  assert.deepEqual(diagnose(members).problems, []);
+});

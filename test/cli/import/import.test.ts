@@ -1,0 +1,160 @@
+// Large, incomplete and invalid import files, and keys with a lease.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { after, test } from "node:test";
+import { stringify } from "yaml";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { utf8Text } from "../../../src/base/bytes.ts";
+import { readKeyFile } from "../../../src/cli/import/keyFile.ts";
+import { Cluster } from "../../../src/quorlet.ts";
+import { serverEntry } from "../../support/paths.ts";
+import { ownCtl } from "../testEnvironment.ts";
+
+const cluster = await Cluster.start({ members: 1 });
+after(() => cluster.close());
+const client = cluster.client();
+const where = [`--endpoints=${cluster.endpoints}`, "--command-timeout=60s"];
+const quorlet = (line: string, input = "") =>
+  ownCtl({ tool: "quorlet", args: [...line.split(" "), ...where], input });
+
+async function read(text: string): Promise<readonly string[][]> {
+  const { pairs } = await readKeyFile(Readable.from([Buffer.from(text)]));
+  return Array.from(pairs, ({ key, value }) => [utf8Text(key), utf8Text(value)]);
+}
+
+const values = [
+  "",
+  "007",
+  "a: b, c",
+  "two\nlines\n",
+  "é ".repeat(100),
+  '"\\',
+  "#",
+  "x".repeat(2_000),
+];
+const entries = Array.from({ length: 500 }, (_, i): [string, string] => [
+  `k/${i}`,
+  values[i % values.length] ?? "",
+]);
+const map = Object.fromEntries(entries);
+
+test("a map of many batches yields every entry once, in each notation", async () => {
+  const yaml = stringify(map);
+  for (const text of [
+    JSON.stringify(map),
+    JSON.stringify(map, null, 2).replace(/\n}$/, ",\n}"),
+    stringify(map, {
+      collectionStyle: "flow",
+      defaultStringType: "QUOTE_DOUBLE",
+      doubleQuotedAsJSON: true,
+    }),
+    yaml,
+    `%YAML 1.2\n---\n${yaml.replace(/^k/gm, "# note\n\nk")}...\n`,
+    yaml.replace(/^(?=.)/gm, "  "),
+    entries.map(([key, value]) => `? ${key}\n: ${JSON.stringify(value)}\n`).join(""),
+  ])
+    assert.deepEqual(await read(text), entries, text.slice(0, 40));
+  assert.deepEqual((await read(`a: &x 1\n${yaml}b: *x`)).at(-1), ["b", "1"]);
+});
+
+test("an error in a later batch is reported with its line", async () => {
+  const json = JSON.stringify(map, null, 2);
+  await assert.rejects(read(json.replace('"k/400": ""', '"k/400": []')), /line 402: key "k\/400"/);
+  await assert.rejects(read(json.replace('"k/400": "",', '"k/400": ""')), /line 40[23]: /);
+  await assert.rejects(read(`\`\`\`json\n${json}`), /Markdown code fence/);
+  await assert.rejects(read(json.slice(0, -1)), /line 50\d: /);
+  await assert.rejects(read(json.replace("k/400", "k/1")), /"k\/1" must appear only once/);
+});
+
+test("nesting, entry size and alias expansion are limited", async () => {
+  await assert.rejects(read(`a: ${"[".repeat(100_000)}`), /line 1: expected a single value/);
+  await assert.rejects(read("[".repeat(100_000)), /must contain a JSON or YAML map/);
+  await assert.rejects(read(`a: "${"x".repeat(32 << 20)}"`), /at most 32 MiB/);
+  const aliases = Array.from({ length: 257 }, (_, i) => `k${i}: *a\n`).join("");
+  await assert.rejects(read(`a: &a ${"x".repeat(1 << 20)}\n${aliases}`), /line 258: .*256 MiB/);
+});
+
+test("a JSON map of 6 MB is read with a heap of 64 MB", () => {
+  const file = join(tempDir(), "map.json");
+  const large = Array.from({ length: 6_000 }, (_, i) => [i, "x".repeat(1_000)]);
+  writeFileSync(file, JSON.stringify(Object.fromEntries(large)));
+  const args = [serverEntry, "import", file, "--dry-run", "--overwrite", ...where];
+  assert.match(
+    `${execFileSync(process.execPath, ["--max-old-space-size=64", ...args])}`,
+    /^6000 /m,
+  );
+});
+
+test("a file that contains an error response is rejected, and a map with similar keys is accepted", async () => {
+  for (const text of [
+    '{"error":"etcdserver: user name is empty","code":3,"message":"etcdserver: user name is empty"}',
+    '{"code":16, "message":"etcdserver: invalid auth token", "details":[]}',
+    '{"code":5,"message":"Not Found"}',
+    '{"error":{"grpc_code":14,"message":"unavailable"}}',
+    '{"errorCode":100,"message":"Key not found","cause":"/a","index":4}',
+    '{"level":"warn","ts":"2025-01-01T00:00:00Z","msg":"retrying of unary invoker failed"}',
+    '{"level":"warn","ts":"2025-01-01T00:00:00Z"}\nError: context deadline exceeded\n',
+    "Error: context deadline exceeded\n",
+    "curl: (52) Empty reply from server\n",
+    "<html><title>Error: 502</title></html>",
+  ])
+    await assert.rejects(read(text), /contains an error response/, text);
+  for (const text of ['{"code":"a","message":"b"}', '{"error":"a","b":1}', "error: a\nb: 1"])
+    assert.equal((await read(text)).length, 2, text);
+});
+
+test("an incomplete dump is imported only with --force", async () => {
+  for (const key of "abc") await client.put(`dump/${key}`, key);
+  const dump = async (flag: string) => (await quorlet(`get --prefix dump/ -w json ${flag}`)).stdout;
+  const limited = await dump("--limit=2");
+  await assert.rejects(read(limited), /incomplete: it has only 2 of 3 keys/);
+  await assert.rejects(read('{"header":{"revision":"4"},"count":"3"}'), /only 0 of 3 keys/);
+  const whole = await dump("--limit=0");
+  for (const text of [whole.slice(0, -20), whole + whole])
+    await assert.rejects(read(text), /one complete response/);
+  assert.equal((await quorlet("import - --force", limited)).stdout, "0 written, 2 skipped\n");
+  assert.match((await quorlet("import -", await dump("--keys-only"))).stderr, /values are empty/);
+});
+
+test("keys with a lease cause a warning, and --skip-leased leaves them out", async () => {
+  await client.put("app/setting", "1");
+  await client.put("app/lock", "", { ttl: 600 });
+  const exported = await quorlet("export --prefix app/");
+  assert.match(exported.stderr, /1 key has a lease.*--skip-leased/);
+  const skipped = await quorlet("export --prefix app/ --skip-leased");
+  assert.deepEqual([skipped.stdout, skipped.stderr], ['{"key":"app/setting","value":"1"}\n', ""]);
+  for (const text of [exported.stdout, (await quorlet("get --prefix app/ -w json")).stdout]) {
+    await client.delete({ prefix: "app/" });
+    assert.match((await quorlet("import - --dry-run", text)).stderr, /1 key has a lease/);
+    assert.equal((await quorlet("import - --skip-leased", text)).stdout, "1 written, 0 skipped\n");
+    assert.equal(await client.get("app/lock"), undefined);
+  }
+});
+
+test("--prefix is added to each key, and --dry-run lists the changes", async () => {
+  await client.put("site/a", "old", { ttl: 600 });
+  await client.put("site/b", "2");
+  const file = 'a: "1"\nb: "2"\nc: "\\e[2J"';
+  const list = async (flags: string) =>
+    (await quorlet(`import - --prefix site/ --dry-run${flags}`, file)).stdout.split("\n");
+  assert.deepEqual(await list(""), [
+    'skip "site/a", which exists',
+    'skip "site/b", which exists',
+    'create "site/c" "\\x1b[2J"',
+    "1 written, 2 skipped (dry run: nothing was written)",
+    "",
+  ]);
+  assert.deepEqual((await list(" --overwrite")).slice(0, 2), [
+    'replace "site/a" "old" with "1", and detach it from its lease',
+    'replace "site/b" "2" with the same value',
+  ]);
+  assert.equal(await client.get("site/c"), undefined);
+  assert.equal((await quorlet("import - --prefix site/", file)).stdout, "1 written, 2 skipped\n");
+  assert.equal((await client.get("site/c"))?.text(), "\x1b[2J");
+  assert.match((await quorlet("import - --prefix= --overwrite", file)).stderr, /must not be empty/);
+  const twice = await quorlet("import - --prefix site/ --dry-run", "site/a: 1");
+  assert.match(twice.stderr, /already start with it: 1/);
+});

@@ -1,0 +1,109 @@
+// Commands that the program prints must work as printed.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { commandsOf, treeOf } from "../../../src/cli/catalog/commandTree.ts";
+import { findCommand } from "../../../src/cli/catalog/findCommand.ts";
+import { dataDirHint } from "../../../src/cli/connection/dataDirHint.ts";
+import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
+import { clientFlagsOf, globalFlags } from "../../../src/cli/globals.ts";
+import { flagsOfCommand } from "../../../src/cli/serve/commandFlags.ts";
+import { Cluster } from "../../../src/quorlet.ts";
+import { projectRoot } from "../../support/paths.ts";
+import { ready, SetupHost } from "../../support/setupHost.ts";
+import { ownCtl, runPrinted } from "../testEnvironment.ts";
+
+/** Many messages are in modules that cannot import the tree of commands. */
+test("each command in a message or an example exists and has the flags shown", async () => {
+  const tree = treeOf("quorlet");
+  const source = join(projectRoot, "src");
+  const texts = readdirSync(source, { recursive: true, encoding: "utf8" })
+    .filter((name) => /\.tsx?$/.test(name))
+    .map((name) => readFileSync(join(source, name), "utf8"))
+    .concat(Object.values(tree).map(({ example }) => `quorlet ${example}`));
+  const mention = /\bquorlet ([a-z-]+)( [a-z][a-z-]*)?((?: (?:--[a-z-]+\S*|[A-Z]+|\$\{\S+\}))*)/g;
+  const groups = new Set(Object.keys(tree).map((name) => name.split(" ")[0]));
+  let checked = 0;
+  for (const [text, first = "", second = "", rest = ""] of texts.join("\n").matchAll(mention)) {
+    const name = first + second in tree ? first + second : first;
+    const row = tree[name];
+    const flags = rest.match(/(?<= --)(?!help)[a-z-]+/g) ?? [];
+    // Otherwise, the words are part of a sentence.
+    if (!groups.has(first) || flags.length === 0 || row?.syntax === "delegated") continue;
+    // `quorlet member --name` starts a server, and a template may supply the second word.
+    if (first + second === "member" || (!row && rest.startsWith(" $"))) continue;
+    assert.ok(row, text);
+    const known =
+      row.syntax === "server"
+        ? flagsOfCommand(name)
+        : { ...globalFlags, ...clientFlagsOf("quorlet", (await row.load()).flags) };
+    for (const flag of flags) assert.ok(flag in known, text);
+    checked++;
+  }
+  assert.ok(checked > 30, `${checked}`);
+});
+
+test("the example in each command's help names that command and only its flags", async () => {
+  const table = commandsOf("quorlet");
+  for (const [name, { example, load }] of Object.entries(table)) {
+    const found = findCommand(table, example.split(" "));
+    assert.ok(found.kind !== "none" && found.name === name, example);
+    parseLine(found.args, { ...globalFlags, ...(await load()).flags });
+  }
+});
+
+test("on the host of an init cluster, the advice of doctor and of a failed command works", async (t) => {
+  const host = new SetupHost();
+  t.after(() => host.kill());
+  const [port, peerPort] = await freePorts(2);
+  const flags = `--client-port ${port} --peer-port ${peerPort} --quota-backend-bytes 2000000`;
+  await ready(host.quorlet(`init --advertise 127.0.0.1 ${flags} --quota-alarm manual`.split(" ")));
+  const quorlet = (line: string, input = "") => {
+    const args = [...line.split(" "), "--data-dir", host.dataDir, "--command-timeout=60s"];
+    return ownCtl({ tool: "quorlet", args, input });
+  };
+  const fresh = await quorlet("doctor");
+  assert.match(fresh.stdout, /^Note: +Automatic compaction is off/m);
+  assert.doesNotMatch(fresh.stdout, /no quota|^(?!.*"quorlet ).{81}/m);
+  // A busy machine can have a slow disk.
+  assert.equal(fresh.code, fresh.stdout.includes("disk sync") ? 1 : 0);
+
+  for (let i = 0; (await quorlet("put a", "x".repeat(500_000))).code === 0; i++) assert.ok(i < 20);
+  const { stdout } = await quorlet("doctor");
+  assert.match(stdout, /has raised the alarm NOSPACE/);
+  const printed = new Set(stdout.match(/(?<=")quorlet .*?(?=")/g));
+  assert.match([...printed].join(), /compaction.*defrag.*alarm disarm/);
+  for (const line of printed) await runPrinted(line);
+  assert.doesNotMatch((await quorlet("doctor")).stdout, /NOSPACE|of its quota/);
+
+  const args = ["get", "a", `--endpoints=127.0.0.1:${port}`, "--command-timeout=2s"];
+  const environment = { ETCD_DATA_DIR: host.dataDir };
+  const { stderr } = await ownCtl({ tool: "quorlet", args, environment });
+  assert.ok(stderr.endsWith(`add --data-dir ${host.dataDir}\n`), stderr);
+});
+
+test("--data-dir is suggested only if a member of init may be the cause", () => {
+  const hintFor = (reason: string) => dataDirHint(new Map([["host1:2379", reason]]), {});
+  assert.match(hintFor("unable to verify the first certificate") ?? "", /add --data-dir/);
+  assert.equal(hintFor("connection refused (ECONNREFUSED)"), undefined);
+});
+
+test("snapshot save with all endpoints uses a member that has a quorum", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  const environment = { ETCDCTL_ENDPOINTS: cluster.endpoints.join() };
+  const args = ["snapshot", "save", join(tempDir(), "backup.db")];
+  await cluster.members[0]?.kill();
+  await cluster.client().put("a", "1", { retryForMs: 30_000, repeatable: true });
+  assert.match((await ownCtl({ tool: "quorlet", args, environment })).stdout, /saved/);
+  assert.match((await ownCtl({ args, environment })).stderr, /one selected node/);
+  await cluster.members[1]?.kill();
+  const { stderr } = await ownCtl({
+    tool: "quorlet",
+    args: [...args, "--command-timeout=300ms"],
+    environment,
+  });
+  assert.match(stderr, /select one member/);
+});

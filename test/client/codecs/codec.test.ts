@@ -1,0 +1,123 @@
+// json(schema) applies a transform once, and writes only what it can read back.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { z } from "zod";
+import { noLease } from "../../../src/base/brand.ts";
+import { json } from "../../../src/client/codecs/codec.ts";
+import { type Bytes, toBytes } from "../../../src/client/kv/requests.ts";
+import { KeyValue } from "../../../src/client/kv/results.ts";
+
+const stored = (value: Bytes): KeyValue =>
+  new KeyValue({
+    key: toBytes("config"),
+    value: toBytes(value),
+    createRevision: 1,
+    modRevision: 1,
+    version: 1,
+    lease: noLease,
+  });
+
+test("a schema transform is applied only once", () => {
+  const rows: readonly [z.ZodType, unknown, unknown][] = [
+    [z.number().transform((seconds) => seconds * 1000), 5, 5000],
+    [z.string().transform((text) => text.split(",")), "a,b", ["a", "b"]],
+    [z.string().transform((text) => BigInt(text)), "7", 7n],
+    [z.coerce.date(), new Date(5), new Date(5)],
+    [z.looseObject({}).transform((all) => new Set(Object.keys(all))), { a: 1 }, new Set(["a"])],
+    [z.custom<number[]>().transform((list) => list.reverse()), [1, 2], [2, 1]],
+  ];
+  for (const [schema, input, output] of rows) {
+    const codec = json(schema);
+    assert.deepEqual(stored(codec.encode(input)).as(codec), output);
+  }
+});
+
+test("generated defaults are stored, and stripped fields are not", () => {
+  const codec = json(z.object({ id: z.number().default(Math.random), name: z.string() }));
+  const user = { name: "ann", password: "secret" };
+  assert.match(String(codec.encode(user)), /^\{"id":[^,]+,"name":"ann"\}$/);
+});
+
+test("a value that could not be read back is rejected", () => {
+  assert.throws(
+    () => json(z.object({ at: z.date() })).encode({ at: new Date() }),
+    /^TypeError: .*read back from JSON: at: /,
+  );
+  assert.throws(() => json(z.number().refine(async () => true)).encode(1), /asynchronous/);
+});
+
+test("a field whose contents JSON would lose is rejected", () => {
+  for (const codec of [json(), json(z.unknown())]) {
+    for (const field of [Number.NaN, 1 / 0, new Map([[1, 2]]), new Set([1]), Promise.resolve(1)])
+      assert.throws(
+        () => codec.encode({ field }),
+        /^TypeError: .*received \w+ in the field "field"/,
+      );
+    const kept = { a: null, b: {}, c: undefined, d: new Date(0) };
+    assert.equal(codec.encode(kept), JSON.stringify(kept));
+  }
+  const limit = json(z.any().transform((value) => value ?? 1 / 0));
+  assert.equal(limit.encode(1 / 0), "null");
+});
+
+test("a field that the schema derives again is accepted, but not a lost one beside it", () => {
+  const schema = z.looseObject({ users: z.array(z.string()) }).transform((flag) => ({
+    ...flag,
+    derived: [new Set(flag.users), new RegExp(flag.users.join("|")), Number.NaN],
+    generated: [Math.random(), new URL("http://a"), () => {}],
+  }));
+  for (const codec of [json(schema), json(schema, (flag) => flag)]) {
+    const flag = { ...stored('{"users":["ann"]}').as(codec), users: ["ann", "bob"] };
+    assert.deepEqual(stored(codec.encode(flag)).as(codec).derived[0], new Set(flag.users));
+    const damaged = { ...flag, other: new Set([1]) };
+    assert.throws(() => codec.encode(damaged), /Set in the field "other"/);
+  }
+  for (const move of [
+    (set: Set<number>) => ({ set }),
+    (set: Set<number>) => Array.from(set, (n) => n + 1),
+  ])
+    assert.throws(
+      () => json(z.any().transform<unknown>(move)).encode(new Set([1])),
+      /received Set/,
+    );
+});
+
+test("a RegExp that would be read back as another one is rejected", () => {
+  const pattern = z.coerce.string().transform((source) => new RegExp(source));
+  const codec = json(z.object({ pattern }));
+  const rule = stored('{"pattern":"^a"}').as(codec);
+  assert.throws(() => codec.encode(rule), /RegExp in the field "pattern"/);
+});
+
+test("only the first write of a converted field causes a warning", (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  const tags = z.string().transform((text) => text.split(","));
+  const fields = z.object({ tags, delay: z.number().transform((seconds) => seconds * 1000) });
+  const codec = json(fields.transform((show) => ({ count: show.tags.length, ...show })));
+  const show = stored('{"tags":"a,b","delay":5}').as(codec);
+  for (const delay of [5, 6]) codec.encode({ ...show, tags: "a", delay });
+  assert.equal(mock.callCount(), 0);
+  for (const tags of ["a", "b"]) assert.match(`${codec.encode({ ...show, tags })}`, /:5000/);
+  assert.equal(mock.callCount(), 1);
+  assert.match(`${mock.calls[0]?.arguments[0]}`, /^value\.delay .*json\(schema, schema\.encode\)/);
+});
+
+test("with the inverse conversion, a codec writes the type that it reads", () => {
+  const at = z.codec(z.number(), z.date(), { decode: (ms) => new Date(ms), encode: Number });
+  const schema = z.object({ at });
+  const codec = json(schema, schema.encode);
+  assert.equal(codec.encode(stored('{"at":5}').as(codec)), '{"at":5}');
+  // @ts-expect-error This is the schema's input.
+  assert.throws(() => codec.encode({ at: 5 }));
+  assert.equal(json(z.coerce.date(), Number).encode(new Date(5)), "5");
+  assert.throws(() => json(z.int(), (n) => n / 2).encode(1), /would not match the schema/);
+  assert.throws(() => json(z.unknown(), async () => 1).encode(1), /asynchronous/);
+  assert.throws(() => json(schema, {} as never), /inverse must be a function/);
+  assert.equal([schema].map(json)[0]?.encode({ at: 5 } as never), '{"at":5}');
+});
+
+test("decoding errors name the key and the path", () => {
+  const codec = json(z.object({ ports: z.array(z.number()) }));
+  assert.throws(() => stored('{"ports":[1,"x"]}').as(codec), /^TypeError: .*"config".*ports\.1: /);
+  assert.throws(() => stored("{").json(), /^SyntaxError: .*"config"/);
+});

@@ -1,0 +1,503 @@
+// Transactions as functions and the typed results of `txn`, with Quorlet and with etcd.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { z } from "zod";
+import {
+  type Client,
+  compare,
+  json,
+  type KeyValue,
+  op,
+  StatusCode,
+  type Transaction,
+  type Txn,
+  type TxnResult,
+} from "../../../src/quorlet.ts";
+import { Bank } from "../../support/bank.ts";
+import { withEachServer } from "../../support/clientServers.ts";
+
+const textOf = (pairs: readonly KeyValue[]): string =>
+  pairs.map((pair) => `${pair.keyText()}=${pair.text()}`).join(" ");
+
+let fieldCount = 0;
+
+withEachServer(({ server, client: root }) => {
+  let spaces = 0;
+  /** A namespace with the keys, whose values are "0". */
+  async function spaceWith(...keys: string[]): Promise<Client> {
+    const client = root().namespace(`space${++spaces}/`);
+    await Promise.all(keys.map((key) => client.put(key, "0")));
+    return client;
+  }
+  const contentsOf = async (client: Client): Promise<string> =>
+    textOf((await client.getAll({ all: true })).pairs);
+
+  test("a transaction sees its own writes, and commits them together", async () => {
+    const client = await spaceWith("a", "b/1", "b/2", "b/3", "c", "d");
+    const seen = await client.transaction(async (tx) => {
+      const before = tx.get("a");
+      tx.put("a", "1");
+      tx.put("b/0", "deleted again");
+      tx.delete({ prefix: "b/" });
+      tx.put("b/2", "1");
+      tx.delete("c");
+      tx.delete({ from: "d" });
+      tx.put("e", "1");
+      assert.deepEqual([(await before)?.text(), (await tx.get("a"))?.text()], ["0", "1"]);
+      assert.equal(await tx.get("b/1"), undefined);
+      assert.equal(textOf(await tx.getAll({ from: "b" }, { limit: 1 })), "b/2=1");
+      assert.equal((await client.get("a"))?.text(), "0");
+      return textOf(await tx.getAll({ all: true }));
+    });
+    assert.deepEqual([seen, await contentsOf(client)], ["a=1 b/2=1 e=1", seen]);
+  });
+
+  test("a transaction runs again exactly if something that it read has changed", async () => {
+    type Case = [(tx: Transaction) => Promise<unknown>, (c: Client) => Promise<unknown>, number];
+    const all = (tx: Transaction) => tx.getAll({ prefix: "k" });
+    const firstTwo = (tx: Transaction) => tx.getAll({ prefix: "k" }, { limit: 2 });
+    const cases: Case[] = [
+      [(tx) => tx.get("k1"), (c) => c.put("k1", "0"), 2],
+      [(tx) => tx.get("k1"), (c) => c.delete("k1"), 2],
+      [(tx) => tx.get("k2"), (c) => c.put("k2", ""), 2],
+      [(tx) => tx.get("k1"), (c) => c.put("k3", ""), 1],
+      [all, (c) => c.put("k9", ""), 2],
+      [all, (c) => c.put("k3", ""), 2],
+      [all, (c) => c.delete("k3"), 2],
+      [all, (c) => c.delete({ prefix: "k" }), 2],
+      [all, (c) => c.put("l", ""), 1],
+      [(tx) => tx.getAll({ prefix: "empty/" }), (c) => c.put("empty/1", ""), 2],
+      [firstTwo, (c) => c.put("k2", ""), 2],
+      [firstTwo, (c) => c.delete("k3"), 2],
+      [firstTwo, (c) => c.put("k4", ""), 1],
+      [firstTwo, (c) => c.delete("k5"), 1],
+    ];
+    const check = async ([read, change, expected]: Case): Promise<void> => {
+      const client = await spaceWith("k1", "k3", "k5");
+      let runs = 0;
+      await client.transaction(async (tx) => {
+        await read(tx);
+        if (++runs === 1) await change(client);
+        tx.put("result", `${runs}`);
+      });
+      assert.equal((await client.get("result"))?.text(), `${expected}`, `${read} ${change}`);
+    };
+    await Promise.all(cases.map(check));
+  });
+
+  test("a limited range that ends at an own write keeps the conditions on that key", async () => {
+    const client = await spaceWith("a");
+    let runs = 0;
+    const append = async (tx: Transaction): Promise<void> => {
+      tx.put("a", `${(await tx.get("a"))?.text() ?? ""}+`);
+      await tx.getAll({ from: "a" }, { limit: 1 });
+      if (++runs === 1) await client.delete("a");
+    };
+    await client.transaction(append);
+    assert.deepEqual([await contentsOf(client), runs], ["a=+", 2]);
+    await client.transaction(append);
+    assert.deepEqual([await contentsOf(client), runs], ["a=++", 3]);
+  });
+
+  test("reads show one revision, and a function that throws writes nothing", async () => {
+    const client = await spaceWith("a", "b");
+    let ended: Transaction | undefined;
+    const failing = client.transaction(async (tx) => {
+      ended = tx;
+      await tx.get("a");
+      await client.put("b", "1");
+      tx.put("a", "1");
+      throw new Error(`b is ${(await tx.get("b"))?.text()}`);
+    });
+    await assert.rejects(failing, /b is 0/);
+    assert.equal(await contentsOf(client), "a=0 b=1");
+    assert.throws(() => ended?.put("a", "2"), /the transaction has ended/);
+  });
+
+  test("a write that follows an unfinished read prevents the commit", async () => {
+    const client = await spaceWith("a", "b");
+    const add = async (tx: Transaction, key: string) => {
+      const text = (await tx.get(key))?.text();
+      tx.put(key, `${text}+`);
+    };
+    // The test awaits this work, which must not reject: nothing would handle that in a program.
+    const late: Promise<unknown>[] = [];
+    const runs: ((tx: Transaction) => unknown)[] = [
+      (tx) => add(tx, "a").then(() => late.push(add(tx, "b"))),
+      (tx) => late.push(add(tx, "a"), add(tx, "b")),
+      (tx) => late.push(tx.getAll({ all: true }).then(() => tx.delete("a"))),
+      (tx) => late.push(tx.get("a").then(() => add(tx, "b"))),
+      // No read is in progress, because the transaction has the value.
+      (tx) => {
+        tx.put("a", "1", { ttl: 60 });
+        const reads = Array.from({ length: 20 }, () => () => tx.get("a"));
+        const all = reads.reduce<Promise<unknown>>((last, read) => last.then(read), tx.get("a"));
+        late.push(all.then(() => tx.put("b", "1")));
+      },
+    ];
+    for (const run of runs) {
+      await assert.rejects(
+        client.transaction(run),
+        /^TypeError: .*must await.*nothing was written/,
+      );
+      await Promise.all(late);
+      assert.equal(await contentsOf(client), "a=0 b=0", `${run}`);
+    }
+  });
+
+  test("a write during the commit is reported, and a write after it throws", async (t) => {
+    const client = await spaceWith();
+    let last: Transaction | undefined;
+    const run = (tx: Transaction): void => {
+      last = tx;
+      tx.put("a", "1");
+    };
+    await client.transaction(run);
+    assert.throws(() => last?.put("b", "1"), /the transaction has ended/);
+    const start = client.txn.bind(client);
+    t.mock.method(client, "txn", () => {
+      last?.put("b", "1");
+      return start();
+    });
+    await assert.rejects(client.transaction(run), {
+      message: /must await.*only its earlier writes were committed/,
+      maybeApplied: true,
+    });
+    assert.equal(await contentsOf(client), "a=1");
+  });
+
+  test("a transaction without writes may leave reads unfinished", async () => {
+    const client = await spaceWith("a", "b");
+    const first = await client.transaction((tx) => Promise.race([tx.get("a"), tx.get("b")]));
+    const { read } = await client.transaction((tx) => ({ read: tx.get("b") }));
+    assert.deepEqual([first?.keyText(), (await read)?.keyText()], ["a", "b"]);
+  });
+
+  test("reads that the function leaves unused neither prevent a commit nor cause a conflict", async () => {
+    const client = await spaceWith("a", "b");
+    const readForever = async (tx: Transaction): Promise<void> => {
+      for (;;) await tx.get("b");
+    };
+    const reads: ((tx: Transaction) => Promise<unknown>)[] = [
+      (tx) => Promise.race([tx.get("a"), tx.get("b")]),
+      (tx) => Promise.any([tx.get("a"), tx.get("b").then(() => tx.getAll({ all: true }))]),
+      (tx) => Promise.all([Promise.reject(new Error("missing")), tx.get("b")]).catch(() => {}),
+      (tx) => Promise.race([Promise.resolve(), readForever(tx)]),
+    ];
+    for (const [index, read] of reads.entries()) {
+      let runs = 0;
+      await client.transaction(async (tx) => {
+        tx.put("a", `${index}`);
+        await tx.get("other");
+        if (++runs === 1) await client.put("b", "1");
+        await read(tx);
+      });
+      assert.deepEqual([await contentsOf(client), runs], [`a=${index} b=1`, 1], `${read}`);
+    }
+  });
+
+  test("onCommit receives the revision for which a view can wait", async () => {
+    const client = await spaceWith("a");
+    await using view = await client.view("");
+    const revisions: number[] = [];
+    const options = { onCommit: (revision: number) => revisions.push(revision) };
+    let runs = 0;
+    const change = async () => (++runs === 1 ? `${await client.put("a", "")}` : "1");
+    await client.modify("a", change, options);
+    await client.transaction((tx) => tx.put("b", "2", { ttl: 60 }), options);
+    await client.transaction((tx) => tx.get("a"), options);
+    await assert.rejects(client.transaction(() => assert.fail(), options));
+    const [a, b] = (await client.getAll({ all: true })).pairs.map((pair) => pair.modRevision);
+    assert.deepEqual(revisions, [a, b, b]);
+    await view.waitFor(b ?? 0);
+    assert.deepEqual([...view.values()], ["1", "2"]);
+  });
+
+  test("the error after conflicts has the number of runs and a key that changed", async () => {
+    const changes: [string, (client: Client, run: number) => Promise<unknown>][] = [
+      ["k2", (client) => client.put("k2", "")],
+      ["k2", (client, run) => client.delete(`k${run}`)],
+      ["k2/new", (client, run) => client.put(`k${run}/new`, "")],
+    ];
+    for (const [key, change] of changes) {
+      const client = await spaceWith("k0", "k1", "k2");
+      const stop = new AbortController();
+      let runs = 0;
+      const run = async (tx: Transaction): Promise<void> => {
+        await tx.getAll({ prefix: "k" });
+        if (++runs === 3) return stop.abort();
+        await change(client, runs);
+        tx.put("result", "");
+      };
+      await assert.rejects(client.transaction(run, { signal: stop.signal }), {
+        message: new RegExp(`after 3 runs of the transaction, 2 with a conflict: key "${key}" had`),
+        reason: "aborted",
+        maybeApplied: false,
+      });
+    }
+  });
+
+  test("a field that is written as it was read causes one warning, unless the codec has the inverse", async (t) => {
+    const { mock } = t.mock.method(process, "emitWarning", () => {});
+    const client = await spaceWith();
+    const toFraction = { decode: (n: number) => n / 100, encode: (n: number) => n * 100 };
+    const schema = z.record(z.string(), z.codec(z.number(), z.number(), toFraction));
+    const [first, second] = [json(schema), json(schema)];
+    const custom = {
+      encode: (value: unknown) => JSON.stringify(value),
+      decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
+    };
+    const copy = async (from: Client | Transaction, codec: typeof first) =>
+      from.put("a", codec.encode({ ...(await from.get("a"))?.as(codec) }));
+    const withInverse = { codec: json(schema, schema.encode) };
+    const writes: [(field: string) => Promise<unknown>, stored: number, warnings: number][] = [
+      [() => client.modify("a", (old) => old, { codec: json(schema) }), 1, 1],
+      [() => client.modify("a", (old) => ({ ...old }), { codec: custom }), 1, 1],
+      [() => client.transaction((tx) => copy(tx, first)), 1, 1],
+      [() => copy(client, second), 1, 1],
+      [() => client.modify("a", (old) => old, withInverse), 100, 0],
+      [(field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse), 1, 0],
+    ];
+    for (const [write, stored, warnings] of writes) {
+      // A process reports each field once.
+      const field = `rollout${++fieldCount}`;
+      mock.resetCalls();
+      for (let i = 0; i < 2; i++) {
+        await client.put("a", `{"${field}":100}`);
+        await write(field);
+        assert.deepEqual((await client.get("a"))?.json(), { [field]: stored });
+        const named = mock.calls.filter((call) => `${call.arguments[0]}`.includes(field));
+        assert.equal(named.length, warnings, `${write}`);
+      }
+    }
+  });
+
+  test("modify accepts a value that was converted back and resembles the output", async (t) => {
+    t.mock.method(process, "emitWarning", () => {});
+    const client = await spaceWith();
+    await client.put("holds", "[1,60]");
+    await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {
+      codec: json(z.array(z.number().transform((minutes) => minutes * 60))),
+    });
+    const long = "x".repeat(100);
+    await client.put("path", `"${long}"`);
+    await client.modify("path", (path) => path?.replace("/", "y"), {
+      codec: json(z.string().transform((path) => `${path}/`)),
+    });
+    assert.equal(await contentsOf(client), `holds=[60] path="${long}y"`);
+  });
+
+  test("modify accepts codecs that normalize, derive or convert in both directions", async () => {
+    const client = await spaceWith();
+    const order = z
+      .object({ name: z.string().trim(), at: z.coerce.date(), n: z.number().default(1) })
+      .transform((fields) => ({ ...fields, total: fields.n * 10 }));
+    await client.put("order", '{"name":" a ","at":0,"total":3,"unknown":1}');
+    for (let i = 0; i < 2; i++)
+      await client.modify("order", (old) => old && { ...old, n: old.n + 1 }, {
+        codec: json(order),
+      });
+    const expected = { name: "a", at: new Date(0), n: 3, total: 30 };
+    assert.deepEqual((await client.get("order"))?.as(json(order)), expected);
+
+    type Timer = { ms: number; version: number };
+    const plain = json<Timer>();
+    const codec = {
+      encode: ({ ms, version }: Timer) => plain.encode({ ms: ms / 1000, version: version + 1 }),
+      decode: (bytes: Uint8Array) => ({
+        ...plain.decode(bytes),
+        ms: plain.decode(bytes).ms * 1000,
+      }),
+    };
+    for (let i = 0; i < 3; i++)
+      await client.modify("timer", (timer = { ms: 5000, version: 0 }) => timer, { codec });
+    assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
+  });
+
+  test("modify accepts a field that the schema sets to the current time", async () => {
+    const client = await spaceWith();
+    await client.put("a", '{"at":0}');
+    // The clock advances just after the value has been read.
+    const times = [1];
+    const codec = json(z.object({ at: z.number().transform(() => times.shift() ?? 2) }));
+    await client.modify("a", (old) => old && { ...old }, { codec });
+    assert.equal(await contentsOf(client), 'a={"at":2}');
+  });
+
+  test("modify does not round an integer that it did not touch", async () => {
+    const client = await spaceWith();
+    const options = { codec: json<object>() };
+    const stored = '{"id":-9007199254740993,"text":"9007199254740995","exact":9007199254740996}';
+    await client.put("a", stored);
+    await assert.rejects(
+      client.modify("a", (old) => ({ ...old, n: 1 }), options),
+      /^TypeError: .*9007199254740993 would be rounded to 9007199254740992/,
+    );
+    assert.equal(await contentsOf(client), `a=${stored}`);
+    await client.modify("a", (old) => ({ ...old, id: 1 }), options);
+    assert.equal(await contentsOf(client), `a=${stored.replace(/-\d+/, "1")}`);
+  });
+
+  test("modify does not write a binary value back as text", async () => {
+    const client = await spaceWith();
+    await client.put("a", Uint8Array.of(0xff));
+    await assert.rejects(
+      client.modify("a", (text) => `${text}.`),
+      /^TypeError: .*is not UTF-8/,
+    );
+    await client.modify("a", () => "\u00ff");
+    assert.equal(await client.modify("a", (text) => `${text}\ufffd`), "\u00ff\ufffd");
+  });
+
+  test("the function of modify may return literal types", async () => {
+    const client = await spaceWith();
+    type Seat = { state: "free"; isPaid: boolean } | { state: "sold"; isPaid: boolean; row: 1 | 2 };
+    const options = { codec: json<Seat>() };
+    await client.modify("a", (seat) => seat ?? { state: "free", isPaid: false }, options);
+    await client.modify("a", async (seat) => seat && { ...seat, state: "sold", row: 1 }, options);
+    type Tree = string | Tree[];
+    await client.modify("missing", (tree) => tree && [tree], { codec: json<Tree>() });
+    // @ts-expect-error There is no such state.
+    await client.modify("missing", (seat) => seat && { ...seat, state: "gone" }, options);
+    const paid = await client.modify("a", (seat) => seat && { ...seat, isPaid: true }, options);
+    // This compiles only if the field has the type `boolean`.
+    assert.ok(paid?.isPaid !== false);
+    assert.equal(await contentsOf(client), 'a={"state":"sold","isPaid":true,"row":1}');
+  });
+
+  test("a compaction repeats the function, even if it catches the error", async () => {
+    const client = await spaceWith("a", "b");
+    let runs = 0;
+    const seen = await client.transaction(async (tx) => {
+      await tx.get("a");
+      if (++runs === 1) await client.compact((await client.put("other", "")).header.revision);
+      return (await tx.get("b").catch(() => undefined))?.text();
+    });
+    assert.deepEqual([seen, runs], ["0", 2]);
+  });
+
+  test("only a transaction that writes is limited in what it reads", async () => {
+    const client = await spaceWith(...Array.from({ length: 128 }, (_, i) => `k${i}`));
+    const count = async (tx: Transaction, limit = 0) =>
+      (await tx.getAll({ prefix: "k" }, { limit })).length;
+    assert.equal(await client.transaction(count), 128);
+    await client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`));
+    await assert.rejects(
+      client.transaction(async (tx) => tx.put("count", `${await count(tx)}`)),
+      { message: /too many operations.* 129 comparisons.*--max-txn-ops/, maybeApplied: false },
+    );
+    const guard = { if: compare("count").version("=", 1) };
+    await assert.rejects(
+      client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`), guard),
+      /128 comparisons.* minus 1 for the option "if"/,
+    );
+    assert.equal((await client.get("count"))?.text(), "127");
+  });
+
+  test("a false condition rejects a transaction, and a conflict does not", async () => {
+    const client = await spaceWith("a");
+    const lock = await client.lock("lock");
+    let runs = 0;
+    const append = async (text = ""): Promise<string> => {
+      if (++runs === 1) await client.put("a", "1");
+      return `${text}+`;
+    };
+    assert.equal(await client.modify("a", append, { if: lock.held }), "1+");
+    await lock.unlock();
+    const rejection = { code: StatusCode.failedPrecondition, maybeApplied: false };
+    await assert.rejects(client.modify("a", append, { if: lock.held }), rejection);
+    await assert.rejects(
+      client.transaction((tx) => tx.get("a"), { if: [lock.held] }),
+      rejection,
+    );
+    await assert.rejects(client.modify("a", append, { if: undefined as never }), TypeError);
+    assert.equal(await contentsOf(client), "a=1+");
+  });
+
+  test("a timeout or abort ends a function that hangs or always conflicts", async () => {
+    const client = await spaceWith("a");
+    const hanging = client.transaction(() => new Promise(() => {}), { timeoutMs: 1 });
+    await assert.rejects(hanging, { reason: "deadline", maybeApplied: false });
+    const stop = new AbortController();
+    let runs = 0;
+    const conflict = async (): Promise<string> => {
+      await client.put("a", "other");
+      if (++runs === 3) stop.abort();
+      return "mine";
+    };
+    await assert.rejects(client.modify("a", conflict, { signal: stop.signal }), {
+      reason: "aborted",
+      maybeApplied: false,
+    });
+    assert.equal(await contentsOf(client), "a=other");
+  });
+
+  test("modify uses a codec, keeps the lease, and leaves no lease after a conflict", async () => {
+    const client = await spaceWith();
+    const leases = new Set(await client.leases());
+    const options = { codec: json(z.number()), ttl: 3_600 };
+    // Asynchronous functions run concurrently, and so have conflicts.
+    const admit = () =>
+      client.modify("hits", async (n = 0) => (n < 3 ? n + 1 : undefined), options);
+    const admitted = await Promise.all([admit(), admit(), admit(), admit()]);
+    assert.deepEqual(admitted.toSorted(), [1, 2, 3, undefined]);
+    const added = (await client.leases()).filter((id) => !leases.has(id));
+    assert.deepEqual(added, [(await client.get("hits"))?.lease]);
+    // @ts-expect-error The codec requires a number.
+    const invalid = client.modify("hits", () => "text", options);
+    await assert.rejects(invalid, /does not match the schema/);
+  });
+
+  test("concurrent calls of modify take turns, unless a function is asynchronous", async () => {
+    const client = await spaceWith();
+    let runs = 0;
+    const count = (n = 0): number => (++runs === 2 ? assert.fail("once") : n + 1);
+    const add = () => client.modify("n", count, { codec: json<number>() });
+    await Promise.allSettled(Array.from({ length: 10 }, add));
+    assert.deepEqual([await contentsOf(client), runs], ["n=9", 10]);
+    await client.modify("n", async () => void (await add()));
+    assert.equal(await contentsOf(client), "n=10");
+  });
+
+  test("the results of txn have the types of its operations", async () => {
+    const client = await spaceWith("a", "b");
+    const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
+    assert.deepEqual([results[0].count, results[1].deleted], [1, 1]);
+    const create = (prefix: string) =>
+      client
+        .txn()
+        .if(compare({ prefix }).version("=", 0))
+        .then(op.put(prefix, "new"))
+        .else(op.get({ prefix }))
+        .commit();
+    const [taken, free] = [await create("a"), await create("b")];
+    assert.equal(taken.succeeded || textOf(taken.results[0].pairs), "a=0");
+    assert.equal(free.succeeded && free.results[0].previous, undefined);
+    // @ts-expect-error The result of a put has no pairs.
+    assert.equal(free.succeeded && free.results[0].pairs, undefined);
+
+    // Programs for earlier releases still compile.
+    const [first] = results;
+    assert.equal(first.kind === "delete" ? first.deleted : first.kind, "range");
+    const ops = [op.get("a")];
+    ops.push(op.put("c", ""));
+    let txn = client.txn();
+    txn = txn.if().then(...ops);
+    const builder: Txn = txn.then(op.get("c"));
+    const general: TxnResult = await builder.commit();
+    assert.equal(general.results.length, 3);
+    const again = await client
+      .txn()
+      .then(...ops)
+      .commit();
+    assert.ok(again.results[1]?.kind === "put");
+  });
+
+  test("transfers of 20 clients keep the total, and each is applied once", async () => {
+    const clients = Array.from({ length: 20 }, () => server().newClient().namespace("bank/"));
+    const bank = await Bank.open(clients);
+    await bank.untilCommitted(40);
+    await bank.closeAndAudit();
+    for (const client of clients) client.close();
+  });
+});

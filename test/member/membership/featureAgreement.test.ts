@@ -1,0 +1,104 @@
+// A feature is used only when all members support it.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId } from "../../../src/base/brand.ts";
+import { supportedLevel, UnsupportedFeatureError } from "../../../src/base/features.ts";
+import {
+  decodeSavedState,
+  encodeSavedState,
+  freshState,
+} from "../../../src/state/mvcc/savedState.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+
+const [m1, m2, m3] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+
+function started(): LocalCluster {
+  const cluster = new LocalCluster(3, 1, { release: "0.7.0" });
+  cluster.tick(40);
+  return cluster;
+}
+
+function restart(cluster: LocalCluster, id: MemberId, { isOutdated = false } = {}): void {
+  cluster.crash(id);
+  if (isOutdated) cluster.outdated.add(id);
+  else cluster.outdated.delete(id);
+  cluster.start(id);
+  cluster.tick(40);
+}
+
+/** @returns "used", or the message of the error. */
+function use(cluster: LocalCluster): string {
+  let result = "no response";
+  cluster.member(m1).service.useFeature("settings", {
+    onResult: () => {
+      result = "used";
+    },
+    onRejected: ({ message }) => {
+      result = message;
+    },
+  });
+  cluster.tick(60);
+  return result;
+}
+
+const levels = (cluster: LocalCluster): number[] =>
+  [...cluster.members.values()].map(({ internals }) => internals.applier.store.featureLevel);
+
+test("the first use raises the level on all members, also on one that is down", () => {
+  const cluster = started();
+  assert.deepEqual(levels(cluster), [0, 0, 0]);
+  cluster.crash(m3);
+  cluster.tick(40);
+  assert.equal(use(cluster), "used");
+  cluster.start(m3);
+  restart(cluster, m2);
+  assert.deepEqual(levels(cluster), [1, 1, 1]);
+});
+
+test("a member that was downgraded prevents the use, even while it is down", () => {
+  const cluster = started();
+  restart(cluster, m3, { isOutdated: true });
+  assert.match(use(cluster), /Quorlet 0\.7\.0 or later; upgrade and start m3 \(before 0\.7\.0\)$/);
+  cluster.crash(m3);
+  cluster.tick(40);
+  assert.match(use(cluster), /upgrade and start m3 /);
+  assert.deepEqual(levels(cluster), [0, 0]);
+  cluster.outdated.clear();
+  cluster.start(m3);
+  assert.equal(use(cluster), "used");
+});
+
+test("a learner that has not started prevents the use", () => {
+  const cluster = started();
+  const learner = { kind: "addLearner", id: MemberId(10n), peerUrls: ["http://m4:2380"] } as const;
+  cluster.leader().service.changeMembership(learner, { onResult() {}, onRejected: assert.fail });
+  cluster.tick(5);
+  assert.match(use(cluster), /upgrade and start a \(not started\)$/);
+  cluster.join(learner.id);
+  assert.equal(use(cluster), "used");
+});
+
+test("a restart of the same release adds no record to the log", () => {
+  const cluster = started();
+  const follower = cluster.ids.find((id) => id !== cluster.leader().id) ?? m1;
+  const applied = cluster.appliedOf(follower);
+  restart(cluster, follower);
+  assert.equal(cluster.appliedOf(follower), applied);
+});
+
+test("the store keeps its format until a feature is used, and one of a later release is rejected", () => {
+  assert.equal(encodeSavedState(freshState)[0], 1);
+  for (const flags of [
+    {},
+    { hasUsers: true },
+    { isPartlyWritten: true },
+    { hasUsers: true, isPartlyWritten: true },
+  ]) {
+    const state = { ...freshState, ...flags, featureLevel: supportedLevel };
+    const bytes = encodeSavedState(state);
+    assert.ok((bytes[0] ?? 0) > 4);
+    assert.deepEqual(decodeSavedState(bytes), state);
+  }
+  const later = encodeSavedState({ ...freshState, featureLevel: supportedLevel + 1 });
+  assert.throws(() => decodeSavedState(later), UnsupportedFeatureError);
+});

@@ -1,0 +1,123 @@
+// --force-new-cluster: one member continues alone with its entire log.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { MemberId } from "../../../src/base/brand.ts";
+import { NotForcedError } from "../../../src/member/membership/forceAlone.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+import {
+  addLearner,
+  addVoter,
+  change,
+  followerOf,
+  listOf,
+  memberId,
+  put,
+  started,
+} from "./changeSupport.ts";
+
+/** All are gone; `id` comes back alone. */
+function force(cluster: LocalCluster, id: MemberId): void {
+  for (const other of cluster.ids) cluster.crash(other);
+  cluster.start(id, { forceAlone: true });
+  cluster.tick(30);
+}
+
+function assertAlone(cluster: LocalCluster, id: MemberId): void {
+  const member = cluster.member(id);
+  assert.equal(member.service.status().role, "leader");
+  assert.equal(listOf(member.service.members()), `m${id}`);
+  const result = put(member, "after");
+  cluster.settle();
+  assert.equal(result.text, "done");
+}
+
+test("a follower forced into a new cluster keeps all acknowledged writes and removes the other members", () => {
+  const cluster = started(3, 1);
+  const { id } = followerOf(cluster);
+  const results = Array.from({ length: 5 }, (_, i) => put(cluster.leader(), `k${i}`));
+  // It holds the entries and has not heard yet that they are committed.
+  cluster.settle();
+  assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
+  const before = cluster.member(id).service.status().revision;
+  force(cluster, id);
+  assertAlone(cluster, id);
+  assert.equal(cluster.member(id).service.status().revision, before + 1);
+  for (const other of cluster.ids.filter((one) => one !== id)) {
+    assert.equal(cluster.member(id).internals.directory.peerStatus(other, 0), "removed");
+  }
+});
+
+test("a new cluster can be forced from a learner, or with a membership change in progress", () => {
+  const cluster = started(3, 2);
+  change(cluster.leader(), addLearner(4));
+  cluster.settle();
+  cluster.join(memberId(4));
+  cluster.tick(10);
+  force(cluster, memberId(4));
+  assertAlone(cluster, memberId(4));
+  const other = started(3, 3);
+  const leader = other.leader();
+  for (const id of other.ids) if (id !== leader.id) other.cut.add(id);
+  change(leader, addVoter(5));
+  other.settle();
+  other.cut.clear();
+  force(other, leader.id);
+  assertAlone(other, leader.id);
+});
+
+test("a forced cluster can grow again, and forcing it a second time changes nothing", () => {
+  const cluster = started(2, 4);
+  const id = memberId(1);
+  force(cluster, id);
+  const { term } = cluster.member(id).service.status();
+  cluster.crash(id);
+  cluster.start(id, { forceAlone: true });
+  cluster.tick(30);
+  assertAlone(cluster, id);
+  assert.equal(cluster.member(id).service.status().term, term + 1, "one election, no forced term");
+  change(cluster.member(id), addVoter(7));
+  cluster.settle();
+  cluster.join(memberId(7));
+  cluster.tick(30);
+  for (const one of [id, memberId(7)]) {
+    assert.equal(listOf(cluster.member(one).service.members()), "m1 m7");
+  }
+});
+
+test("a new cluster cannot be forced from a member that was never initialized", () => {
+  const cluster = new LocalCluster(3, 5);
+  for (const id of cluster.ids) cluster.crash(id);
+  const run = (): unknown => cluster.start(memberId(1), { forceAlone: true });
+  assert.throws(
+    run,
+    (error) => error instanceof NotForcedError && /never initialized/.test(error.message),
+  );
+});
+
+test("an option that was left set does not remove the members that were added since", () => {
+  const cluster = started(3, 6);
+  const id = memberId(1);
+  force(cluster, id);
+  const restart = (): void => {
+    cluster.crash(id);
+    cluster.start(id, { forceAlone: true, wasForced: true });
+    cluster.tick(30);
+  };
+  restart();
+  change(cluster.member(id), addVoter(7));
+  cluster.settle();
+  assert.throws(restart, /the previous start had this flag too/);
+});
+
+test("forcing a new cluster gives it a new history ID, unless it has one member already", () => {
+  const cluster = started(3, 7);
+  const historyId = (id: number): unknown =>
+    cluster.member(memberId(id)).service.status().historyId;
+  const ids = [historyId(1)];
+  for (const id of [1, 2, 1]) {
+    force(cluster, memberId(id));
+    ids.push(historyId(id));
+  }
+  assert.equal(new Set(ids).size, 3);
+  assert.equal(ids[3], ids[1]);
+});

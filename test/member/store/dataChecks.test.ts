@@ -1,0 +1,231 @@
+// Initial and periodic corruption checks identify exactly the members whose data differ.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId, noMember, Revision } from "../../../src/base/brand.ts";
+import { errFutureRevision } from "../../../src/base/errors.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { defaultTiming } from "../../../src/member/events.ts";
+import { type DataCheckSettings, memberSettings } from "../../../src/member/settings.ts";
+import { DataChecks } from "../../../src/member/store/dataChecks.ts";
+import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
+import { AlarmKind } from "../../../src/protocol/proto/maintenanceCodec.ts";
+import { Table } from "../../../src/storage/engine.ts";
+import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+import { compact, kindOf, put } from "../support.ts";
+
+interface Side {
+  hash: number;
+  compacted: number;
+  isFar: boolean;
+}
+
+/** Members that are nothing but a hash; the first one checks. */
+class Fixture {
+  readonly sides: readonly Side[];
+  readonly raised: MemberId[] = [];
+  readonly faults: string[] = [];
+  requests = 0;
+  nowMs = 0;
+  isLeader = true;
+  learners: readonly bigint[] = [];
+  isServing = false;
+  readonly #checks: DataChecks;
+
+  constructor(hashes: readonly number[], settings: Partial<DataCheckSettings>) {
+    this.sides = hashes.map((hash) => ({ hash, compacted: 5, isFar: false }));
+    const ids = hashes.map((_, i) => MemberId(BigInt(i + 1)));
+    const all = ids.map((self, i) => {
+      const side = this.sides[i];
+      assert.ok(side);
+      return new DataChecks(memberSettings({ dataChecks: i === 0 ? settings : {} }).dataChecks, {
+        clock: { nowMs: () => this.nowMs },
+        log: silentLog,
+        self,
+        peers: () => ids.filter((id) => id !== self),
+        isConnected: (peer) => this.sides[ids.indexOf(peer)]?.isFar === false,
+        isVoter: (id) => !this.learners.includes(id),
+        isLeader: () => this.isLeader,
+        compactedRevision: () => side.compacted,
+        hash: (revision, { onResult, onRejected }) => {
+          if (side.isFar) onRejected(errFutureRevision);
+          else {
+            const hashRevision = Revision(revision || 9);
+            const { hash, compacted: compactRevision } = side;
+            onResult({ revision: Revision(9), hashRevision, compactRevision, hash });
+          }
+        },
+        send: (to, frame) => {
+          if (decodeHashFrame(frame)?.kind === "request") this.requests++;
+          all[ids.indexOf(to)]?.onFrame(self, frame);
+        },
+        raise: (member, done) => {
+          this.raised.push(member);
+          done(undefined);
+        },
+        fail: (error) => void this.faults.push(error.message),
+      });
+    });
+    const [first] = all;
+    assert.ok(first);
+    this.#checks = first;
+    first.whenChecked(() => {
+      this.isServing = true;
+    });
+  }
+
+  run(seconds: number): this {
+    for (let i = 0; i < seconds; i++) {
+      this.nowMs += 1_000;
+      this.#checks.tick();
+    }
+    return this;
+  }
+}
+
+test("the leader identifies the members whose hash differs from the majority, and none without a majority", () => {
+  const rows: readonly (readonly [hashes: readonly number[], blamed: readonly bigint[]])[] = [
+    [[1, 1, 1], []],
+    [[1, 1, 2], [3n]],
+    [[2, 1, 1], [1n]],
+    [[1, 2], [noMember]],
+    [
+      [1, 1, 1, 2, 3],
+      [4n, 5n],
+    ],
+    [[1, 2, 3], [noMember]],
+  ];
+  for (const [hashes, blamed] of rows) {
+    const fixture = new Fixture(hashes, { everyMs: 60_000 }).run(59);
+    assert.equal(fixture.requests, 0);
+    assert.deepEqual(fixture.run(3).raised, blamed, `${hashes}`);
+    const other = new Fixture(hashes, { everyMs: 60_000 });
+    other.isLeader = false;
+    assert.equal(other.run(100).requests, 0, "others leave it to the leader");
+  }
+});
+
+test("a starting member stops if its hash differs from the majority, and continues if no peer responds", () => {
+  assert.deepEqual(new Fixture([1, 1, 2], { atStart: true }).run(3).faults, []);
+  assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(3).faults.length, 1);
+  assert.equal(new Fixture([2, 1], { atStart: true }).run(3).faults.length, 1);
+  const fixture = new Fixture([2, 1, 1], { atStart: true });
+  for (const side of fixture.sides.slice(1)) side.isFar = true;
+  assert.deepEqual(fixture.run(20).faults, []);
+  for (const side of fixture.sides.slice(1)) side.isFar = false;
+  assert.equal(fixture.run(7).faults.length, 1, "it tries again");
+});
+
+test("clients wait for the initial check, unless it is off or no peer can be compared", () => {
+  assert.equal(new Fixture([1, 1, 1], {}).isServing, true);
+  assert.equal(new Fixture([1], { atStart: true }).isServing, true);
+  assert.equal(new Fixture([1, 1, 1], { atStart: true }).isServing, false);
+  assert.equal(new Fixture([1, 1, 2], { atStart: true }).run(3).isServing, true);
+  assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(60).isServing, false);
+  const alone = new Fixture([1, 1, 1], { atStart: true });
+  for (const side of alone.sides.slice(1)) side.isFar = true;
+  assert.equal(alone.run(7).isServing, true);
+});
+
+test("a starting member that differs from the only reachable peer waits for the third member", () => {
+  const fixture = new Fixture([1, 2, 1], { atStart: true });
+  const third = fixture.sides[2] ?? assert.fail();
+  third.isFar = true;
+  assert.deepEqual([fixture.run(200).faults, fixture.isServing], [[], false]);
+  third.isFar = false;
+  assert.deepEqual([fixture.run(10).faults, fixture.isServing], [[], true]);
+});
+
+test("if a learner and the only voter differ at the start, the learner stops", () => {
+  for (const [learner, faults] of [
+    [1n, 1],
+    [2n, 0],
+  ] as const) {
+    const fixture = new Fixture([1, 2], { atStart: true });
+    fixture.learners = [learner];
+    assert.equal(fixture.run(5).faults.length, faults);
+    assert.equal(fixture.isServing, faults === 0);
+  }
+});
+
+test("the hash of a compacted revision is compared once, and only with peers at the same compaction", () => {
+  const fixture = new Fixture([1, 1, 2], { compactedEveryMs: 10_000 });
+  const [first, , third] = fixture.sides;
+  assert.ok(first && third);
+  third.compacted = 4;
+  assert.deepEqual(fixture.run(11).raised, []);
+  assert.equal(fixture.requests, 2);
+  assert.equal(fixture.run(50).requests, 2);
+  for (const side of fixture.sides) side.compacted = 6;
+  assert.deepEqual(fixture.run(12).raised, [3n]);
+});
+
+test("hash frames round-trip, and malformed ones are rejected", () => {
+  const found = { revision: 2 ** 40, hash: 0xffff_ffff, compactRevision: -1 };
+  for (const frame of [
+    { kind: "request", request: 7, revision: 2 ** 40 },
+    { kind: "response", request: 7, found },
+    { kind: "response", request: 7, found: undefined },
+  ] as const) {
+    assert.deepEqual(decodeHashFrame(encodeHashFrame(frame)), frame);
+  }
+  const bytes = encodeHashFrame({ kind: "request", request: 7, revision: 1 });
+  assert.equal(decodeHashFrame(bytes.subarray(1)), undefined);
+  for (const at of [0, 2]) assert.equal(decodeHashFrame(bytes.with(at, 9)), undefined);
+  bytes.fill(0xff, 8, 16);
+  assert.equal(decodeHashFrame(bytes), undefined);
+});
+
+/** One letter of each row is another one by the time it is read. */
+class RottenEngine extends MemoryEngine {
+  override scan(...[range, visit]: Parameters<MemoryEngine["scan"]>): void {
+    super.scan(range, (key, value) =>
+      visit(key, range.table === Table.key ? value.with(-1, 0x21) : value),
+    );
+  }
+}
+
+test("a row corrupted on disk raises the CORRUPT alarm for its member and blocks writes", () => {
+  let made = 0;
+  const cluster = new LocalCluster(3, 1, {
+    thresholds: { recentBytesMax: 0 },
+    dataChecks: { everyMs: 5_000 },
+    engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
+  });
+  cluster.tick(30);
+  const before = put(cluster.leader(), "k", "v");
+  cluster.tick(5);
+  assert.equal(kindOf(before), "put");
+  cluster.tick(60);
+  assert.deepEqual(cluster.leader().service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
+  const after = [put(cluster.leader(), "k", "w"), compact(cluster.leader(), 2)];
+  cluster.tick(2);
+  assert.deepEqual(after.map(kindOf), ["rejected", "rejected"]);
+});
+
+test("a member that is briefly behind the leader is still compared", () => {
+  let made = 0;
+  const cluster = new LocalCluster(3, 1, {
+    hasTimers: true,
+    thresholds: { recentBytesMax: 0 },
+    dataChecks: { everyMs: 5_000 },
+    engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
+  });
+  cluster.tick(30);
+  const leader = cluster.leader();
+  put(leader, "k", "v");
+  cluster.tick(5);
+  for (let tick = 0; tick < 60; tick++) {
+    // The followers do not yet know that the end of this burst is committed.
+    for (let i = 0; i < 3; i++) {
+      put(leader, "k", "v");
+      cluster.settleCounting();
+    }
+    for (const member of cluster.members.values()) member.handle({ kind: "tick" });
+    cluster.settleCounting();
+    cluster.pass(defaultTiming.tickMs);
+    cluster.settle();
+  }
+  assert.deepEqual(leader.service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
+});

@@ -1,0 +1,533 @@
+// Defragmentation keeps serving, survives a crash at any step, and yields to an incoming snapshot.
+import assert from "node:assert/strict";
+import test from "node:test";
+import type { MemberId } from "../../../src/base/brand.ts";
+import { Histogram } from "../../../src/base/collections/histogram.ts";
+import {
+  type EtcdError,
+  errDownloadInterrupted,
+  errStopped,
+  errTooManyRequests,
+} from "../../../src/base/errors.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { operationsOf } from "../../../src/cli/metrics/operations.ts";
+import type { Member } from "../../../src/member/member.ts";
+import { Scheduler } from "../../../src/member/scheduler.ts";
+import {
+  copyRestartsMax,
+  Defragment,
+  defragmentsMax,
+} from "../../../src/member/store/defragment.ts";
+import { copyRowsMax, heldMsMax } from "../../../src/member/store/storeCopy.ts";
+import { StoreLocks } from "../../../src/member/store/storeLocks.ts";
+import {
+  AlarmAction,
+  AlarmKind,
+  encodeAlarmRequest,
+} from "../../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { writeOperations } from "../../../src/server/metrics/doctorFamilies.ts";
+import { writeDefrag } from "../../../src/server/metrics/memberFamilies.ts";
+import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
+import { Table } from "../../../src/storage/engine.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { command } from "../../state/apply/support.ts";
+import { numbered } from "../../storage/storeFixture.ts";
+import { DownloadReceiver } from "../../support/downloadReceiver.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+import { numberOf, parseMetrics } from "../../support/metricsPage.ts";
+import { assertEqualStates, compact, hashOf, kindOf, put } from "../support.ts";
+
+interface ReceivedChange {
+  done: number;
+  error: EtcdError | undefined;
+}
+
+function ask(member: Member): ReceivedChange {
+  const requested: ReceivedChange = { done: 0, error: undefined };
+  member.service.defragment({
+    onResult: () => void requested.done++,
+    onRejected: (error) => {
+      requested.error = error;
+    },
+  });
+  return requested;
+}
+
+function started(seed: number, options = {}): LocalCluster {
+  // Rows are read from the store, not from memory.
+  const cluster = new LocalCluster(3, seed, { thresholds: { recentBytesMax: 0 }, ...options });
+  cluster.tick(30);
+  return cluster;
+}
+
+function putMany(cluster: LocalCluster, count: number, value = "v"): void {
+  const results = Array.from({ length: count }, (_, i) =>
+    put(cluster.leader(), `key${i % 50}`, value),
+  );
+  cluster.tick(5);
+  for (const result of results) assert.equal(kindOf(result), "put");
+}
+
+function numbers(member: Member): readonly (number | undefined)[] {
+  const text = new MetricsText();
+  writeDefrag(text, member.internals.numbers());
+  const page = parseMetrics(text.take());
+  return [
+    numberOf(page, "etcd_disk_defrag_inflight"),
+    numberOf(page, "etcd_disk_backend_defrag_duration_seconds_count"),
+  ];
+}
+
+test("the metrics show the progress of a compaction and a defragmentation", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  putMany(cluster, 4 * copyRowsMax);
+  const operations = (): ReturnType<typeof operationsOf> => {
+    const text = new MetricsText();
+    // Later, so that there is an estimate.
+    const numbers = leader.internals.numbers();
+    writeOperations(text, { ...numbers, nowMs: numbers.nowMs + 10_000 });
+    return operationsOf(text.take());
+  };
+  const seen: ReturnType<typeof operationsOf>[number][] = [];
+  cluster.onStep = () => void seen.push(...operations());
+  ask(leader);
+  cluster.tick(20);
+  compact(leader, 4 * copyRowsMax);
+  cluster.tick(20);
+  for (const kind of ["defragment", "compaction"]) {
+    const own = seen.filter((one) => one.kind === kind && one.ratio > 0 && one.ratio < 1);
+    assert.ok(new Set(own.map(({ ratio }) => ratio)).size > 1, kind);
+    assert.ok(
+      own.every(({ remainingSec = 0 }) => remainingSec > 0),
+      kind,
+    );
+  }
+  assert.deepEqual(operations(), []);
+});
+
+test("puts, reads and compaction continue during a defragmentation, and concurrent requests share it", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  putMany(cluster, 3 * copyRowsMax);
+  const first = ask(leader);
+  let isOver = false;
+  let during = 0;
+  let second: ReceivedChange | undefined;
+  const results = [compact(leader, 2 * copyRowsMax)];
+  cluster.onStep = () => {
+    isOver ||= first.done > 0;
+    if (isOver || numbers(leader)[0] !== 1 || during >= 40) return;
+    second ??= ask(leader);
+    results.push(put(leader, `key${during}`, `during ${during++}`));
+    // Time passes, so that batches leave.
+    cluster.pass(100);
+  };
+  cluster.tick(20);
+  cluster.onStep = () => {};
+  assert.deepEqual(
+    [first, second],
+    [
+      { done: 1, error: undefined },
+      { done: 1, error: undefined },
+    ],
+  );
+  assert.ok(during > 5, `${during} puts meanwhile`);
+  for (const result of results) assert.ok(["put", "compact"].includes(kindOf(result)));
+  assert.deepEqual(numbers(leader), [0, 1]);
+  assertEqualStates(cluster);
+  // And what is in the store is the whole of it.
+  const { id } = leader;
+  const hash = hashOf(cluster, id);
+  cluster.tick(5);
+  cluster.crash(id);
+  cluster.start(id);
+  cluster.tick(40);
+  assert.deepEqual(hashOf(cluster, id), hash);
+});
+
+test("a defragmentation completes while a large deletion is partly written", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  for (let i = 0; i < 4 * copyRowsMax; i++) put(leader, `key${i}`, "v");
+  cluster.tick(5);
+  const requested = ask(leader);
+  const { kind, body } = command.delete("k", "l");
+  leader.service.propose(kind, body, { onOutcome() {}, onRejected: assert.fail });
+  cluster.tick(20);
+  assert.deepEqual(requested, { done: 1, error: undefined });
+  cluster.crash(leader.id);
+  cluster.start(leader.id);
+  cluster.tick(40);
+  assertEqualStates(cluster);
+});
+
+test("a crash at any step of a defragmentation loses no data", () => {
+  let died = 0;
+  for (let step = 1, isOver = false; !isOver; step += 3) {
+    const cluster = started(2);
+    putMany(cluster, copyRowsMax + 100);
+    const { id } = cluster.leader();
+    const requested = ask(cluster.leader());
+    const results = [put(cluster.leader(), "late", "1"), compact(cluster.leader(), 100)];
+    let steps = 0;
+    cluster.onStep = () => {
+      if (++steps !== step) return;
+      isOver = requested.done > 0;
+      died++;
+      cluster.crash(id);
+      cluster.start(id);
+    };
+    cluster.tick(60);
+    cluster.onStep = () => {};
+    assert.deepEqual(cluster.faults, []);
+    assert.equal(results.length, 2);
+    assertEqualStates(cluster);
+  }
+  assert.ok(died > 5, `${died} times`);
+});
+
+test("an incoming snapshot takes priority over a defragmentation, which restarts afterwards", () => {
+  const compaction = { snapshotEntries: 4, catchUpEntries: 2 };
+  const cluster = started(3, { compaction });
+  const away = cluster.ids.find((id) => id !== cluster.leader().id) as MemberId;
+  putMany(cluster, 3 * copyRowsMax);
+  cluster.cut.add(away);
+  for (let i = 0; i < 20; i++) putMany(cluster, 1);
+  cluster.cut.clear();
+  const requested = ask(cluster.member(away));
+  // The offer comes while the rows are read.
+  let wasUnderWay = false;
+  let gaveWay = false;
+  cluster.onStep = () => {
+    const { isDefragmenting, receivingFrom } = cluster.member(away).internals.numbers();
+    assert.ok(!isDefragmenting || receivingFrom === undefined, "one store beside the one in use");
+    wasUnderWay ||= isDefragmenting;
+    gaveWay ||= wasUnderWay && receivingFrom !== undefined && requested.done === 0;
+  };
+  cluster.tick(40);
+  cluster.onStep = () => {};
+  assert.ok(gaveWay);
+  assert.deepEqual(requested, { done: 1, error: undefined });
+  assert.deepEqual(cluster.faults, []);
+  assertEqualStates(cluster);
+});
+
+test("a defragmentation waits for an outgoing snapshot and keeps its copy up to date", () => {
+  const cluster = started(6);
+  const leader = cluster.leader();
+  putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
+  const taken = { bytes: 0, wanted: 0, error: "", isOver: false };
+  const run = leader.service.downloads.open({
+    onBegin: (fileBytes) => {
+      taken.wanted = fileBytes;
+    },
+    onBytes: ({ length }) => {
+      taken.bytes += length;
+      return false;
+    },
+    onEnd: () => {
+      taken.isOver = true;
+    },
+    onRejected: ({ message }) => {
+      taken.error = message;
+    },
+  });
+  cluster.tick(5);
+  assert.ok(taken.bytes > 0 && taken.bytes < taken.wanted, `${taken.bytes} of ${taken.wanted}`);
+  const requested = ask(leader);
+  for (let i = 0; i < 40; i++) {
+    const result = put(leader, `beside${i}`, "1");
+    cluster.tick(1);
+    assert.equal(kindOf(result), "put");
+  }
+  assert.deepEqual([numbers(leader)[0], requested.done, taken.error], [1, 0, ""]);
+  for (let i = 0; i < 1_000 && !taken.isOver; i++) {
+    run.resume();
+    cluster.settle();
+  }
+  assert.deepEqual([taken.bytes, taken.error, taken.isOver], [taken.wanted, "", true]);
+  cluster.tick(10);
+  assert.deepEqual(requested, { done: 1, error: undefined });
+  assertEqualStates(cluster);
+});
+
+test("a defragmentation interrupts a slow reader after a timeout and does not wait for it again", () => {
+  const cluster = started(7);
+  const leader = cluster.leader();
+  putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
+  const rejected: EtcdError[] = [];
+  const run = leader.service.downloads.open({
+    onBegin: () => {},
+    onBytes: () => false,
+    onEnd: () => assert.fail("ended"),
+    onRejected: (error) => void rejected.push(error),
+  });
+  cluster.tick(5);
+  assert.equal(leader.internals.numbers().openDownloads, 1);
+  const requested = ask(leader);
+  // It takes a piece now and then: never long enough without to be given up for that alone.
+  for (let passed = 0; passed < heldMsMax - 120_000; passed += 60_000) {
+    run.resume();
+    cluster.tick(1);
+    cluster.pass(60_000);
+  }
+  assert.deepEqual([requested.done, rejected], [0, []]);
+  cluster.pass(120_000);
+  cluster.tick(5);
+  assert.equal(requested.done, 1);
+  // It has not been notified, because it is not reading, but its snapshot is gone.
+  assert.equal(leader.internals.numbers().openDownloads, 0);
+  const again = ask(leader);
+  cluster.tick(5);
+  assert.equal(again.done, 1);
+  run.resume();
+  cluster.tick(1);
+  assert.deepEqual(rejected, [errDownloadInterrupted]);
+  assertEqualStates(cluster);
+});
+
+test("compacted rows are removed before the copy starts, and while it waits for a download", () => {
+  const engines: MemoryEngine[] = [];
+  const cluster = started(8, {
+    engineOf: (options: ConstructorParameters<typeof MemoryEngine>[0]) => {
+      const engine = new MemoryEngine(options);
+      engines.push(engine);
+      return engine;
+    },
+  });
+  const leader = cluster.leader();
+  const rows = (): number => engines[cluster.ids.indexOf(leader.id)]?.rowCount(Table.key) ?? 0;
+  const many = 4 * copyRowsMax;
+  putMany(cluster, many);
+  assert.ok(rows() >= many);
+  /** Rows in the store while it is rebuilt. */
+  const seen: number[] = [];
+  cluster.onStep = () => {
+    if (leader.internals.numbers().isDefragmenting) seen.push(rows());
+  };
+  assert.equal(kindOf(compact(leader, many)), "waiting");
+  cluster.settle();
+  const behind = ask(leader);
+  cluster.tick(20);
+  assert.deepEqual([behind.done, seen.length > 0], [1, true]);
+  assert.ok(Math.max(...seen) < 100, `${Math.max(...seen)} rows`);
+  putMany(cluster, many);
+  // A reader lets it last.
+  const run = leader.service.downloads.open({
+    onBegin: () => {},
+    onBytes: () => false,
+    onEnd: () => {},
+    onRejected: (error) => assert.fail(error),
+  });
+  cluster.tick(5);
+  const before = ask(leader);
+  cluster.tick(1);
+  const dropping = compact(leader, leader.service.status().revision);
+  cluster.tick(30);
+  assert.deepEqual([kindOf(dropping), before.done], ["compact", 0]);
+  assert.ok(rows() < 100, `${rows()} rows`);
+  const after = ask(leader);
+  run.cancel();
+  cluster.tick(1);
+  assert.deepEqual([before.done, after.done], [1, 1]);
+  assert.deepEqual(numbers(leader), [0, 3], "the request after the compaction gets a new copy");
+  assertEqualStates(cluster);
+});
+
+test("a store copy waits for one compaction, restarts after too many changes, and finally pauses store writes", () => {
+  const deferred: (() => void)[] = [];
+  const backend = new MemoryBackend({ defer: (run) => void deferred.push(run) });
+  const runDeferred = (): void => {
+    for (const run of deferred.splice(0)) run();
+  };
+  const rows = numbered(0, 3 * copyRowsMax, 10);
+  backend.engine.submit({ puts: rows, deletes: [] }, () => {});
+  runDeferred();
+  const current = { store: { compactedRevision: 5, sweptRevision: 4 } };
+  const scheduler = new Scheduler({ clock: { nowMs: () => 0 }, requestTurn() {} });
+  const locks = new StoreLocks({
+    isWriterIdle: () => true,
+    isPinned: () => false,
+    isReceiving: () => false,
+  });
+  const run = (): void => {
+    scheduler.turn();
+    scheduler.turn();
+  };
+  const defragment = new Defragment({
+    backend,
+    clock: { nowMs: () => 0 },
+    log: silentLog,
+    scheduler,
+    locks,
+    changedKeysMax: 10,
+    fail: (error) => assert.fail(error),
+    state: { current },
+    tookSec: new Histogram([1]),
+  });
+  let done = 0;
+  defragment.add({ onResult: () => void done++, onRejected: (error) => assert.fail(error) });
+  run();
+  // Others come before its rows are gone, all the time.
+  current.store = { compactedRevision: 9, sweptRevision: 4 };
+  run();
+  assert.equal(defragment.isRunning, false);
+  current.store = { compactedRevision: 12, sweptRevision: 5 };
+  run();
+  assert.equal(defragment.isRunning, true);
+  current.store = { compactedRevision: 12, sweptRevision: 12 };
+  const batch = { puts: rows.slice(0, 10), deletes: [] };
+  for (let times = 0; times < copyRestartsMax; times++) {
+    run();
+    assert.equal(defragment.isRunning, true);
+    defragment.onBatch(batch);
+    assert.deepEqual([defragment.isRunning, !locks.canWrite()], [false, false]);
+  }
+  run();
+  defragment.onBatch(batch);
+  runDeferred();
+  run();
+  assert.deepEqual([defragment.isRunning, !locks.canWrite()], [true, true]);
+  for (let i = 0; i < 20 && done === 0; i++) {
+    runDeferred();
+    run();
+  }
+  assert.equal(done, 1);
+  assert.equal(backend.engine.rowCount(Table.key), rows.length);
+});
+
+test("a defragmentation fails on a full disk, and the member keeps running", () => {
+  let isFull = false;
+  class Tight extends MemoryEngine {}
+  const cluster = started(4, {
+    engineOf: (options: ConstructorParameters<typeof MemoryEngine>[0]) => new Tight(options),
+  });
+  putMany(cluster, 10);
+  const member = cluster.leader();
+  const { submit } = MemoryEngine.prototype;
+  // What is built beside is no engine of this test.
+  MemoryEngine.prototype.submit = function (batch, done) {
+    if (!isFull || this instanceof Tight) submit.call(this, batch, done);
+    else submit.call(this, { puts: [], deletes: [] }, () => done(new Error("ENOSPC")));
+  };
+  try {
+    isFull = true;
+    const requested = ask(member);
+    cluster.tick(3);
+    assert.equal(requested.error?.message, "etcdserver: cannot defragment: ENOSPC");
+    isFull = false;
+    const again = ask(member);
+    cluster.tick(3);
+    assert.equal(again.done, 1);
+  } finally {
+    MemoryEngine.prototype.submit = submit;
+  }
+  assert.deepEqual(cluster.faults, []);
+  putMany(cluster, 10);
+  assertEqualStates(cluster);
+});
+
+test("pending defragmentation requests are limited, and rejected when the member stops", () => {
+  const cluster = started(5);
+  const member = cluster.leader();
+  putMany(cluster, 10);
+  const requested = Array.from({ length: defragmentsMax + 1 }, () => ask(member));
+  assert.equal(requested.at(-1)?.error, errTooManyRequests);
+  member.handle({ kind: "stop" });
+  assert.equal(requested[0]?.error, errStopped);
+  assert.equal(ask(member).error, errStopped);
+  // Nor does any other long work keep its caller waiting.
+  const reported: unknown[] = [];
+  member.service.hashKv(0, {
+    onResult: () => {},
+    onRejected: (error) => void reported.push(error),
+  });
+  member.service.compactionSettled(1, () => void reported.push("settled"));
+  assert.deepEqual(reported, [errStopped, "settled"]);
+});
+
+test("a download that starts at any step of a defragmentation is complete", () => {
+  for (let step = 1, isOver = false; !isOver; step++) {
+    const cluster = started(9);
+    const leader = cluster.leader();
+    putMany(cluster, 10, "v".repeat(50_000));
+    const requested = ask(leader);
+    let steps = 0;
+    let taker: DownloadReceiver | undefined;
+    cluster.onStep = () => {
+      if (++steps !== step) return;
+      isOver = requested.done > 0;
+      taker = new DownloadReceiver(leader.service);
+    };
+    cluster.tick(5);
+    assert.deepEqual([taker?.isEnded, requested.done], [true, 1], `step ${step}`);
+  }
+});
+
+test("a stalled download does not block a defragmentation during a NOSPACE alarm", () => {
+  const cluster = started(10);
+  const leader = cluster.leader();
+  putMany(cluster, 10, "v".repeat(50_000));
+  leader.service.downloads.open({
+    onBegin() {},
+    onBytes: () => false,
+    onEnd() {},
+    onRejected() {},
+  });
+  const requested = ask(leader);
+  cluster.tick(40);
+  assert.equal(requested.done, 0);
+  const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
+  const body = encodeAlarmRequest(new Writer(), alarm);
+  leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRejected: assert.fail });
+  cluster.tick(5);
+  assert.equal(requested.done, 1);
+});
+
+test("a stalled download is interrupted only once the store has grown beyond its quota", () => {
+  const quota = { bytes: 2 ** 30 };
+  const cluster = started(10, { quota });
+  const leader = cluster.leader();
+  const errors: EtcdError[] = [];
+  const onRejected = (error: EtcdError): void => void errors.push(error);
+  const grow = (): void => {
+    putMany(cluster, 10, "v".repeat(50_000));
+    cluster.tick(20);
+  };
+  grow();
+  quota.bytes = 1_000;
+  cluster.tick(20);
+  leader.service.downloads.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected });
+  cluster.tick(40);
+  assert.deepEqual(errors, [], "the store has not grown");
+  quota.bytes = 2 ** 30;
+  cluster.tick(5);
+  grow();
+  assert.deepEqual(errors, [], "the store is within its quota");
+  quota.bytes = 1_000;
+  cluster.tick(1);
+  assert.deepEqual(
+    [errors, leader.internals.numbers().openDownloads],
+    [[errDownloadInterrupted], 0],
+  );
+});
+
+test("a physical compaction does not wait for a later compaction", () => {
+  const cluster = started(11);
+  const leader = cluster.leader();
+  putMany(cluster, 200);
+  const release = leader.internals.applier.store.hold(100);
+  const settled: number[] = [];
+  for (const revision of [100, 200]) compact(leader, revision);
+  cluster.settle();
+  for (const at of [100, 200]) leader.service.compactionSettled(at, () => void settled.push(at));
+  cluster.tick(5);
+  assert.deepEqual(settled, [100]);
+  release();
+  cluster.tick(5);
+  assert.deepEqual(settled, [100, 200]);
+});

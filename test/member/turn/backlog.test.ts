@@ -1,0 +1,226 @@
+// Back pressure: the changes that wait for the store take bounded memory, whatever the log contains, and
+// a leader with a slow store keeps serving.
+import assert from "node:assert/strict";
+import test from "node:test";
+import { LeaseId, type MemberId } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { isBacklogFrame } from "../../../src/member/leadership/probeFrames.ts";
+import type { Member } from "../../../src/member/member.ts";
+import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { encodePutRequest, encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import type { PutRequest } from "../../../src/protocol/proto/kv.ts";
+import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";
+import { rowValue } from "../../../src/protocol/proto/row.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { putRequest } from "../../../src/simulator/clients/requests.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
+import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+
+const limit = 1 << 20;
+const small = { thresholds: { memoryLimits: { storeBacklogBytes: limit } } };
+const value = "v".repeat(100_000);
+const lease = LeaseId(7n);
+
+const copyOf = (key: string): PutRequest => ({ ...putRequest(key, "", false), ignoreValue: true });
+const valueAt = (member: Member, key: string): string => {
+  const { read } = member.internals.applier.store;
+  return Buffer.from(
+    rowValue(read.rowOf(read.version(Buffer.from(key)) ?? assert.fail())),
+  ).toString();
+};
+
+/** Three members, whose stores can be held. */
+class Cluster extends LocalCluster {
+  readonly warnings: string[];
+  /** The completions of the batches of each held store. */
+  readonly #held: Map<number, (() => void)[]>;
+
+  constructor(options = {}) {
+    const held = new Map<number, (() => void)[]>();
+    const warnings: string[] = [];
+    let count = 0;
+    super(3, 1, {
+      ...options,
+      log: { ...silentLog, warn: (message) => void warnings.push(message) },
+      engineOf: ({ defer }) => {
+        const id = ++count;
+        return new MemoryEngine({ defer: (run) => void (held.get(id)?.push(run) ?? defer?.(run)) });
+      },
+    });
+    this.#held = held;
+    this.warnings = warnings;
+    this.tick(30);
+  }
+
+  get followers(): Member[] {
+    return [...this.members.values()].filter((member) => member !== this.leader());
+  }
+
+  hold(id: MemberId): void {
+    this.#held.set(Number(id), []);
+  }
+
+  release(id: MemberId): void {
+    const runs = this.#held.get(Number(id)) ?? [];
+    this.#held.delete(Number(id));
+    for (const run of runs) run();
+    this.settle();
+  }
+
+  /** @param address undefined for a command that ignores the write window, as those of older members may. */
+  send(member: Member, kind: CommandKind, body: Uint8Array, address?: string, key?: string) {
+    const sent = { result: "waiting" };
+    member.service.propose(kind, body, {
+      ...(address !== undefined && { call: { address, cancelled: false } }),
+      copiedKeys: key === undefined ? undefined : [Buffer.from(key)],
+      onOutcome: (outcome) => Object.assign(sent, { result: outcome.kind }),
+      onRejected: (error) => Object.assign(sent, { result: error.message }),
+    });
+    return sent;
+  }
+
+  put(member: Member, request: PutRequest, address?: string) {
+    const key = request.ignoreValue ? Buffer.from(request.key).toString() : undefined;
+    return this.send(
+      member,
+      CommandKind.put,
+      encodePutRequest(new Writer(), request),
+      address,
+      key,
+    );
+  }
+
+  grant(ttlSec: number): void {
+    const body = encodeLeaseGrantRequest(new Writer(), { id: lease, ttlSec });
+    this.send(this.leader(), CommandKind.leaseGrant, body);
+    this.settle();
+  }
+
+  /** Restarts a follower with a small limit. @returns the largest backlog since then, and batch. */
+  watchSmall(id: MemberId, t: test.TestContext): { backlog: number; batch: number } {
+    const peak = { backlog: 0, batch: 0 };
+    this.crash(id);
+    this.#held.delete(Number(id));
+    const { applier } = this.start(id, small).internals;
+    const takeBatch = applier.takeBatch.bind(applier);
+    t.mock.method(applier, "takeBatch", () => {
+      peak.backlog = Math.max(peak.backlog, applier.store.backlogBytes);
+      const batch = takeBatch();
+      const bytes = batch?.puts.reduce((sum, put) => sum + put.value.length, 0) ?? 0;
+      peak.batch = Math.max(peak.batch, bytes);
+      return batch;
+    });
+    return peak;
+  }
+}
+
+for (const form of ["commands of one entry", "puts of one transaction"]) {
+  test(`a small member applies the copies in the ${form} in bounded memory`, (t) => {
+    const cluster = new Cluster();
+    const leader = cluster.leader();
+    const keys = Array.from({ length: 100 }, (_, i) => (form.startsWith("puts") ? `k${i}` : "k0"));
+    for (const key of new Set(keys)) cluster.put(leader, putRequest(key, key + value, false));
+    cluster.tick(15);
+    const { id } = cluster.followers[0] ?? assert.fail();
+    const peak = cluster.watchSmall(id, t);
+    const success = keys.map((key) => ({ kind: "put", request: copyOf(key) }) as const);
+    const txn = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
+    if (form.startsWith("puts")) cluster.send(leader, CommandKind.txn, txn);
+    else for (const key of keys) cluster.put(leader, copyOf(key));
+    cluster.tick(15);
+    assert.ok(Math.max(peak.backlog, peak.batch) < limit, JSON.stringify(peak));
+    const { applier } = cluster.member(id).internals;
+    assert.deepEqual(
+      [applier.revision, applier.unflushedBytes],
+      [leader.internals.applier.revision, 0],
+    );
+    for (const key of keys) assert.equal(valueAt(cluster.member(id), key), key + value);
+  });
+}
+
+test("a member replays a log that is much larger than its limit in bounded memory", (t) => {
+  const cluster = new Cluster();
+  const { id } = cluster.followers[0] ?? assert.fail();
+  cluster.hold(id);
+  for (let i = 0; i < 100; i++) cluster.put(cluster.leader(), putRequest(`k${i}`, value, false));
+  cluster.tick(2);
+  const peak = cluster.watchSmall(id, t);
+  cluster.member(id).turn();
+  assert.ok(cluster.member(id).internals.isPaused);
+  cluster.tick(40);
+  assert.equal(cluster.appliedOf(id), cluster.appliedOf(cluster.leader().id));
+  // The limit, and the entries that are applied at once.
+  assert.ok(peak.backlog > 0 && peak.backlog <= limit + (1 << 20), `${peak.backlog}`);
+});
+
+for (const [name, request] of [
+  ["large", putRequest("k", value, false)],
+  ["copying", copyOf("k")],
+] as const) {
+  test(`${name} writes at all members wait for the leader's slow store, and delay nothing else`, () => {
+    const limits = { storeBacklogBytes: limit, writeWindowBytes: limit / 8 };
+    const cluster = new Cluster({ thresholds: { memoryLimits: limits } });
+    const [leader, members] = [cluster.leader(), [...cluster.members.values()]];
+    cluster.put(leader, putRequest("k", value, false));
+    cluster.tick(15);
+    cluster.grant(2);
+    cluster.hold(leader.id);
+    const flood = members.flatMap((member) =>
+      Array.from({ length: 20 }, () => cluster.put(member, request, "flood")),
+    );
+    cluster.tick(30);
+    assert.ok(leader.internals.applier.unflushedBytes < limit);
+    assert.equal(leader.service.leases.exists(lease), false);
+    const others = members.map((member) => cluster.put(member, putRequest("a", "b", false), "a"));
+    cluster.settle();
+    assert.deepEqual(new Set(others.map(({ result }) => result)), new Set(["put"]));
+    cluster.release(leader.id);
+    cluster.tick(30);
+    assert.deepEqual(new Set(flood.map(({ result }) => result)), new Set(["put"]));
+  });
+}
+
+test("a leader with a slow store drops the large batches of a follower that ignores its reports", () => {
+  const cluster = new Cluster();
+  const leader = cluster.leader();
+  const follower = cluster.followers[0] ?? assert.fail();
+  Object.defineProperty(leader.service.limits, "storeBacklogBytes", { value: limit });
+  cluster.isLost = ({ bytes }) => frameKind(bytes) === FrameKind.probe && isBacklogFrame(bytes);
+  cluster.hold(leader.id);
+  cluster.put(leader, putRequest("a", "b", false));
+  cluster.tick(15);
+  for (let i = 0; i < 14; i++) {
+    cluster.put(follower, putRequest("k", value, false), "flood");
+    cluster.tick(1);
+  }
+  const other = cluster.put(
+    cluster.followers[1] ?? assert.fail(),
+    putRequest("a", "b", false),
+    "other",
+  );
+  cluster.tick(1);
+  assert.deepEqual([other.result, leader.internals.isPaused], ["put", false]);
+});
+
+test("a long pause is reported, and a lease whose renewal waits for it does not expire", () => {
+  const cluster = new Cluster();
+  const leader = cluster.leader();
+  Object.defineProperty(leader.service.limits, "storeBacklogBytes", { value: limit });
+  cluster.grant(2);
+  cluster.hold(leader.id);
+  for (let i = 0; i < 30; i++) cluster.put(leader, putRequest("k", value, false));
+  cluster.tick(10);
+  const renewals: number[] = [];
+  leader.service.leases.renew(lease, {
+    onRenewed: (_, { ttlSec }) => void renewals.push(ttlSec),
+    onRejected: () => assert.fail(),
+  });
+  cluster.tick(30);
+  assert.equal(leader.internals.writeObstacle, "store backlog full");
+  assert.equal(Math.round(leader.internals.numbers().pausedSec), 4);
+  assert.equal(cluster.warnings.filter((line) => line.startsWith("applying is paused")).length, 1);
+  cluster.release(leader.id);
+  cluster.tick(10);
+  assert.deepEqual([renewals, leader.service.leases.exists(lease)], [[2], true]);
+});

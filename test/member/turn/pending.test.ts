@@ -1,0 +1,274 @@
+// Proposals that wait: batches per turn, outcomes by position, repeats, bounds, time-outs.
+import assert from "node:assert/strict";
+import test from "node:test";
+import { MemberId, Revision } from "../../../src/base/brand.ts";
+import {
+  type EtcdError,
+  errCanceled,
+  errStopped,
+  errTimeout,
+  errTimeoutLeaderFail,
+} from "../../../src/base/errors.ts";
+import type { ProposalCompletion } from "../../../src/member/service.ts";
+import {
+  batchBytesMax,
+  completeAll,
+  forwardBytesPerTick,
+  Pending,
+  type ProposeBatches,
+  proposalBytesMax,
+} from "../../../src/member/turn/pending.ts";
+import { batchOrigin, CommandKind, forEachCommand } from "../../../src/state/apply/command.ts";
+import type { Outcome } from "../../../src/state/apply/outcome.ts";
+
+class Caller implements ProposalCompletion {
+  outcome: Outcome | undefined;
+  error: EtcdError | undefined;
+  onOutcome(outcome: Outcome): void {
+    assert.equal(this.outcome ?? this.error, undefined, "answered once");
+    this.outcome = outcome;
+  }
+  onRejected(error: EtcdError): void {
+    assert.equal(this.outcome ?? this.error, undefined, "answered once");
+    this.error = error;
+  }
+}
+
+const self = MemberId(7n);
+const body = (text: string): Uint8Array => Buffer.from(text);
+const put = (revision: number): Outcome => ({
+  kind: "put",
+  revision: Revision(revision),
+  prevRow: undefined,
+});
+
+/** Batches go to a leader elsewhere: their outcome is not known yet. */
+const into =
+  (proposed: Uint8Array[]): ProposeBatches =>
+  (datas) => {
+    proposed.push(...datas);
+    return false;
+  };
+
+const options = {
+  self,
+  incarnation: 3,
+  tickMs: 100,
+  waitTicksMax: 70,
+  resendTicksMin: 20,
+  propose: () => false,
+};
+
+function setUp(): { pending: Pending; proposed: Uint8Array[] } {
+  const proposed: Uint8Array[] = [];
+  const pending = new Pending({ ...options, propose: into(proposed) });
+  return { pending, proposed };
+}
+
+function at<T>(items: readonly T[], index: number): T {
+  const item = items[index];
+  assert.ok(item !== undefined, `nothing at ${index}`);
+  return item;
+}
+
+test("the commands of one turn form one batch and receive their outcomes by position", () => {
+  const { pending, proposed } = setUp();
+  const callers = [new Caller(), new Caller()];
+  pending.add(CommandKind.put, body("a"), at(callers, 0));
+  pending.add(CommandKind.txn, body("bc"), at(callers, 1));
+  pending.proposeTurn();
+  assert.equal(proposed.length, 1);
+  const data = at(proposed, 0);
+  assert.deepEqual(batchOrigin(data), { member: self, incarnation: 3, sequence: 1 });
+  const seen: string[] = [];
+  forEachCommand(data, (kind, from, to) =>
+    seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
+  );
+  assert.deepEqual(seen, ["1:a", "3:bc"]);
+  assert.equal(pending.onCommitted(data, 1), true);
+  completeAll(pending.take(data) ?? [], [put(2), put(3)]);
+  assert.deepEqual(
+    callers.map((caller) => caller.outcome),
+    [put(2), put(3)],
+  );
+  assert.equal(pending.commands, 0);
+  assert.equal(pending.take(data), undefined, "an outcome is given once");
+});
+
+test("a batch of another member or an earlier incarnation completes no pending command", () => {
+  const { pending, proposed } = setUp();
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+  for (const other of [
+    new Pending({ ...options, self: MemberId(8n) }),
+    new Pending({ ...options, incarnation: 4 }),
+  ]) {
+    other.add(CommandKind.put, body("x"), new Caller());
+    other.proposeTurn();
+    assert.equal(other.onCommitted(at(proposed, 0), 1), false);
+  }
+});
+
+test("a large turn is cut into several entries, in order", () => {
+  const { pending, proposed } = setUp();
+  const big = new Uint8Array(batchBytesMax / 2 + 1);
+  for (let i = 0; i < 3; i++) pending.add(CommandKind.put, big, new Caller());
+  pending.proposeTurn();
+  assert.deepEqual(
+    proposed.map((data) => batchOrigin(data).sequence),
+    [1, 2, 3],
+  );
+});
+
+test("pending batches are proposed in order, in groups that fit into a message", () => {
+  const pieces: (readonly Uint8Array[])[] = [];
+  const pending = new Pending({ ...options, propose: (datas) => pieces.push(datas) === 0 });
+  const big = new Uint8Array(batchBytesMax - 64);
+  const count = (3 * proposalBytesMax) / batchBytesMax;
+  for (let i = 0; i < count; i++) pending.add(CommandKind.put, big, new Caller());
+  for (const send of ["proposeTurn", "onLeader"] as const) {
+    pieces.length = 0;
+    pending[send]();
+    for (const piece of pieces) {
+      const bytes = piece.reduce((sum, data) => sum + data.length, 0);
+      assert.ok(bytes <= proposalBytesMax, `${send}: ${bytes} bytes at once`);
+    }
+    assert.deepEqual(
+      pieces.flat().map((data) => batchOrigin(data).sequence),
+      Array.from({ length: count }, (_, i) => i + 1),
+      send,
+    );
+  }
+});
+
+test("other commands in flight do not extend the timeout of a command", () => {
+  const { pending } = setUp();
+  const callers = Array.from({ length: 5 }, () => new Caller());
+  const endedAt = new Map<Caller, number>();
+  for (let tick = 0; tick < 200; tick++) {
+    const caller = callers[tick];
+    if (caller) pending.add(CommandKind.put, body("a"), caller);
+    pending.proposeTurn();
+    pending.tick();
+    for (const each of callers) if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
+  }
+  assert.deepEqual(
+    callers.map((caller) => endedAt.get(caller)),
+    [70, 71, 72, 73, 74],
+  );
+  assert.equal(pending.commands, 0);
+});
+
+test("all pending batches are resent to a new leader, unchanged and in order", () => {
+  const { pending, proposed } = setUp();
+  for (const text of ["a", "b"]) {
+    pending.add(CommandKind.put, body(text), new Caller());
+    pending.proposeTurn();
+  }
+  const first = proposed.splice(0);
+  pending.onLeader();
+  assert.deepEqual(proposed, first);
+});
+
+test("an unacknowledged batch is resent with backoff until it times out", () => {
+  const { pending, proposed } = setUp();
+  const caller = new Caller();
+  pending.add(CommandKind.put, body("a"), caller);
+  pending.proposeTurn();
+  const sentAt: number[] = [];
+  for (let tick = 1; tick <= 70; tick++) {
+    const before = proposed.length;
+    pending.tick();
+    if (proposed.length > before) sentAt.push(tick);
+  }
+  assert.deepEqual(sentAt, [20, 60]);
+  assert.equal(caller.error, errTimeout);
+  assert.equal(pending.commands, 0);
+});
+
+test("a batch that is sent to a new leader does not wait longer for its next attempt", () => {
+  const { pending, proposed } = setUp();
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+  pending.onLeader();
+  for (let tick = 1; tick <= 20; tick++) pending.tick();
+  assert.equal(proposed.length, 3);
+});
+
+test("a batch in the leader's own log is resent only after a leader change", () => {
+  const proposed: Uint8Array[] = [];
+  const pending = new Pending({ ...options, propose: (datas) => proposed.push(...datas) > 0 });
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+  for (let tick = 1; tick < 70; tick++) pending.tick();
+  assert.equal(proposed.length, 1);
+  pending.onLeader();
+  assert.equal(proposed.length, 2);
+});
+
+test("a large batch is resent only after the time that a slow link needs for it", () => {
+  const { pending, proposed } = setUp();
+  const slowTicks = 30;
+  pending.add(CommandKind.put, new Uint8Array(slowTicks * forwardBytesPerTick), new Caller());
+  pending.proposeTurn();
+  for (let tick = 1; tick < 20 + slowTicks; tick++) pending.tick();
+  assert.equal(proposed.length, 1);
+  pending.tick();
+  assert.equal(proposed.length, 2);
+});
+
+test("the timeout error reports an election that occurred during the wait", () => {
+  const { pending } = setUp();
+  const caller = new Caller();
+  pending.add(CommandKind.put, body("a"), caller);
+  pending.proposeTurn();
+  pending.onLeader();
+  for (let tick = 1; tick <= 70; tick++) pending.tick();
+  assert.equal(caller.error, errTimeoutLeaderFail);
+});
+
+test("an overtaken batch is proposed again with a new sequence number while its callers wait", () => {
+  const { pending, proposed } = setUp();
+  const caller = new Caller();
+  pending.add(CommandKind.put, body("a"), caller);
+  pending.proposeTurn();
+  const first = at(proposed, 0);
+  pending.renew(first);
+  pending.proposeTurn();
+  const second = at(proposed, 1);
+  assert.equal(batchOrigin(second).sequence, 2);
+  assert.equal(pending.take(first), undefined);
+  completeAll(pending.take(second) ?? [], [put(9)]);
+  assert.deepEqual(caller.outcome, put(9));
+});
+
+test("an overtaken batch is proposed again without its cancelled commands", () => {
+  const { pending, proposed } = setUp();
+  const cancelled = Object.assign(new Caller(), { call: { cancelled: false } });
+  const kept = new Caller();
+  pending.add(CommandKind.put, body("a"), cancelled);
+  pending.add(CommandKind.put, body("b"), kept);
+  pending.proposeTurn();
+  cancelled.call.cancelled = true;
+  pending.renew(at(proposed, 0));
+  pending.proposeTurn();
+  const renewed = at(proposed, 1);
+  const bodies: string[] = [];
+  forEachCommand(renewed, (_, from, to) => bodies.push(`${renewed.subarray(from, to)}`));
+  completeAll(pending.take(renewed) ?? [], [put(9)]);
+  assert.deepEqual([bodies, cancelled.error, kept.outcome], [["b"], errCanceled, put(9)]);
+  assert.deepEqual([pending.commands, pending.inFlightBytes], [0, 0]);
+});
+
+test("stopping rejects both proposed and queued commands", () => {
+  const { pending } = setUp();
+  const callers = [new Caller(), new Caller()];
+  pending.add(CommandKind.put, body("a"), at(callers, 0));
+  pending.proposeTurn();
+  pending.add(CommandKind.put, body("b"), at(callers, 1));
+  pending.rejectAll(errStopped);
+  assert.deepEqual(
+    callers.map((caller) => caller.error),
+    [errStopped, errStopped],
+  );
+});

@@ -1,0 +1,142 @@
+// Validity of JWTs and simple tokens, on an injected clock.
+import assert from "node:assert/strict";
+import { constants, generateKeyPairSync, type KeyObject, sign, verify } from "node:crypto";
+import { test } from "node:test";
+import { type JwtMethod, jwtMethods } from "../../../../src/base/jwtMethods.ts";
+import { Malformed } from "../../../../src/protocol/proto/reader.ts";
+import { JwtTokens } from "../../../../src/server/api/auth/jwtTokens.ts";
+import { SimpleTokens } from "../../../../src/server/api/auth/simpleTokens.ts";
+import type { Tokens } from "../../../../src/server/api/auth/tokens.ts";
+import type { Outcome } from "../../../../src/state/apply/outcome.ts";
+import { decodeAuthChange } from "../../../../src/state/auth/changes.ts";
+import { FakeMember } from "../fakeMember.ts";
+
+const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey;
+const pem = (key: KeyObject): Buffer => Buffer.from(key.export({ type: "pkcs8", format: "pem" }));
+const claims = { username: "root", revision: 3 };
+const root = { user: "root", authRevision: 3 };
+
+function keyFor(method: JwtMethod): Buffer {
+  if (method === "EdDSA") return pem(generateKeyPairSync("ed25519").privateKey);
+  if (!method.startsWith("ES")) return pem(rsa);
+  const namedCurve = `P-${method.slice(2).replace("512", "521")}`;
+  return pem(generateKeyPairSync("ec", { namedCurve }).privateKey);
+}
+
+const jwtTokens = (method: JwtMethod, nowMs = () => 0): JwtTokens =>
+  new JwtTokens({ method, privateKey: keyFor(method), ttlSec: 60, nowMs });
+
+function issue(tokens: Tokens): string {
+  const issued: string[] = [];
+  tokens.issue("root", 3, { onToken: (token) => issued.push(token), onRejected: assert.fail });
+  return issued.join();
+}
+
+function external(payload: object, alg = "RS256", options = {}): string {
+  const text = [{ alg }, payload]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
+  return `${text}.${sign("sha256", Buffer.from(text), { key: rsa, ...options }).toString("base64url")}`;
+}
+
+test("each signing method accepts its own tokens and rejects altered ones", () => {
+  for (const method of jwtMethods) {
+    const tokens = jwtTokens(method);
+    const token = issue(tokens);
+    assert.deepEqual(tokens.callerOf(token), root, method);
+    const [header, payload, signature] = token.split(".");
+    const altered = `${header}.${external(claims).split(".")[1]}.${signature}`;
+    for (const bad of [
+      altered,
+      `${header}.${payload}.`,
+      `${header}.${payload}.AA`,
+      external(claims, "none"),
+      "..",
+      "",
+    ]) {
+      assert.equal(tokens.callerOf(bad), undefined, `${method} ${bad}`);
+    }
+  }
+});
+
+test("nbf and exp are optional, and apply to cached tokens", () => {
+  let nowMs = 0;
+  const tokens = jwtTokens("RS256", () => nowMs);
+  const token = external({ ...claims, nbf: 10, exp: 20 });
+  const results = [9_999, 10_000, 19_999, 20_000].map((ms) => {
+    nowMs = ms;
+    return tokens.callerOf(token);
+  });
+  assert.deepEqual(results, [undefined, root, root, undefined]);
+  assert.deepEqual(tokens.callerOf(external(claims)), root);
+});
+
+test("malformed claims are rejected, and a huge revision is limited to fit the log", () => {
+  const tokens = jwtTokens("RS256");
+  for (const bad of [{ exp: "9" }, { nbf: "0" }, { username: "" }, { revision: -1 }]) {
+    assert.equal(tokens.callerOf(external({ ...claims, ...bad })), undefined);
+  }
+  assert.deepEqual(tokens.callerOf(external({ ...claims, revision: 2 ** 63 })), {
+    ...root,
+    authRevision: 2 ** 48 - 1,
+  });
+});
+
+test("PS256 signs with the salt length of RFC 7518, and accepts that of release 0.2.0", () => {
+  const tokens = jwtTokens("PS256");
+  const padding = constants.RSA_PKCS1_PSS_PADDING;
+  const [header, payload, signature = ""] = issue(tokens).split(".");
+  assert.ok(
+    verify(
+      "sha256",
+      Buffer.from(`${header}.${payload}`),
+      { key: rsa, padding, saltLength: 32 },
+      Buffer.from(signature, "base64url"),
+    ),
+  );
+  const saltLength = constants.RSA_PSS_SALTLEN_MAX_SIGN;
+  assert.deepEqual(tokens.callerOf(external(claims, "PS256", { padding, saltLength })), root);
+});
+
+test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
+  for (const namedCurve of ["P-256", "P-384", "P-521", "secp256k1"]) {
+    const key = generateKeyPairSync("ec", { namedCurve }).privateKey;
+    const options = { key, dsaEncoding: "ieee-p1363" } as const;
+    for (const bits of [256, 384, 512] as const) {
+      const tokens = new JwtTokens({ method: `ES${bits}`, privateKey: pem(key), ttlSec: 60 });
+      const token = issue(tokens);
+      const [header, payload, signature = ""] = token.split(".");
+      const input = `${header}.${payload}`;
+      assert.ok(
+        verify(`sha${bits}`, Buffer.from(input), options, Buffer.from(signature, "base64url")),
+      );
+      assert.deepEqual(tokens.callerOf(token), root);
+      const otherAlgorithm = external(claims, "none", options);
+      const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
+      for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."])
+        assert.equal(tokens.callerOf(bad), undefined, `${namedCurve} ${bad}`);
+    }
+  }
+});
+
+test("a simple token stays valid for a full TTL after each use", () => {
+  const member = new FakeMember();
+  const request = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
+  member.auth.apply({ kind: "userAdd", request }, () => {});
+  member.auth.apply({ kind: "userGrant", name: "root", role: "root" }, () => {});
+  member.auth.apply({ kind: "enable" }, () => {});
+  member.propose = (_kind, body, completion) => {
+    const change = decodeAuthChange(body);
+    assert.ok(!(change instanceof Malformed));
+    assert.ifError(member.auth.apply(change, () => {}));
+    completion.onOutcome({ kind: "auth", index: 1 } as Outcome);
+  };
+  let nowMs = 0;
+  const tokens = new SimpleTokens(member, { ttlSec: 100, nowMs: () => nowMs });
+  const token = issue(tokens);
+  const results = [45, 99, 5, 99, 111].map((idleSec) => {
+    nowMs += idleSec * 1000;
+    return tokens.callerOf(token) !== undefined;
+  });
+  assert.deepEqual(results, [true, true, true, true, false]);
+});

@@ -1,0 +1,51 @@
+// The memory of freed keys is released, whatever the lengths of later keys.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { latin1Of, spanOf } from "../../../../src/base/bytes.ts";
+import { FirstKeys } from "../../../../src/state/mvcc/index/firstKeys.ts";
+import { KeyBytes } from "../../../../src/state/mvcc/index/keyBytes.ts";
+import { bytes } from "../support.ts";
+
+test("batches of ever longer keys, of which a few remain, need little more than their size", () => {
+  const store = new KeyBytes();
+  const kept = new Map<number, { address: number; readonly text: string }>();
+  const move = (owner: number, address: number): number => {
+    const key = kept.get(owner) ?? assert.fail(`${owner} was freed`);
+    assert.equal(address, key.address);
+    key.address = store.add(store.span(address, key.text.length), owner);
+    return key.text.length;
+  };
+  let owner = 0;
+  for (const length of [0, 1, 7, 100, 104, 108, 1_000, 1_008, 20_000, 70_000]) {
+    const first = owner + 1;
+    for (let i = 0; i < Math.min(20_000, 2_000_000 / length); i++) {
+      const text = `${++owner}`.padEnd(length, "x").slice(0, length);
+      kept.set(owner, { address: store.add(spanOf(bytes(text)), owner), text });
+    }
+    for (let each = first; each <= owner; each++) {
+      const { address, text } = kept.get(each) ?? assert.fail();
+      if (each % 50 === 0) continue;
+      kept.delete(each);
+      store.free(address, text.length);
+    }
+    while (store.emptyNext(move));
+  }
+  let usedBytes = 0;
+  for (const { address, text } of kept.values()) {
+    const span = store.span(address, text.length);
+    assert.equal(latin1Of(span.bytes, span.from, span.to), text);
+    usedBytes += text.length;
+  }
+  assert.ok(store.allocatedBytes < 2 * usedBytes + (256 << 10), `${store.allocatedBytes} bytes`);
+});
+
+test("the first keys of chunks are found after they have moved", () => {
+  const keys = new FirstKeys();
+  const keyOf = (at: number, round: number) =>
+    spanOf(bytes(`${1_000 + at}`.padEnd(4 + round, "x")));
+  for (let at = 0; at < 500; at++) keys.insert(at, keyOf(at, 0));
+  for (let round = 1; round <= 100; round++)
+    for (let at = 0; at < 500; at += 2) keys.replace(at, keyOf(at, round));
+  for (let at = 0; at < 500; at++)
+    assert.equal(keys.compare(at, keyOf(at, at % 2 ? 0 : 100), 0), 0);
+});
