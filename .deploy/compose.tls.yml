@@ -46,6 +46,18 @@ services:
     command: [--advertise=m4]
     volumes: ["m4:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
 
+  # Keeps the client certificate in the checkout's folder "app" renewed. It runs as root, so that the
+  # new files keep the owner of the old ones.
+  renew:
+    image: quorlet
+    pull_policy: never
+    profiles: [renew]
+    restart: unless-stopped
+    command: [quorlet, credentials, renew, /app, --daemon]
+    # The image's health check is for members.
+    healthcheck: { disable: true }
+    volumes: ["../app:/app"]
+
 volumes:
   m0:
   m1:
