@@ -1,13 +1,14 @@
-// The manual's links and source paths are valid, and the README lists every page.
+// The manual's links and source paths are valid, also in the npm package, and the README lists every page.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "./support/paths.ts";
 
 const manual = readdirSync(join(projectRoot, "src/docs"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".md"))
   .map((name) => join("src/docs", name));
+const packedPages = ["README.md", "bench/results/README.md", ...manual];
 
 const exists = (path: string): boolean => existsSync(join(projectRoot, path));
 
@@ -16,7 +17,8 @@ function matchesIn(page: string, pattern: RegExp): string[] {
   return [...text.matchAll(pattern)].map((match) => match[1] ?? "");
 }
 
-const linksIn = (page: string): string[] => matchesIn(page, /\]\((?![a-z]+:)([^)\s]+)\)/g);
+const linksIn = (page: string): string[] =>
+  matchesIn(page, /(?:\]\(|<img src=")(?![a-z]+:)([^)"\s]+)[)"]/g);
 
 const anchorsIn = (page: string): string[] =>
   matchesIn(page, /^#+ (.*)$/gm).map((heading) =>
@@ -26,19 +28,50 @@ const anchorsIn = (page: string): string[] =>
       .replaceAll(" ", "-"),
   );
 
+function targetOf(page: string, link: string): string {
+  const [path] = link.split("#");
+  return path ? join(dirname(page), path) : page;
+}
+
 function isValid(page: string, link: string): boolean {
-  const [path, anchor] = link.split("#");
-  const target = path ? join(dirname(page), path) : page;
+  const [, anchor] = link.split("#");
+  const target = targetOf(page, link);
   return exists(target) && (anchor === undefined || anchorsIn(target).includes(anchor));
 }
 
 test("every link leads to an existing file and heading", () => {
-  const broken = ["README.md", ...manual].flatMap((page) =>
-    linksIn(page)
-      .filter((link) => !isValid(page, link))
-      .map((link) => `${page}: ${link}`),
+  const broken = [...packedPages, ".github/CONTRIBUTING.md", ".github/SECURITY.md"].flatMap(
+    (page) =>
+      linksIn(page)
+        .filter((link) => !isValid(page, link))
+        .map((link) => `${page}: ${link}`),
   );
   assert.deepEqual(broken, []);
+});
+
+/** Whether an entry of package.json's `files` names the path or one of its directories. */
+function covers(entry: string, path: string): boolean {
+  const pattern = entry
+    .replace(/^!/, "")
+    .replaceAll(".", "\\.")
+    .replaceAll("*", "[^/]*")
+    .replace(/\{(.*?)\}/g, (_, names: string) => `(${names.replaceAll(",", "|")})`);
+  return new RegExp(`^${pattern}(/|$)`).test(path.replaceAll(sep, "/"));
+}
+
+test("the pages in the npm package link only to files in that package", () => {
+  const { files } = JSON.parse(readFileSync(join(projectRoot, "package.json"), "utf8"));
+  // npm always packs the first three.
+  const entries: readonly string[] = ["README.md", "LICENSE", "package.json", ...files];
+  const isPacked = (path: string): boolean =>
+    entries.findLast((entry) => covers(entry, path))?.startsWith("!") === false;
+  assert.ok(!isPacked("src/main.ts"));
+  const dead = packedPages.flatMap((page) =>
+    linksIn(page)
+      .filter((link) => !isPacked(targetOf(page, link)))
+      .map((link) => `${page}: ${link}`),
+  );
+  assert.deepEqual(dead, []);
 });
 
 test("every source file that the internals pages name exists", () => {
