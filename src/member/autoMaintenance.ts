@@ -86,11 +86,16 @@ export class AutoMaintenance {
     this.quotaCounter.update();
   }
 
-  /** @returns whether a data check is in progress, a request or compaction waits, or one may be due soon. */
-  tick(): boolean {
+  /** Starts an automatic compaction if one is due. */
+  checkRetention(): void {
     const { raft, ports } = this.#context;
     if (raft.leader !== noMember) this.#servingSinceMs ??= ports.clock.nowMs();
     this.compactor?.tick();
+  }
+
+  /** @returns whether a data check is in progress, a request or compaction waits, or one may be due soon. */
+  tick(): boolean {
+    this.checkRetention();
     this.memory.check();
     this.#autoDefragment.check();
     this.quota.tick();

@@ -296,7 +296,7 @@ export class Member {
     const { counters, leases, maintenance } = this.#components;
     counters.onTimePassed();
     leases.onTimePassed();
-    maintenance.compactor?.tick();
+    maintenance.checkRetention();
   }
 
   #stop(): void {

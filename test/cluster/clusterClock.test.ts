@@ -53,9 +53,10 @@ test("advancing the clock also affects paused members, and a new leader uses its
   assert.equal(await client.get("a", { retryForMs: 60_000 }), undefined);
 });
 
-test("advancing the clock triggers automatic compaction", async () => {
+test("advancing the clock triggers automatic compaction, even before the first tick", async () => {
   const autoCompaction = { mode: "periodic", periodMs: 3_600_000 } as const;
-  await using cluster = await Cluster.start({ members: 1, autoCompaction });
+  const timing = { tickMs: 5_000, electionTicks: 10, heartbeatTicks: 1 };
+  await using cluster = await Cluster.start({ members: 1, autoCompaction, timing });
   const client = cluster.client();
   const old = (await client.put("a", "1")).header.revision;
   await client.put("a", "2");
