@@ -19,7 +19,7 @@ import { ReadTask } from "../../state/read/readTask.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { readableQuotas } from "./config.ts";
 import { JsonRequest } from "./jsonRequest.ts";
-import { rejectionOf } from "./reads/read.ts";
+import { rejectionOf } from "./reads/unaryRead.ts";
 
 export class UsageStream implements StreamHandler, ReadCompletion {
   readonly isScan = true;

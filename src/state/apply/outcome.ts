@@ -5,7 +5,7 @@ import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { PreviousRows } from "../mvcc/queries/previousRows.ts";
-import type { StreamedRows } from "../read/streamedRows.ts";
+import type { StreamedRows } from "../read/responseRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
 
 export interface RangeOutcome {

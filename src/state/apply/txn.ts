@@ -14,7 +14,7 @@ import { quotaRejection } from "../config/quotaChecks.ts";
 import type { ReadBudget } from "../mvcc/queries/readBudget.ts";
 import { ReadBytes, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
-import { DeferredRange } from "../read/deferredRange.ts";
+import { DeferredRange } from "../read/heldRange.ts";
 import { keysToScan } from "../read/longRange.ts";
 import { range } from "../read/range.ts";
 import type { ReadBounds } from "../read/readBounds.ts";

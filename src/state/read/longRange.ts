@@ -15,7 +15,7 @@ import type { Store } from "../mvcc/store.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { type ReadProgress, ReadTask } from "./readTask.ts";
-import { MeasuredRows, StreamedRows } from "./streamedRows.ts";
+import { MeasuredRows, StreamedRows } from "./responseRows.ts";
 
 export interface LongReadLimits {
   /** Most bytes of encoded rows; a longer response is rejected. */

@@ -35,7 +35,7 @@ export const backgroundMutants: readonly Mutant[] = [
   {
     name: "a cancelled read keeps its revision",
     trap,
-    file: "src/server/api/reads/read.ts",
+    file: "src/server/api/reads/unaryRead.ts",
     find: `      this.#longRead?.end();\n      this.call.fail(errCanceled)`,
     replace: `      this.call.fail(errCanceled)`,
   },

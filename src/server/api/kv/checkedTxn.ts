@@ -17,7 +17,7 @@ import { Malformed } from "../../../protocol/proto/reader.ts";
 import { CommandKind } from "../../../state/apply/command.ts";
 import { comparedRanges } from "../../../state/apply/compare.ts";
 import { LongCompares } from "../../../state/read/longCompares.ts";
-import { rejectionOf } from "../reads/read.ts";
+import { rejectionOf } from "../reads/unaryRead.ts";
 
 interface CheckedTxnParts {
   readonly member: MemberService;

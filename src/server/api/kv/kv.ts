@@ -45,11 +45,11 @@ import {
 import { mayHaveLongCompares } from "../../../state/read/longCompares.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { type ReadContext, readNow, rejectionOf } from "../reads/read.ts";
+import { type ReadContext, readNow, rejectionOf } from "../reads/unaryRead.ts";
 import { respondWithParts } from "../reads/streamedResponse.ts";
 import { WriteCall } from "../writeCall.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
-import { DeferredResponse, type RowsCallback } from "./deferredResponse.ts";
+import { DeferredResponse, type RowsCallback } from "./longWriteResponse.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";

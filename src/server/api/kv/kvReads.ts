@@ -23,7 +23,7 @@ import type {
   TxnOutcome,
 } from "../../../state/apply/outcome.ts";
 import type { UnaryCall } from "../call.ts";
-import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/read.ts";
+import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/unaryRead.ts";
 import type { ResponsePart } from "../reads/streamedResponse.ts";
 
 export class RangeRead extends Read {

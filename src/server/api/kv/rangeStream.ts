@@ -16,9 +16,9 @@ import { type RangeRequest, SortOrder, SortTarget } from "../../../protocol/prot
 import { Malformed } from "../../../protocol/proto/reader.ts";
 import type { RangePart } from "../../../state/apply/outcome.ts";
 import { defaultReadBounds } from "../../../state/read/readBounds.ts";
-import { StreamedRange } from "../../../state/read/streamedRange.ts";
+import { StreamedRange } from "../../../state/read/rangeStreamReader.ts";
 import type { StreamCall, StreamHandler } from "../call.ts";
-import { type ReadContext, rejectionOf } from "../reads/read.ts";
+import { type ReadContext, rejectionOf } from "../reads/unaryRead.ts";
 import { checkRange } from "./validate.ts";
 
 export class RangeStream implements StreamHandler, ReadCompletion {

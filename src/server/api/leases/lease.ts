@@ -33,7 +33,7 @@ import {
 import type { Headers } from "../header.ts";
 import { type CallObservers, clientOf } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
-import { type ReadContext, readNow } from "../reads/read.ts";
+import { type ReadContext, readNow } from "../reads/unaryRead.ts";
 import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
 
 export class LeaseService {

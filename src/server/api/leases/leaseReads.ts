@@ -15,7 +15,7 @@ import {
 } from "../../../protocol/proto/leaseCodec.ts";
 import type { Access } from "../../../state/auth/access.ts";
 import type { UnaryCall } from "../call.ts";
-import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/read.ts";
+import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/unaryRead.ts";
 
 /** About a millisecond of work. */
 const listedPerStep = 1_024;

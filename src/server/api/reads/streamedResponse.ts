@@ -1,4 +1,4 @@
-// The end of a response whose rows were only measured (state/read/streamedRows.ts). The listener requests
+// The end of a response whose rows were only measured (state/read/responseRows.ts). The listener requests
 // its parts one by one, and each is queued as a small read of its own.
 import { totalBytes } from "../../../base/bytes.ts";
 import { maxOf } from "../../../base/collections/extremes.ts";
@@ -6,7 +6,7 @@ import { EtcdError, errCanceled, errTimeout, isOutcomeUnknown } from "../../../b
 import type { MemberService, ReadCompletion } from "../../../member/service.ts";
 import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
 import { defaultReadBounds } from "../../../state/read/readBounds.ts";
-import { StreamedRows } from "../../../state/read/streamedRows.ts";
+import { StreamedRows } from "../../../state/read/responseRows.ts";
 import type { PartReceiver, StreamedParts, UnaryCall } from "../call.ts";
 
 export type ResponsePart = Uint8Array | StreamedRows;

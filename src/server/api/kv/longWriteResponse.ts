@@ -23,9 +23,9 @@ import {
   type Outcome,
 } from "../../../state/apply/outcome.ts";
 import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
-import { MeasuredRows, StreamedRows } from "../../../state/read/streamedRows.ts";
+import { MeasuredRows, StreamedRows } from "../../../state/read/responseRows.ts";
 import type { UnaryCall } from "../call.ts";
-import { rejectionOf } from "../reads/read.ts";
+import { rejectionOf } from "../reads/unaryRead.ts";
 import { memoryOfParts, type ResponsePart } from "../reads/streamedResponse.ts";
 
 /** About a millisecond of work. */
