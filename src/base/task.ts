@@ -1,4 +1,4 @@
-// The interface of all incremental work: a generator that yields after each bounded step.
+// A task of the scheduler or of the state machine: a generator that yields after each bounded step.
 
 /**
  * `next()` runs one step and `return()` cancels the task. A task releases what it holds (revisions,

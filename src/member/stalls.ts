@@ -141,7 +141,8 @@ export class Stalls {
     const wait = this.#waits[file];
     const before = wait.ticks;
     wait.tick(work);
-    if (before >= ticksMax === wait.ticks >= ticksMax) return;
+    const [wasStalled, isStalled] = [before >= ticksMax, wait.ticks >= ticksMax];
+    if (isStalled === wasStalled) return;
     const fields = { file, took: `${(before + 1) * this.#timing.tickMs}ms` };
     if (wait.ticks === 0) this.#log.info("disk recovered", fields);
     else this.#log.warn("disk stalled: a write or sync has not completed", fields);

@@ -13,7 +13,7 @@ import { EntryKind } from "../raft/types.ts";
 import { Applier } from "../state/apply/applier.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
-import { closeDeferred } from "../state/apply/outcome.ts";
+import { releaseRows } from "../state/apply/outcome.ts";
 import type { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { EtcdFile } from "../state/etcdFormat/etcdFile.ts";
 import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
@@ -89,7 +89,7 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
       if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
-      closeDeferred(outcome);
+      releaseRows(outcome);
     }
     if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
   }

@@ -52,7 +52,7 @@ export class Coverage {
       if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");
       this.#keyCount = store.keyCount;
     }
-    if (store.hasWaitingCopies) sites.count("write.deferredCopy");
+    if (store.hasWaitingCopies) sites.count("write.lazyCopy");
     this.#mark(
       Number(download > 0) |
         (Number(defragment > 0) << 1) |

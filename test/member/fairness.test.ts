@@ -1,4 +1,5 @@
 // One client's writes and reads do not delay or displace those of the others.
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId, noLease, Revision } from "../../src/base/brand.ts";
@@ -14,6 +15,7 @@ import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
+import type { HeldRows } from "../../src/state/mvcc/queries/rowSource.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { newReads } from "./reads/newReads.ts";
 
@@ -165,18 +167,10 @@ test("each command of a batch has its own timeout", () => {
 });
 
 test("the rows that were kept for the response of a timed-out command are released", () => {
-  const deferred = {
-    wantRows: () => false,
-    rows: [],
-    isRead: false,
-    read: () => 0,
-    source: undefined,
-    close: (): void => {
-      deferred.isRead = true;
-    },
-  };
-  completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, deferred }]);
-  assert.equal(deferred.isRead, true);
+  let releases = 0;
+  const held = { release: (): void => void releases++ } as HeldRows;
+  completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, held }]);
+  assert.equal(releases, 1);
 });
 
 test("a queued write that its client has abandoned is not proposed", () => {

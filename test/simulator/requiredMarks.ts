@@ -74,7 +74,7 @@ export const coverageMarks: readonly string[] = [
   "watch.turnAwaited",
   "write.ignoreValue",
   "write.responseLost",
-  "write.deferredCopy",
+  "write.lazyCopy",
 ];
 
 /** Marks that only a long run must reach. */

@@ -12,7 +12,7 @@ const portionBytes = 8 * revisionKeyBytes;
 export const portionsMax = 65_536;
 
 /** The rows of the current store. */
-export type RowSource = () => Pick<Rows, "takeWanted" | "fetch">;
+export type CurrentRows = () => Pick<Rows, "takeWanted" | "fetch">;
 
 interface Fetch {
   readonly requester: Requester;
@@ -27,11 +27,11 @@ interface Portion {
 }
 
 export class RowFetches {
-  readonly #rows: RowSource;
+  readonly #rows: CurrentRows;
   readonly #portions = new FairQueue<Portion>(portionBytes, ({ keys }) => keys.length);
   #inProgress = 0;
 
-  constructor(rows: RowSource) {
+  constructor(rows: CurrentRows) {
     this.#rows = rows;
   }
 

@@ -20,7 +20,7 @@ import {
   restampBatch,
 } from "../../state/apply/command.ts";
 import { isNewer } from "../../state/apply/origins.ts";
-import { closeDeferred, type Outcome } from "../../state/apply/outcome.ts";
+import { type Outcome, releaseRows } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import {
@@ -410,7 +410,7 @@ export function completeAll(
     const completion = completions[i];
     if (outcome === undefined) continue;
     if (completion === undefined) {
-      closeDeferred(outcome);
+      releaseRows(outcome);
       continue;
     }
     if (outcome.kind !== "rejected") completion.call?.onPossibleEffect?.();

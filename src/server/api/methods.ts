@@ -35,7 +35,7 @@ import { MaintenanceService } from "./maintenance.ts";
 import { withMethodRules } from "./methodRules.ts";
 import { type AccessLog, withAccessLog } from "./observers/accessLog.ts";
 import { CallObservers } from "./observers/callObservers.ts";
-import { UsageStream } from "./usage.ts";
+import { usageStream } from "./usage.ts";
 import { WatchService } from "./watch.ts";
 
 /** How users log in. Default: simple tokens, and no passwords. */
@@ -200,7 +200,7 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
     "/etcdserverpb.Watch/Watch": watch.watch,
     "/etcdserverpb.Lease/LeaseKeepAlive": lease.keepAlive,
     "/etcdserverpb.Maintenance/Snapshot": maintenance.snapshot,
-    [usagePath]: (call) => new UsageStream(member, call),
+    [usagePath]: (call) => usageStream(member, call),
     "/v3electionpb.Election/Observe": election.observe,
     "/grpc.health.v1.Health/Watch": health.watch,
   };

@@ -8,7 +8,7 @@ import {
   errPermissionDenied,
   StatusCode,
 } from "../../base/errors.ts";
-import type { MemberService, ReadCompletion } from "../../member/service.ts";
+import type { MemberService } from "../../member/service.ts";
 import {
   type UsageReport,
   type UsageRequest,
@@ -19,68 +19,28 @@ import { ReadTask } from "../../state/read/readTask.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { readableQuotas } from "./config.ts";
 import { JsonRequest } from "./jsonRequest.ts";
-import { rejectionOf } from "./reads/unaryRead.ts";
+import type { ReadDriver, ReadSteps } from "./reads/readDriver.ts";
+import { streamRead } from "./reads/streamRead.ts";
 
-export class UsageStream implements StreamHandler, ReadCompletion {
-  readonly isScan = true;
-  readonly call: StreamCall;
-  hasMore = false;
-  readonly #member: MemberService;
-  #request: UsageRequest | undefined;
-  #task: ReadTask<UsageReport> | undefined;
-  #isOver = false;
+export const usageStream = (member: MemberService, call: StreamCall): StreamHandler =>
+  streamRead(member, call, reportUsage, errInvalid("the request is missing"));
 
-  constructor(member: MemberService, call: StreamCall) {
-    this.#member = member;
-    this.call = call;
-  }
-
-  get user(): string {
-    return this.#member.access.userName;
-  }
-
-  onMessage(message: Uint8Array): void {
-    if (this.#request !== undefined || this.#isOver) return;
-    const member = this.#member;
-    try {
-      const rejection = member.access.existingUser();
-      if (rejection !== undefined) throw rejection;
-      this.#request = decodeRequest(message);
-      if (this.#request.serializable) member.continueRead(this);
-      else if (member.rejectsClients) throw errLearnerRejectsStream;
-      else member.readIndex(this);
-    } catch (error) {
-      this.onRejected(rejectionOf(error));
-    }
-  }
-
-  onReady(): void {
-    this.hasMore = false;
-    if (this.#isOver || this.#request === undefined) return;
-    this.#task ??= scanTask(this.#member, this.#request);
-    const report = this.#member.state.step(this.#task);
-    this.hasMore = report === undefined;
-    if (report === undefined) return;
-    this.#isOver = true;
-    this.call.write(utf8Bytes(JSON.stringify(report)));
-    this.call.end();
-  }
-
-  onRejected(error: EtcdError): void {
-    if (this.#isOver) return;
-    this.onCancel();
-    this.call.fail(error);
-  }
-
-  onCancel(): void {
-    this.#isOver = true;
-    this.#task?.end();
-  }
-
-  onDrain(): void {}
-
-  onHalfClose(): void {
-    if (this.#request === undefined) this.onRejected(errInvalid("the request is missing"));
+function* reportUsage(read: ReadDriver<StreamCall>, message: Uint8Array): ReadSteps {
+  const { member, call } = read;
+  const rejection = member.access.existingUser();
+  if (rejection !== undefined) throw rejection;
+  const request = decodeRequest(message);
+  if (!request.serializable && member.rejectsClients) throw errLearnerRejectsStream;
+  read.isScan = true;
+  yield request.serializable ? "queue" : "quorum";
+  const task = scanTask(member, request);
+  try {
+    let report = member.state.step(task);
+    for (; report === undefined; report = member.state.step(task)) yield "step";
+    call.write(utf8Bytes(JSON.stringify(report)));
+    call.end();
+  } finally {
+    task.end();
   }
 }
 

@@ -12,7 +12,7 @@ import {
   type StreamHandler,
 } from "../api/call.ts";
 import { JsonRequest } from "../api/jsonRequest.ts";
-import { rejectionOf } from "../api/reads/unaryRead.ts";
+import { rejectionOf } from "../api/reads/readDriver.ts";
 import type { DiskCounters } from "../metrics/diskCounters.ts";
 import { type RecorderParts, Recording, StageRecorder } from "./stageRecorder.ts";
 import { threadTotals } from "./threadTotals.ts";

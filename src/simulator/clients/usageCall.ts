@@ -2,7 +2,7 @@
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { MemberService, StateReader } from "../../member/service.ts";
 import { usageDefaults, usagePath } from "../../protocol/usage/report.ts";
-import { UsageStream } from "../../server/api/usage.ts";
+import { usageStream } from "../../server/api/usage.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { History } from "../checkers/history.ts";
 import { checkUsage, type ScanResult } from "../checkers/usage.ts";
@@ -35,7 +35,7 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
   });
   const cancel = callStreamHandler(service, {
     path: usagePath,
-    handler: (call) => new UsageStream(service, call),
+    handler: (call) => usageStream(service, call),
     message: utf8Bytes(JSON.stringify({ ...usageDefaults, prefix: "", serializable })),
     address: "maintenance client",
     onEnd: (error, response) => {

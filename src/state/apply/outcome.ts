@@ -4,8 +4,8 @@
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { PreviousRows } from "../mvcc/queries/previousRows.ts";
-import type { StreamedRows } from "../read/responseRows.ts";
+import type { HeldRows } from "../mvcc/queries/rowSource.ts";
+import type { ResponsePart } from "../read/responseRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
 
 export interface RangeOutcome {
@@ -18,8 +18,8 @@ export interface RangeOutcome {
   readonly rows: readonly Uint8Array[];
   readonly more: boolean;
   readonly count: number;
-  /** In a txn that writes: the other fields are complete only after this was read. */
-  readonly deferred?: DeferredRows;
+  /** In a txn that writes: in place of `rows`. `more` and `count` are known after they are read. */
+  readonly held?: HeldRows;
 }
 
 /** A range with very many keys. */
@@ -28,9 +28,7 @@ export interface LongRangeOutcome {
   readonly revision: Revision;
   readonly rowCount: number;
   /** Consecutive rows, encoded as in the response (protocol/proto/rangeParts.ts). */
-  readonly parts: readonly Uint8Array[];
-  /** Replaces `parts` if the response is too long to keep in memory. */
-  readonly later?: StreamedRows;
+  readonly parts: readonly ResponsePart[];
   readonly more: boolean;
   readonly count: number;
 }
@@ -48,16 +46,7 @@ export interface PutOutcome {
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
   /** In a txn that has read much already, or in a cold store: the previous row, in place of `prevRow`. */
-  readonly deferred?: DeferredRows;
-}
-
-/** Rows of a long deletion or range, which are read in steps. */
-export interface DeferredRows
-  extends Pick<PreviousRows, "rows" | "isRead" | "source" | "wantRows" | "read" | "close"> {
-  /** The memory of the rows that wait to be sorted. */
-  readonly sortBytes?: number;
-  /** Set for a range. */
-  readonly keysToVisit?: number;
+  readonly held?: HeldRows;
 }
 
 export interface DeleteRangeOutcome {
@@ -65,8 +54,8 @@ export interface DeleteRangeOutcome {
   readonly revision: Revision;
   readonly deleted: number;
   readonly prevRows: readonly Uint8Array[];
-  /** Further rows for `prevRows`, which must be read before the response is sent. */
-  readonly deferred?: DeferredRows;
+  /** In place of `prevRows`. */
+  readonly held?: HeldRows;
 }
 
 export interface TxnOutcome {
@@ -76,7 +65,8 @@ export interface TxnOutcome {
   readonly results: readonly OpOutcome[];
 }
 
-export type OpOutcome = RangeOutcome | PutOutcome | DeleteRangeOutcome | TxnOutcome;
+export type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
+export type OpOutcome = RangeOutcome | WriteOutcome;
 
 export interface LeaseGrantResult {
   readonly kind: "leaseGrant";
@@ -137,35 +127,21 @@ export type Outcome =
   | DoneResult
   | RejectedResult;
 
-/** Gives up the rows that were not read. Compaction waits for them until then. */
-export function closeDeferred(outcome: Outcome): void {
-  for (let op = firstDeferredOf(outcome); op; op = firstDeferredOf(outcome)) op.deferred?.close();
+/** Call it for an outcome that gets no response. */
+export function releaseRows(outcome: Outcome): void {
+  for (const held of heldRowsOf(outcome)?.values() ?? []) held.release();
 }
 
-/**
- * @returns the first operation whose rows must be read before the outcome can be encoded;
- * undefined if there is none.
- */
-export function firstDeferredOf(
+/** @returns the rows that must be read before the outcome can be encoded; undefined without any. */
+export function heldRowsOf(
   outcome: Outcome | OpOutcome,
-): Exclude<OpOutcome, TxnOutcome> | undefined {
-  if (outcome.kind === "deleteRange" || outcome.kind === "range" || outcome.kind === "put")
-    return outcome.deferred?.isRead === false ? outcome : undefined;
-  if (outcome.kind !== "txn") return undefined;
-  for (const inner of outcome.results) {
-    const deferred = firstDeferredOf(inner);
-    if (deferred !== undefined) return deferred;
-  }
-  return undefined;
-}
-
-/** About how many keys must be visited to read the deferred rows. */
-export function deferredKeysOf(outcome: Outcome | OpOutcome): number {
-  if (outcome.kind === "txn")
-    return outcome.results.reduce((sum, inner) => sum + deferredKeysOf(inner), 0);
-  const op = firstDeferredOf(outcome);
-  if (op === undefined) return 0;
-  return op.kind === "deleteRange" ? op.deleted : (op.deferred?.keysToVisit ?? 1);
+  found?: Map<OpOutcome, HeldRows>,
+): Map<OpOutcome, HeldRows> | undefined {
+  if (outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "range")
+    return outcome.held === undefined ? found : (found ?? new Map()).set(outcome, outcome.held);
+  let all = found;
+  if (outcome.kind === "txn") for (const op of outcome.results) all = heldRowsOf(op, all);
+  return all;
 }
 
 /** Size of all rows in the response. */

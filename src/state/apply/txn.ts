@@ -12,9 +12,9 @@ import type {
 } from "../../protocol/proto/kv.ts";
 import { quotaRejection } from "../config/quotaChecks.ts";
 import type { ReadBudget } from "../mvcc/queries/readBudget.ts";
-import { ReadBytes, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
+import { errNeedsSteps, ReadAttempt, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
-import { DeferredRange } from "../read/heldRange.ts";
+import { heldRange } from "../read/heldRange.ts";
 import { keysToScan } from "../read/longRange.ts";
 import { range } from "../read/range.ts";
 import type { ReadBounds } from "../read/readBounds.ts";
@@ -183,14 +183,14 @@ function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions):
   if (!store.read.mayWait(request) && budget.takeKeys(keys)) {
     const read = isOneKey
       ? new ResponseBytes(Number.POSITIVE_INFINITY)
-      : new ReadBytes(budget.bytes);
+      : new ReadAttempt(budget.bytes);
     try {
       return range(store, request, read);
     } catch (error) {
-      if (!read.isOver) throw error;
+      if (error !== errNeedsSteps) throw error;
     } finally {
       budget.noteBytes(read.bytes);
     }
   } else store.read.noteRange();
-  return new DeferredRange(store, request, bounds.step.keys, keys);
+  return heldRange(store, request, { keysPerStep: bounds.step.keys, keysToVisit: keys });
 }

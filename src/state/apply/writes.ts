@@ -49,7 +49,8 @@ export function putWithPrevious(store: Store, request: PutRequest, budget: ReadB
   store.write.notePrevious(request.key, previous);
   put(store, request, false);
   const outcome = { kind: "put", revision: store.revision, prevRow: previous.rows[0] } as const;
-  return previous.isRead ? outcome : { ...outcome, deferred: previous };
+  const held = previous.hold();
+  return held === undefined ? outcome : { ...outcome, held };
 }
 
 /**
@@ -82,7 +83,7 @@ export function deleteRange(
   if (budget === undefined) return undefined;
   const { revision } = store;
   const prevRows = prev?.rows ?? noRows;
-  if (prev === undefined || prev.isRead)
-    return { kind: "deleteRange", revision, deleted, prevRows };
-  return { kind: "deleteRange", revision, deleted, prevRows, deferred: prev };
+  const held = prev?.hold();
+  if (held === undefined) return { kind: "deleteRange", revision, deleted, prevRows };
+  return { kind: "deleteRange", revision, deleted, prevRows: noRows, held };
 }

@@ -34,7 +34,7 @@ export interface ChangeSink {
 
 /** The changes that are not listed can be found in the history. */
 export interface LongChange {
-  /** All changes except the long deletions and the deferred copies. */
+  /** All changes except the long deletions and the lazy copies. */
   readonly changes: readonly Change[];
   /** First and last key of each of those, in latin1. */
   readonly unlisted: readonly { readonly first: string; readonly last: string }[];
@@ -159,6 +159,6 @@ export class StoreState {
    * they need are not removed.
    */
   mayRemove(revision: number): boolean {
-    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstDeferred);
+    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstLazy);
   }
 }

@@ -46,7 +46,7 @@ export interface StoreOptions {
   readonly cacheBytesMax?: number | undefined;
   readonly longDeletes?: LongDeleteBounds | undefined;
   /**
-   * While more bytes than this wait for the engine, copies of values are deferred (rowCopy.ts). They are
+   * While more bytes than this wait for the engine, copies of values are lazy (rowCopy.ts). They are
    * then written in batches of this size.
    */
   readonly copyBytesMax?: () => number;
@@ -212,10 +212,10 @@ export class Store {
 
   /** The part of them that takes memory which only the engine can free. */
   get backlogBytes(): number {
-    return this.pendingBytes - this.#state.rows.recent.deferredBytes;
+    return this.pendingBytes - this.#state.rows.recent.lazyBytes;
   }
 
-  /** Whether deferred copies wait for a batch. */
+  /** Whether lazy copies wait for a batch. */
   get hasWaitingCopies(): boolean {
     return this.#state.rows.recent.waitingCopies > 0;
   }

@@ -40,11 +40,6 @@ export class WriteTxn {
     this.#changes = this.#state.sinks.length === 0 ? undefined : [];
   }
 
-  /** Revision before the transaction. */
-  get before(): Revision {
-    return Revision(this.#revisionAtBegin);
-  }
-
   /** Revision of its changes; without changes, the revision before it. */
   get revision(): Revision {
     return Revision(this.#state.revision);

@@ -5,17 +5,15 @@ import type { Revision } from "../../base/brand.ts";
 import { errSortTooLarge } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
-import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import type { LongRangeOutcome, RangeOutcome } from "../apply/outcome.ts";
 import { isByKey, keyRange, Order, Target } from "../mvcc/queries/rangeQuery.ts";
-import { ResponseBytes } from "../mvcc/queries/responseBytes.ts";
-import type { RowSource } from "../mvcc/queries/rowSource.ts";
+import { errNeedsSteps, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { type ReadProgress, ReadTask } from "./readTask.ts";
-import { MeasuredRows, StreamedRows } from "./responseRows.ts";
+import { ResponseRows } from "./responseRows.ts";
 
 export interface LongReadLimits {
   /** Most bytes of encoded rows; a longer response is rejected. */
@@ -63,36 +61,22 @@ export function* readRange(
   { revision, bounds, size, progress }: RangeContext,
 ): Task<LongRangeOutcome> {
   const { step, keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
-  const readRevision = request.revision > 0 ? request.revision : revision;
-  const steps = store.read.steps(request, readRevision);
-  const parts: Uint8Array[] = [];
-  const measured = new MeasuredRows();
-  for (let rowCount = 0; ; yield) {
-    const rows: Uint8Array[] = [];
-    const hasMore = steps.step(step, rows);
-    if (rows.length > 0) {
-      const part = encodeRows(rows);
-      size.add(part);
-      measured.add(rows, part);
-      if (size.bytes <= keptBytesMax) parts.push(part);
-      else parts.length = 0;
-      rowCount += rows.length;
-    }
+  const source = store.read.source(request, request.revision > 0 ? request.revision : revision);
+  const steps = source.open();
+  const rows = new ResponseRows(source);
+  for (;;) {
+    rows.measure(steps, step, size);
     size.expect(steps.waitingBytes);
-    measured.sortBytes = Math.max(measured.sortBytes, steps.sortBytes);
-    if (measured.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
-    if (size.bytes > keptBytesMax) progress.streamedBytes = measured.memoryBytes;
-    if (hasMore) continue;
-    const { more, count } = steps;
-    const isDropped = rowCount > 0 && parts.length === 0;
-    const source: RowSource = {
-      isLost: () => store.isReplaced,
-      hold: (response) => store.hold(readRevision, response),
-      open: () => store.read.steps(request, readRevision),
-    };
-    const later = isDropped && { later: new StreamedRows(source, measured) };
-    return { kind: "longRange", revision, rowCount, parts, more, count, ...later };
+    if (rows.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
+    if (size.bytes > keptBytesMax) {
+      rows.drop();
+      progress.streamedBytes = rows.memoryBytes;
+    }
+    if (rows.isMeasured) break;
+    yield;
   }
+  const { rowCount, parts } = rows;
+  return { kind: "longRange", revision, rowCount, parts, more: steps.more, count: steps.count };
 }
 
 /**
@@ -112,11 +96,10 @@ export function beginRange(
   const isLong =
     keys >= bounds.singleStepKeysMax || (isSorted(request) && store.read.mayWait(request));
   if (isLong) return startLongRange(store, request, parts, keys);
-  const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
-    return range(store, request, responseBytes);
+    return range(store, request, bytesOfAttempt(parts.bytesMax, bounds));
   } catch (error) {
-    if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
+    if (error !== errNeedsSteps) throw error;
     return startLongRange(store, request, parts, keys);
   }
 }

@@ -9,7 +9,7 @@ import { allHoldAt } from "../apply/compare.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "../apply/outcome.ts";
 import { readTxn, revisionRejection } from "../apply/txn.ts";
 import { keyRange } from "../mvcc/queries/rangeQuery.ts";
-import { ResponseBytes } from "../mvcc/queries/responseBytes.ts";
+import { errNeedsSteps, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
 import { keysToScan, type LongReadLimits, readRange } from "./longRange.ts";
@@ -70,11 +70,10 @@ export function beginTxn(
     keys >= bounds.singleStepKeysMax ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return taskOf(request, parts, keys);
-  const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
-    return readTxn(store, request, responseBytes);
+    return readTxn(store, request, bytesOfAttempt(parts.bytesMax, bounds));
   } catch (error) {
-    if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
+    if (error !== errNeedsSteps) throw error;
     return taskOf(request, parts, keys);
   }
 }

@@ -19,7 +19,7 @@ interface StartedRange {
   readonly revision: number;
 }
 
-export class StreamedRange {
+export class RangeStreamReader {
   readonly request: RangeRequest;
   #started: StartedRange | undefined;
 

@@ -2,7 +2,7 @@
 // other requests need not wait for all of it.
 
 import { partBytesMin } from "../../protocol/proto/rangeParts.ts";
-import { ReadBytes, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
+import { ReadAttempt, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
 
 export interface ReadBounds {
@@ -14,7 +14,7 @@ export interface ReadBounds {
   /** A read that exceeds this starts again in steps. */
   readonly singleStepBytesMax: number;
   readonly step: StepBounds;
-  /** The rows of a longer response are measured and dropped; see streamedRows.ts. Default: no limit. */
+  /** The rows of a longer response are measured and dropped; see responseRows.ts. Default: no limit. */
   readonly keptBytesMax?: number;
   /** The memory for sorting the results of one response. Default: no limit. */
   readonly sortBytesMax?: number;
@@ -32,4 +32,6 @@ export const bytesOfAttempt = (
   bytesMax: number,
   { singleStepBytesMax }: ReadBounds,
 ): ResponseBytes =>
-  bytesMax <= singleStepBytesMax ? new ResponseBytes(bytesMax) : new ReadBytes(singleStepBytesMax);
+  bytesMax <= singleStepBytesMax
+    ? new ResponseBytes(bytesMax)
+    : new ReadAttempt(singleStepBytesMax);

@@ -52,5 +52,6 @@ export class ReadTask<T> implements IncrementalRead<T | undefined> {
   /** Cancels the task, which releases its revision for compaction. */
   end(): void {
     this.#task?.return(undefined);
+    this.#task = this.#store = undefined;
   }
 }

@@ -1,59 +1,76 @@
-// The rows of a response that is too long to keep in memory. gRPC sends the length of a message first, so
-// the rows have been read once to measure it. They are read again as fast as the client receives them.
+// The rows of one operation in a long response. gRPC sends the length of a message first, so all of them
+// are read to measure it. If they cannot be kept, they are read again as fast as the client receives them.
 import { assert } from "../../base/assert.ts";
 import { errLeaderChanged } from "../../base/errors.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";
+import type { ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { RowSource, RowSteps } from "../mvcc/queries/rowSource.ts";
 import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
 
 /** A part ends with the row that reaches this size. Many clients may each hold one or two. */
 const streamedPartBytesMin = 128 << 10;
 
-/** What the first reading has found. */
-export class MeasuredRows {
-  /** Of all encoded rows. */
-  length = 0;
-  rowBytesMax = 0;
-  /** The most memory that sorting needed. */
-  sortBytes = 0;
+/** Encoded bytes, or rows that must be read again. */
+export type ResponsePart = Uint8Array | ResponseRows;
 
-  /** What the second reading needs. */
-  get memoryBytes(): number {
-    return streamedPartBytesMin + this.rowBytesMax + this.sortBytes;
-  }
-
-  /** @param part the encoded rows. */
-  add(rows: readonly Uint8Array[], part: Uint8Array): void {
-    this.length += part.length;
-    for (const row of rows) this.rowBytesMax = Math.max(this.rowBytesMax, row.length);
-  }
-}
-
-export class StreamedRows {
-  readonly length: number;
-  readonly memoryBytes: number;
+export class ResponseRows {
   /** Its owner must hold it from the first reading on. */
   readonly source: RowSource;
+  isMeasured = false;
+  /** Of all encoded rows. */
+  length = 0;
+  rowCount = 0;
+  /** The most memory that sorting needed. */
+  sortBytes = 0;
+  #rowBytesMax = 0;
   readonly #encode: (rows: readonly Uint8Array[]) => Uint8Array;
+  #kept: Uint8Array[] | undefined = [];
+  /** The second reading. */
   #steps: RowSteps | undefined;
-  #remainingBytes: number;
+  #streamedBytes = 0;
 
-  constructor(
-    source: RowSource,
-    measured: MeasuredRows,
-    encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows,
-  ) {
-    this.length = this.#remainingBytes = measured.length;
-    this.memoryBytes = measured.memoryBytes;
+  constructor(source: RowSource, encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows) {
     this.source = source;
     this.#encode = encode;
   }
 
-  get isRead(): boolean {
-    return this.#remainingBytes === 0;
+  get parts(): readonly ResponsePart[] {
+    return this.#kept ?? (this.length > 0 ? [this] : []);
+  }
+
+  /** What the second reading needs. */
+  get memoryBytes(): number {
+    return streamedPartBytesMin + this.#rowBytesMax + this.sortBytes;
+  }
+
+  get isReadAgain(): boolean {
+    return this.#streamedBytes === this.length;
   }
 
   /**
+   * Takes one step of the first reading.
+   * @throws {EtcdError} if the response becomes too large.
+   */
+  measure(steps: RowSteps, bounds: StepBounds, size: ResponseBytes): void {
+    const rows: Uint8Array[] = [];
+    this.isMeasured = !steps.step(bounds, rows);
+    this.sortBytes = Math.max(this.sortBytes, steps.sortBytes ?? 0);
+    if (rows.length === 0) return;
+    const part = this.#encode(rows);
+    size.add(part);
+    this.#kept?.push(part);
+    this.length += part.length;
+    this.rowCount += rows.length;
+    for (const row of rows) this.#rowBytesMax = Math.max(this.#rowBytesMax, row.length);
+  }
+
+  /** Frees the encoded rows, and keeps no further ones. */
+  drop(): void {
+    this.#kept = undefined;
+  }
+
+  /**
+   * Takes one step of the second reading.
    * @returns the next encoded rows; a step may find none.
    * @throws {EtcdError} if a snapshot has replaced the store.
    */
@@ -64,12 +81,9 @@ export class StreamedRows {
     const bytes = Math.min(bounds.bytes, streamedPartBytesMin);
     const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
     const part = this.#encode(rows);
-    this.#remainingBytes -= part.length;
-    assert(
-      this.#remainingBytes >= 0 && (hasMore || this.isRead),
-      "a revision has the same rows twice",
-    );
-    if (this.isRead) this.#steps = undefined;
+    this.#streamedBytes += part.length;
+    if (this.isReadAgain) this.#steps = undefined;
+    else assert(hasMore && this.#streamedBytes < this.length, "a revision has the same rows twice");
     return part;
   }
 }

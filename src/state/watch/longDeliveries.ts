@@ -6,7 +6,7 @@ import type { Store } from "../mvcc/store.ts";
 import { eventOfStored } from "./event.ts";
 import { Want, wantsKind } from "./flags.ts";
 import { costOfBytes, seekRows } from "./indexedCatchUp.ts";
-import { eventsOf, type LongMessage, type Part, partBytesMin, partOf } from "./longMessage.ts";
+import { eventPartBytesMin, eventsOf, type LongMessage, type Part, partOf } from "./longMessage.ts";
 import type { EventMessage } from "./message.ts";
 import { RevisionRows } from "./revisionRows.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
@@ -164,7 +164,7 @@ export class LongDeliveries {
       return seekRows;
     }
     const unsentBytes = (message.fragmentLengths[delivery.fragmentIndex] ?? 0) - delivery.sentBytes;
-    const bytesMax = Math.min(unsentBytes, partBytesMin);
+    const bytesMax = Math.min(unsentBytes, eventPartBytesMin);
     if (watcher.stream.sink.mustPostpone?.(bytesMax) === true) {
       delivery.isWaiting = true;
       return seekRows;

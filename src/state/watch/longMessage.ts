@@ -7,7 +7,7 @@ import { Want } from "./flags.ts";
 import { startsFragment } from "./message.ts";
 
 /** A part ends with the event that reaches either limit. */
-export const partBytesMin = 128 << 10;
+export const eventPartBytesMin = 128 << 10;
 const partEventsMax = 1_024;
 
 /** Consecutive events of one fragment, each including the tag of its field. */
@@ -85,7 +85,8 @@ export class LongMessage {
     this.#unpacked.push(event);
     this.#unpackedBytes += event.length;
     this.#count(event.length);
-    if (this.#unpackedBytes >= partBytesMin || this.#unpacked.length >= partEventsMax) this.pack();
+    if (this.#unpackedBytes >= eventPartBytesMin || this.#unpacked.length >= partEventsMax)
+      this.pack();
   }
 
   /** Ends the current part. Call it after the last event. */

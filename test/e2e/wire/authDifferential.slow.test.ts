@@ -27,7 +27,7 @@ const known: readonly KnownDifference[] = [
       got.includes("permission denied"),
   },
   {
-    reason: "etcd lets out what it says to itself",
+    reason: "etcd returns an internal error without converting it",
     matches: (_call, _caller, wanted, got) =>
       /^2 auth: /.test(wanted) && got.replace(/^\d+ etcdserver: /, "2 auth: ") === wanted,
   },

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { type EtcdError, errPermissionDenied, StatusCode } from "../../../src/base/errors.ts";
 import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { encodeUsage, usageRequest } from "../../../src/client/kv/usage.ts";
-import type { MemberService } from "../../../src/member/service.ts";
+import type { MemberService, ReadCompletion } from "../../../src/member/service.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
-import { UsageStream } from "../../../src/server/api/usage.ts";
+import { usageStream } from "../../../src/server/api/usage.ts";
 import type { Access } from "../../../src/state/auth/access.ts";
 import type { ReadTask } from "../../../src/state/read/readTask.ts";
 import { StoreHarness } from "../../state/mvcc/support.ts";
@@ -25,29 +25,31 @@ function setUp() {
     if (rejection !== undefined) throw rejection;
     return task.step(harness.store);
   };
+  const reads: ReadCompletion[] = [];
   const member = {
     auth,
     access,
     limits: fullMemoryLimits,
     state: { step },
-    continueRead() {},
+    continueRead: (read: ReadCompletion) => reads.push(read),
   } as unknown as MemberService;
   const errors: EtcdError[] = [];
   const call = { fail: (error: EtcdError) => errors.push(error) } as unknown as StreamCall;
-  return { stream: new UsageStream(member, call), auth, errors };
+  return { stream: usageStream(member, call), auth, errors, reads };
 }
 
 const request = usageRequest(new Uint8Array(), { serializable: true });
 
 test("a scan fails if its permission is revoked between two steps", () => {
-  const { stream, auth } = setUp();
+  const { stream, auth, errors, reads } = setUp();
   stream.onMessage(encodeUsage(request));
-  stream.onReady();
+  reads[0]?.onReady();
   auth.revision++;
-  stream.onReady();
-  assert.ok(stream.hasMore);
+  reads[0]?.onReady();
+  assert.ok(reads[0]?.hasMore);
   Object.assign(auth, { revision: 3, rejection: errPermissionDenied });
-  assert.throws(() => stream.onReady(), errPermissionDenied);
+  reads[0]?.onReady();
+  assert.deepEqual(errors, [errPermissionDenied]);
 });
 
 test("a malformed or excessive request is rejected", () => {

@@ -35,9 +35,9 @@ export const backgroundMutants: readonly Mutant[] = [
   {
     name: "a cancelled read keeps its revision",
     trap,
-    file: "src/server/api/reads/unaryRead.ts",
-    find: `      this.#longRead?.end();\n      this.call.fail(errCanceled)`,
-    replace: `      this.call.fail(errCanceled)`,
+    file: "src/server/api/reads/readDriver.ts",
+    find: `    if (this.#state !== "running") this.steps?.return();\n`,
+    replace: ``,
   },
   {
     name: "a read is forgotten when its rows have been fetched",
@@ -50,8 +50,8 @@ export const backgroundMutants: readonly Mutant[] = [
     name: "a read that has waited for the disk fails instead of continuing in steps",
     trap,
     file: "src/state/mvcc/queries/responseBytes.ts",
-    find: `this.#hasWaited || super.isOver`,
-    replace: `super.isOver`,
+    find: `throw errNeedsSteps;`,
+    replace: `throw this.#hasWaited ? errResponseTooLarge(0, 0) : errNeedsSteps;`,
   },
   {
     name: "an applied batch does not free the write window",

@@ -7,9 +7,9 @@ export const memoryMutants: readonly Mutant[] = [
   {
     name: "a long response is read a second time at the current revision",
     trap,
-    file: "src/state/read/longRange.ts",
-    find: `open: () => store.read.steps(request, readRevision)`,
-    replace: `open: () => store.read.steps(request, store.revision)`,
+    file: "src/state/mvcc/queries/readView.ts",
+    find: `open: () => this.steps(query, revision, subEnd)`,
+    replace: `open: ((isOpened) => () => this.steps(query, isOpened ? this.#state.revision : ((isOpened = true), revision), subEnd))(false)`,
   },
   {
     name: "a paused reader delays a compaction for ever",

@@ -34,6 +34,7 @@ import {
 } from "../../../src/state/apply/leaseCommands.ts";
 import type { OpOutcome, Outcome } from "../../../src/state/apply/outcome.ts";
 import type { LeaseIndex } from "../../../src/state/mvcc/leases.ts";
+import type { HeldRows } from "../../../src/state/mvcc/queries/rowSource.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { bytes, Disk } from "../mvcc/support.ts";
 
@@ -238,22 +239,33 @@ export function showRow(row: Uint8Array): string {
   return `${toLatin1(pair.key)}=${toLatin1(pair.value)} ${numbers}${lease}`;
 }
 
+const heldResults = new WeakMap<HeldRows, readonly Uint8Array[]>();
+
+/** Reads the rows in the smallest steps, and releases them. */
+function readHeld(held: HeldRows | undefined): readonly Uint8Array[] | undefined {
+  if (held === undefined || heldResults.has(held)) return held && heldResults.get(held);
+  const rows: Uint8Array[] = [];
+  while (held.steps.step({ keys: held.keysPerStep ?? 1, rows: 1, bytes: 1 }, rows));
+  held.release();
+  heldResults.set(held, rows);
+  return rows;
+}
+
 /** An outcome as text, revision in front. */
 export function show(outcome: Outcome | OpOutcome): string {
   switch (outcome.kind) {
     case "put": {
-      outcome.deferred?.read(1, 1);
-      const row = outcome.prevRow ?? outcome.deferred?.rows[0];
+      const row = outcome.prevRow ?? readHeld(outcome.held)?.[0];
       return `@${outcome.revision} put${row ? ` was ${showRow(row)}` : ""}`;
     }
     case "deleteRange": {
-      while (outcome.deferred?.isRead === false) outcome.deferred.read(1, 1);
-      const rows = outcome.prevRows.map((row) => ` ${showRow(row)}`).join(",");
+      const rows = (readHeld(outcome.held) ?? outcome.prevRows)
+        .map((row) => ` ${showRow(row)}`)
+        .join(",");
       return `@${outcome.revision} deleted ${outcome.deleted}${rows}`;
     }
     case "range": {
-      while (outcome.deferred?.isRead === false) outcome.deferred.read(1, 1);
-      const rows = outcome.rows.map(showRow).join(", ");
+      const rows = (readHeld(outcome.held) ?? outcome.rows).map(showRow).join(", ");
       return `@${outcome.revision} [${rows}] of ${outcome.count}${outcome.more ? " more" : ""}`;
     }
     case "txn": {

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, LogIndex } from "../../../src/base/brand.ts";
-import { EtcdError } from "../../../src/base/errors.ts";
 import { pairOf } from "../../../src/protocol/proto/row.ts";
 import { changesAt } from "../../../src/simulator/checkers/changes.ts";
 import { Lessor } from "../../../src/state/lease/lessor.ts";
@@ -171,19 +170,22 @@ test("the previous values of a large deletion are read incrementally despite lat
   store.write.begin();
   store.write.put(pairOf(bytes("d"), bytes("of its own txn")), LeaseId(0n));
   store.write.deleteRange({ from: bytes("b"), to: bytes("g") }, deleted);
+  const held = deleted.hold() ?? assert.fail("the rows were read at once");
   store.write.end();
   harness.put("c", "later");
   while (store.settle());
   for (let flushes = 0; flushes < 10; flushes++) harness.flush();
   store.compact(store.revision);
   while (store.sweep(100)) harness.flush();
-  assert.deepEqual([deleted.isRead, deleted.rows.length], [false, 0]);
-  deleted.read(2, 1_000);
-  deleted.read(2, 1);
-  assert.equal(deleted.rows.length, 3, "bounded by rows, and by bytes");
-  while (!deleted.isRead) deleted.read(2, 1_000);
-  assert.equal(keysOf(deleted.rows), "b c d e f");
-  const reported = deleted.rows.map((row) => Buffer.from(row).toString("latin1"));
+  const rows: Uint8Array[] = [];
+  const step = (bytes: number): boolean => held.steps.step({ keys: 2, rows: 2, bytes }, rows);
+  step(1_000);
+  step(1);
+  assert.equal(rows.length, 3, "bounded by rows, and by bytes");
+  while (step(1_000));
+  held.release();
+  assert.equal(keysOf(rows), "b c d e f");
+  const reported = rows.map((row) => Buffer.from(row).toString("latin1"));
   assert.ok(reported[0]?.includes("second") && reported[2]?.includes("of its own txn"));
   assert.equal(store.sweep(1), true, "history may go");
 });
@@ -216,11 +218,12 @@ test("a key of a revoked large lease can be attached to another lease immediatel
   assert.equal(lessor.attachedCount, 3);
 });
 
-test("reading from a store stops once the store is replaced", () => {
+test("the previous rows of a deletion are lost once the store is replaced", () => {
   const harness = filled();
   const deleted = new PreviousRows();
   deleteMost(harness, deleted);
+  const held = deleted.hold();
+  assert.equal(held?.source.isLost(), false);
   harness.store.replaced();
-  assert.throws(() => deleted.read(2, 1_000), EtcdError);
-  assert.deepEqual([deleted.isRead, deleted.rows], [true, []]);
+  assert.equal(held?.source.isLost(), true);
 });

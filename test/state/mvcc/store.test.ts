@@ -37,7 +37,6 @@ test("a transaction with changes creates one revision, and one without creates n
   assert.equal(store.write.deleteRange({ from: bytes("a"), to: bytes("b") }), 1);
   assert.equal(keys(store), "b", "its own writes are visible inside");
   assert.equal(keys(store, 1), "", "and the state before is, too");
-  assert.equal(store.write.before, 1);
   assert.equal(store.write.end(), 2);
 });
 

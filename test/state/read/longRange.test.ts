@@ -59,7 +59,7 @@ const header = { ids: encodeHeaderIds(1n, 2n), revision: 3, raftTerm: 4 };
 /** The bytes of both responses are the same. */
 function assertReturns(result: LongRangeOutcome, want: ReturnType<typeof range>, what = ""): void {
   const expected = Buffer.from(encodeRangeResponse(writer, header, want));
-  const got = Buffer.concat(encodeRangeParts(writer, header, result));
+  const got = Buffer.concat(encodeRangeParts(writer, header, result) as Uint8Array[]);
   assert.ok(got.equals(expected), `${got.length} bytes, not ${expected.length}: ${what}`);
   assert.equal(result.rowCount, want.rows.length);
   assert.equal(result.revision, want.revision);

@@ -92,7 +92,7 @@ test("an incremental txn returns the same result as an atomic one despite writes
     }
     const { result, steps } = finish(started, harness, disturb);
     const expected = Buffer.from(encodeTxnResponse(writer, header, want));
-    const got = Buffer.concat(encodeTxnParts(writer, header, result));
+    const got = Buffer.concat(encodeTxnParts(writer, header, result) as Uint8Array[]);
     assert.ok(got.equals(expected), `round ${round}: ${got.length}, not ${expected.length} bytes`);
     seen[result.succeeded ? "succeeded" : "failed"]++;
     seen.stepsMax = Math.max(seen.stepsMax, steps);

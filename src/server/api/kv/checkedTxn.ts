@@ -2,14 +2,7 @@
 // and the txn is then proposed with the compare results (src/docs/internals/background-work.md).
 
 import { unreachable } from "../../../base/assert.ts";
-import { type EtcdError, errCanceled } from "../../../base/errors.ts";
-import type { ClientCall } from "../../../member/requester.ts";
-import type {
-  MemberService,
-  ProposalCompletion,
-  ReadCompletion,
-  StateReader,
-} from "../../../member/service.ts";
+import type { ProposalCompletion, StateReader } from "../../../member/service.ts";
 import { withCompareResults } from "../../../protocol/proto/compareResults.ts";
 import { decodeTxnRequest } from "../../../protocol/proto/decodeRequests.ts";
 import type { TxnRequest } from "../../../protocol/proto/kv.ts";
@@ -17,70 +10,37 @@ import { Malformed } from "../../../protocol/proto/reader.ts";
 import { CommandKind } from "../../../state/apply/command.ts";
 import { comparedRanges } from "../../../state/apply/compare.ts";
 import { LongCompares } from "../../../state/read/longCompares.ts";
-import { rejectionOf } from "../reads/unaryRead.ts";
+import type { UnaryCall } from "../call.ts";
+import type { ReadDriver, ReadSteps } from "../reads/readDriver.ts";
 
-interface CheckedTxnParts {
-  readonly member: MemberService;
-  readonly call: ClientCall;
-  /** The valid request; it must own its bytes. */
-  readonly message: Uint8Array;
-  readonly completion: ProposalCompletion;
-  /** The compares are short, and `wantComparedRows` has asked for their rows. */
-  readonly hasWantedRows?: boolean;
-}
-
-/** Pass it to `readIndex`: compare results of a member that lags would leave many changes to check. */
-export class CheckedTxn implements ReadCompletion {
-  readonly #parts: CheckedTxnParts;
-  #compares: LongCompares | undefined;
-  readonly isWrite = true;
-  hasMore = false;
-
-  constructor(parts: CheckedTxnParts) {
-    this.#parts = parts;
+/**
+ * @param message the valid request; it must own its bytes.
+ * @param hasWantedRows the compares are short, and `wantComparedRows` has asked for their rows.
+ */
+export function* checkedTxn(
+  read: ReadDriver<UnaryCall>,
+  message: Uint8Array,
+  completion: ProposalCompletion,
+  hasWantedRows: boolean,
+): ReadSteps {
+  const { member } = read;
+  read.isWrite = true;
+  // The results of long compares on a member that lags would leave many changes to check.
+  yield hasWantedRows ? "step" : "quorum";
+  // Only a read at the head of its queue gets a step in every turn, so this one keeps no partial results.
+  let results = hasWantedRows ? member.state.step(longComparesOf(message, true)) : undefined;
+  let compares: LongCompares | undefined;
+  while (results === undefined) {
+    yield "step";
+    compares ??= longComparesOf(message, hasWantedRows);
+    results = member.state.step(compares);
   }
-
-  get call(): ClientCall {
-    return this.#parts.call;
-  }
-
-  get user(): string {
-    return this.#parts.member.access.userName;
-  }
-
-  onReady(): void {
-    try {
-      if (this.#parts.call.cancelled) throw errCanceled;
-      const { message, hasWantedRows = false } = this.#parts;
-      // Only the long reads get a step in every turn, so the first call keeps no partial results.
-      if (!this.hasMore) this.hasMore = !hasWantedRows || this.#step(longComparesOf(message, true));
-      else {
-        this.#compares ??= longComparesOf(message, hasWantedRows);
-        this.hasMore = this.#step(this.#compares);
-      }
-    } catch (error) {
-      this.onRejected(rejectionOf(error));
-    }
-  }
-
-  onRejected(error: EtcdError): void {
-    this.hasMore = false;
-    this.#parts.completion.onRejected(error);
-  }
-
-  /** @returns whether there is more to check. */
-  #step(compares: LongCompares): boolean {
-    const { member, message, completion } = this.#parts;
-    const results = member.state.step(compares);
-    if (results === undefined) return true;
-    member.propose(CommandKind.txn, withCompareResults(message, results), completion);
-    return false;
-  }
+  member.propose(CommandKind.txn, withCompareResults(message, results), completion);
 }
 
 /**
  * With compare results, no member reads these rows when it applies the txn, which would delay later writes.
- * @returns whether any must be fetched. Pass a `CheckedTxn` to `continueRead` then.
+ * @returns whether any must be fetched.
  */
 export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>
   state.wantRows?.({ ranges: () => comparedRanges(request) }) === true;

@@ -3,7 +3,6 @@
 // Each call creates only one small object.
 
 import { unreachable } from "../../../base/assert.ts";
-import { totalBytes } from "../../../base/bytes.ts";
 import {
   type EtcdError,
   errCompacted,
@@ -29,32 +28,26 @@ import {
 } from "../../../protocol/proto/encodeResponses.ts";
 import type { RequestOp, TxnRequest } from "../../../protocol/proto/kv.ts";
 import { PlainPut } from "../../../protocol/proto/plainPut.ts";
-import { encodeWriteParts } from "../../../protocol/proto/rangeParts.ts";
 import { Malformed, nestedTooDeep } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { CommandKind } from "../../../state/apply/command.ts";
 import {
-  type DeleteRangeOutcome,
-  firstDeferredOf,
+  heldRowsOf,
   type Outcome,
-  type PutOutcome,
   type RejectedResult,
   rowBytesOf,
-  type TxnOutcome,
 } from "../../../state/apply/outcome.ts";
 import { mayHaveLongCompares } from "../../../state/read/longCompares.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { type ReadContext, readNow, rejectionOf } from "../reads/unaryRead.ts";
-import { respondWithParts } from "../reads/streamedResponse.ts";
+import { ReadDriver, rejectionOf } from "../reads/readDriver.ts";
+import type { ReadContext } from "../reads/unaryRead.ts";
 import { WriteCall } from "../writeCall.ts";
-import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
-import { DeferredResponse, type RowsCallback } from "./longWriteResponse.ts";
+import { checkedTxn, wantComparedRows } from "./checkedTxn.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
-import { RangeStream } from "./rangeStream.ts";
+import { longWriteResponse } from "./longWriteResponse.ts";
+import { rangeStream } from "./rangeStream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
-
-type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
 
 /** Shared, since it keeps its last request in memory and each user has a service. */
 const plainPut = new PlainPut();
@@ -84,12 +77,12 @@ export class KvService {
     const rejection = checkRange(request);
     if (rejection !== undefined) return call.fail(rejection);
     const read = new RangeRead(this.#readContext, call, request);
-    if (request.serializable) readNow(read, this.#readContext);
+    if (request.serializable) read.readNow();
     else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
     else this.#member.readIndex(read);
   };
 
-  readonly rangeStream: StreamMethod = (call) => new RangeStream(this.#readContext, call);
+  readonly rangeStream: StreamMethod = (call) => rangeStream(this.#readContext, call);
 
   readonly put: UnaryMethod = (call, message) => {
     // A put of only a key and a value is valid.
@@ -121,7 +114,7 @@ export class KvService {
     if (!isReadOnly(request)) {
       this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
-      readNow(new TxnRead(this.#readContext, call, Buffer.from(message)), this.#readContext);
+      new TxnRead(this.#readContext, call, Buffer.from(message)).readNow();
     } else {
       this.#member.readIndex(new TxnRead(this.#readContext, call, Buffer.from(message)));
     }
@@ -158,12 +151,14 @@ export class KvService {
       withCopiedKeys({ kind: "txn", request }),
     );
     const rejection = checkSize(message, this.#limits.requestBytesMax);
-    if (rejection !== undefined) call.fail(rejection);
-    else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
-      member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
-    else if (wantComparedRows(member.state, request)) {
-      const parts = { member, call, message: Buffer.from(message), completion };
-      member.continueRead(new CheckedTxn({ ...parts, hasWantedRows: true }));
+    if (rejection !== undefined) {
+      call.fail(rejection);
+      return;
+    }
+    const isLong = mayHaveLongCompares(request) && member.state.hasLongCompares(request);
+    if (isLong || wantComparedRows(member.state, request)) {
+      const read = new ReadDriver(member, call);
+      read.start(checkedTxn(read, Buffer.from(message), completion, !isLong));
     } else member.propose(CommandKind.txn, message, completion);
   }
 
@@ -205,45 +200,24 @@ class Proposal implements ProposalCompletion {
 
 /** Encodes the outcomes of commands as responses. */
 class ResponseEncoder {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
+  readonly #context: ReadContext;
 
-  constructor({ member, headers, writer }: ReadContext) {
-    this.#member = member;
-    this.#headers = headers;
-    this.#writer = writer;
+  constructor(context: ReadContext) {
+    this.#context = context;
   }
 
   get user(): string {
-    return this.#member.access.userName;
+    return this.#context.member.access.userName;
   }
 
   outcome(call: UnaryCall, outcome: Outcome): void {
-    const hasRows =
-      outcome.kind === "deleteRange" ||
-      outcome.kind === "txn" ||
-      (outcome.kind === "put" && outcome.deferred !== undefined);
-    if (hasRows && firstDeferredOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
-    else this.#respondAtOnce(call, outcome);
-  }
-
-  #respondInSteps(call: UnaryCall, outcome: WriteOutcome): void {
-    const onRows: RowsCallback = (rows) => {
-      const parts = encodeWriteParts(
-        this.#writer,
-        this.#headers.at(outcome.revision),
-        outcome,
-        rows,
-      );
-      const bytes = totalBytes(parts);
-      if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
-      respondWithParts(this.#member, call, parts, true);
-    };
-    const read = new DeferredResponse(call, outcome, onRows, this.user, this.#member.limits);
-    // A read that waits for a fetch takes its first step without waiting for large reads.
-    firstDeferredOf(outcome)?.deferred?.wantRows();
-    this.#member.continueRead(read);
+    const isWrite =
+      outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "txn";
+    const held = heldRowsOf(outcome);
+    if (isWrite && held !== undefined) {
+      const read = new ReadDriver(this.#context.member, call);
+      read.start(longWriteResponse(read, this.#context, outcome, held));
+    } else this.#respondAtOnce(call, outcome);
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {
@@ -263,17 +237,17 @@ class ResponseEncoder {
   }
 
   #encode(outcome: Exclude<Outcome, RejectedResult>): Uint8Array {
-    const writer = this.#writer;
+    const { writer, headers } = this.#context;
     switch (outcome.kind) {
       case "put":
-        return encodePutResponse(writer, this.#headers.at(outcome.revision), outcome);
+        return encodePutResponse(writer, headers.at(outcome.revision), outcome);
       case "deleteRange":
-        return encodeDeleteRangeResponse(writer, this.#headers.at(outcome.revision), outcome);
+        return encodeDeleteRangeResponse(writer, headers.at(outcome.revision), outcome);
       case "txn":
-        return encodeTxnResponse(writer, this.#headers.at(outcome.revision), outcome);
+        return encodeTxnResponse(writer, headers.at(outcome.revision), outcome);
       case "compact":
         // The store may have changed while old rows were removed. etcd returns the latest revision.
-        return encodeCompactionResponse(writer, this.#headers.current());
+        return encodeCompactionResponse(writer, headers.current());
       default:
         return unreachable(`${outcome.kind} is no answer of the KV service`);
     }

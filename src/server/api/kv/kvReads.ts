@@ -14,19 +14,12 @@ import {
 } from "../../../protocol/proto/rangeParts.ts";
 import { Malformed } from "../../../protocol/proto/reader.ts";
 import { rangeText, txnText } from "../../../protocol/proto/requestText.ts";
-import type { RangePartsReply } from "../../../protocol/proto/responses.ts";
 import { comparedRanges } from "../../../state/apply/compare.ts";
-import type {
-  LongRangeOutcome,
-  OpOutcome,
-  RangeOutcome,
-  TxnOutcome,
-} from "../../../state/apply/outcome.ts";
+import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../../state/apply/outcome.ts";
 import type { UnaryCall } from "../call.ts";
-import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/unaryRead.ts";
-import type { ResponsePart } from "../reads/streamedResponse.ts";
+import { type LongRead, type ReadContext, type ReadReply, UnaryRead } from "../reads/unaryRead.ts";
 
-export class RangeRead extends Read {
+export class RangeRead extends UnaryRead {
   readonly #request: RangeRequest;
 
   constructor(readContext: ReadContext, call: UnaryCall, request: RangeRequest) {
@@ -41,7 +34,7 @@ export class RangeRead extends Read {
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
-      const parts = encodeRangeParts(writer, headers.at(result.revision), replyOf(result));
+      const parts = encodeRangeParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countText(result.rowCount) };
     };
     const { keysToVisit, progress } = started;
@@ -53,7 +46,7 @@ export class RangeRead extends Read {
   }
 
   protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
-    const { ranges, rangeReads } = this.readContext.member.times.requests;
+    const { ranges, rangeReads } = this.member.times.requests;
     ranges.observe(tookMs, isDone);
     if (readMs !== undefined) rangeReads.observe(readMs, isDone);
   }
@@ -75,7 +68,7 @@ export class RangeRead extends Read {
   }
 }
 
-export class TxnRead extends Read {
+export class TxnRead extends UnaryRead {
   readonly #message: Uint8Array;
 
   /** @param message the valid request. The read must own the bytes, since it may have to wait. */
@@ -94,8 +87,7 @@ export class TxnRead extends Read {
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
-      const reply = { ...result, results: result.results.map(replyOf) };
-      const parts = encodeTxnParts(writer, headers.at(result.revision), reply);
+      const parts = encodeTxnParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
     const { keysToVisit, progress } = started;
@@ -107,7 +99,7 @@ export class TxnRead extends Read {
   }
 
   protected override count(isDone: boolean, tookMs: number): void {
-    this.readContext.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
+    this.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
   }
 
   override ranges(): readonly RangeRequest[] {
@@ -123,9 +115,6 @@ export class TxnRead extends Read {
     return request instanceof Malformed ? unreachable("it was checked") : request;
   }
 }
-
-const replyOf = (outcome: LongRangeOutcome): RangePartsReply<ResponsePart> =>
-  outcome.later === undefined ? outcome : { ...outcome, parts: [outcome.later] };
 
 const countText = (rows: number): string => `range_response_count:${rows}`;
 

@@ -33,7 +33,7 @@ import {
 import type { Headers } from "../header.ts";
 import { type CallObservers, clientOf } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
-import { type ReadContext, readNow } from "../reads/unaryRead.ts";
+import type { ReadContext } from "../reads/unaryRead.ts";
 import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
 
 export class LeaseService {
@@ -77,10 +77,7 @@ export class LeaseService {
     const onResponse = ({ manyKeys, ...times }: LeaseTimeToLive): void => {
       if (manyKeys !== undefined) {
         const response = { id, ...times };
-        readNow(
-          new LeaseKeysRead(this.#readContext, call, { response, keys: manyKeys }),
-          this.#readContext,
-        );
+        new LeaseKeysRead(this.#readContext, call, { response, keys: manyKeys }).readNow();
         return;
       }
       // Check again: keys may have been attached or permissions revoked in the meantime.
@@ -105,7 +102,7 @@ export class LeaseService {
     const { access, leases } = this.#readContext.member;
     const many = leases.longList();
     if (many !== undefined) {
-      readNow(new LeaseListRead(this.#readContext, call, many), this.#readContext);
+      new LeaseListRead(this.#readContext, call, many).readNow();
       return;
     }
     respond(call, () => {

@@ -15,7 +15,7 @@ import {
 } from "../../../protocol/proto/leaseCodec.ts";
 import type { Access } from "../../../state/auth/access.ts";
 import type { UnaryCall } from "../call.ts";
-import { type LongRead, Read, type ReadContext, type ReadReply } from "../reads/unaryRead.ts";
+import { type LongRead, type ReadContext, type ReadReply, UnaryRead } from "../reads/unaryRead.ts";
 
 /** About a millisecond of work. */
 const listedPerStep = 1_024;
@@ -29,7 +29,7 @@ export function rejectBeforeRead(access: Access, ids: readonly LeaseId[]): void 
   }
 }
 
-abstract class ListRead<T> extends Read {
+abstract class ListRead<T> extends UnaryRead {
   readonly #open: () => SortSteps<T>;
 
   /** @param open called when it is its turn. */
@@ -43,11 +43,11 @@ abstract class ListRead<T> extends Read {
   protected abstract part(items: readonly T[]): Uint8Array;
 
   protected override begin(): LongRead {
-    const parts: Uint8Array[] = [];
+    let parts: Uint8Array[] = [];
     let list: SortSteps<T> | undefined;
     let count = 0;
     let bytes = 0;
-    const bytesMax = this.readContext.member.limits.bufferedResponseBytes;
+    const bytesMax = this.member.limits.bufferedResponseBytes;
     const step = (): ReadReply | undefined => {
       if (list === undefined) {
         list = this.#open();
@@ -63,7 +63,11 @@ abstract class ListRead<T> extends Read {
       if (bytes > bytesMax) throw errResponseTooLarge(bytes, bytesMax);
       return undefined;
     };
-    return { step, end: () => list?.end() };
+    const end = (): void => {
+      list?.end();
+      [list, parts] = [undefined, []];
+    };
+    return { step, end };
   }
 }
 

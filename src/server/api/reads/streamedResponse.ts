@@ -1,17 +1,16 @@
 // The end of a response whose rows were only measured (state/read/responseRows.ts). The listener requests
 // its parts one by one, and each is queued as a small read of its own.
+import { unreachable } from "../../../base/assert.ts";
 import { totalBytes } from "../../../base/bytes.ts";
 import { maxOf } from "../../../base/collections/extremes.ts";
-import { EtcdError, errCanceled, errTimeout, isOutcomeUnknown } from "../../../base/errors.ts";
-import type { MemberService, ReadCompletion } from "../../../member/service.ts";
-import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
+import { type EtcdError, errCanceled, errTimeout, isOutcomeUnknown } from "../../../base/errors.ts";
+import type { MemberService } from "../../../member/service.ts";
 import { defaultReadBounds } from "../../../state/read/readBounds.ts";
-import { StreamedRows } from "../../../state/read/responseRows.ts";
+import { type ResponsePart, ResponseRows } from "../../../state/read/responseRows.ts";
 import type { PartReceiver, StreamedParts, UnaryCall } from "../call.ts";
+import { ReadDriver, type ReadSteps } from "./readDriver.ts";
 
-export type ResponsePart = Uint8Array | StreamedRows;
-
-const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof StreamedRows);
+const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof ResponseRows);
 
 export const isStreamed = (parts: readonly ResponsePart[]): boolean => !parts.every(isEncoded);
 
@@ -38,25 +37,14 @@ export function respondWithParts(
   }
 }
 
-class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse {
+class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
   readonly length: number;
   readonly memoryBytes: number;
   readonly hasEffect: boolean;
-  readonly call: UnaryCall;
-  readonly user: string;
-  readonly keysToVisit = defaultReadBounds.step.keys;
-  readonly isPart = true;
-  hasMore = false;
-  waitsForClient = true;
-  readonly #member: MemberService;
-  /** In reverse order. */
-  readonly #unsent: ResponsePart[];
-  readonly #holds: (() => void)[];
   #receiver: PartReceiver | undefined;
-  /** Undefined once it has ended. */
-  #endListeners: ((error: EtcdError | undefined) => void)[] | undefined = [];
-  /** Set if it has ended before its last part. */
-  #error: EtcdError | undefined;
+  #isRequested = false;
+  readonly #endListeners: ((error: EtcdError | undefined) => void)[] = [];
+  #result: { readonly error: EtcdError | undefined } | undefined;
 
   constructor(
     member: MemberService,
@@ -64,72 +52,79 @@ class StreamedResponse implements StreamedParts, ReadCompletion, HoldingResponse
     parts: readonly ResponsePart[],
     hasEffect: boolean,
   ) {
-    const rows = parts.filter((part) => part instanceof StreamedRows);
-    this.#member = member;
-    this.call = call;
-    this.user = member.access.userName;
+    super(member, call);
     this.length = totalBytes(parts);
     this.memoryBytes = memoryOfParts(parts);
     this.hasEffect = hasEffect;
-    this.#unsent = parts.filter(({ length }) => length > 0).reverse();
-    this.#holds = rows.map((each) => each.source.hold(this));
+    this.isPart = true;
+    this.keysToVisit = defaultReadBounds.step.keys;
+    this.start(this.#send(parts.filter(({ length }) => length > 0).reverse()));
   }
 
   request(receiver: PartReceiver): void {
     this.#receiver = receiver;
-    this.waitsForClient = false;
-    this.#member.continueRead(this);
-  }
-
-  onEnd(listener: (error: EtcdError | undefined) => void): void {
-    if (this.#endListeners === undefined) listener(this.#error);
-    else this.#endListeners.push(listener);
-  }
-
-  close(): void {
-    this.#end(errCanceled);
-  }
-
-  #end(error: EtcdError | undefined): void {
-    const listeners = this.#endListeners;
-    this.#receiver = undefined;
-    if (listeners === undefined) return;
-    this.#endListeners = undefined;
-    this.#error = error;
-    this.#unsent.length = 0;
-    for (const release of this.#holds.splice(0)) release();
-    for (const listener of listeners) listener(error);
-  }
-
-  onReady(): void {
-    const [receiver, next] = [this.#receiver, this.#unsent.at(-1)];
-    this.hasMore = false;
-    if (this.#error !== undefined) this.onRejected(this.#error);
-    if (receiver === undefined || next === undefined) return;
-    try {
-      const part = isEncoded(next) ? next : this.#member.state.step(next);
-      this.hasMore = part.length === 0;
-      if (this.hasMore) return;
-      if (isEncoded(next) || next.isRead) this.#unsent.pop();
-      const isLast = this.#unsent.length === 0;
-      if (isLast) this.#end(undefined);
-      this.waitsForClient = true;
-      receiver.onPart(part, isLast);
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      this.onRejected(error);
+    this.#isRequested = true;
+    const error = this.#result?.error;
+    if (error === undefined) this.onCapacity();
+    else {
+      const fail = (): void => this.fail(error);
+      this.member.continueRead({ isPart: true, onReady: fail, onRejected: fail });
     }
   }
 
-  onExpired(): void {
-    this.onRejected(errTimeout);
+  onEnd(listener: (error: EtcdError | undefined) => void): void {
+    if (this.#result === undefined) this.#endListeners.push(listener);
+    else listener(this.#result.error);
   }
 
-  onRejected(error: EtcdError): void {
-    const receiver = this.#receiver;
-    this.hasMore = false;
+  close(): void {
+    this.#finish(errCanceled);
+  }
+
+  /** A call that has begun to respond may count as ended. Its listener calls `close` instead. */
+  protected override get isCancelled(): boolean {
+    return false;
+  }
+
+  protected override fail(error: EtcdError): void {
     const reported = this.hasEffect && !isOutcomeUnknown(error) ? errTimeout : error;
-    this.#end(reported);
-    receiver?.onFailed(reported);
+    this.#finish(reported)?.onFailed(reported);
+  }
+
+  /** @param unsent in reverse order. */
+  *#send(unsent: ResponsePart[]): ReadSteps {
+    const releases = unsent.flatMap((part) => (isEncoded(part) ? [] : [part.source.hold(this)]));
+    try {
+      while (unsent.length > 0) {
+        if (!this.#isRequested) yield "client";
+        yield "queue";
+        while (this.#sendNext(unsent) === 0) yield "step";
+      }
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  /** @returns the size of the part; 0 if this step has found no rows. */
+  #sendNext(unsent: ResponsePart[]): number {
+    const next = unsent.at(-1) ?? unreachable("a part is left");
+    const part = isEncoded(next) ? next : this.member.state.step(next);
+    const { length } = part;
+    if (length === 0) return 0;
+    if (isEncoded(next) || next.isReadAgain) unsent.pop();
+    this.#isRequested = false;
+    if (unsent.length > 0) this.#receiver?.onPart(part, false);
+    else this.#finish(undefined)?.onPart(part, true);
+    return length;
+  }
+
+  /** @returns the receiver, for its last call. */
+  #finish(error: EtcdError | undefined): PartReceiver | undefined {
+    const receiver = this.#receiver;
+    this.#receiver = undefined;
+    this.#result ??= { error };
+    this.end();
+    for (const listener of this.#endListeners.splice(0)) listener(error);
+    return receiver;
   }
 }

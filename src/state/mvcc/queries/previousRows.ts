@@ -2,14 +2,12 @@
 // and those beyond the budget of a write, are read in steps while other work continues. Their
 // history is kept until they are read or no longer needed.
 
-import { totalBytes } from "../../../base/bytes.ts";
-import { errTimeoutLeaderFail } from "../../../base/errors.ts";
 import type { SlotList } from "../deletedKeys.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import type { RowCursor, StepBounds } from "../rows/rowCursor.ts";
 import type { StoreState } from "../state.ts";
 import type { ReadBudget } from "./readBudget.ts";
-import type { RowSource, RowSteps } from "./rowSource.ts";
+import type { HeldRows, RowSource, RowSteps } from "./rowSource.ts";
 
 interface Changes {
   readonly state: StoreState;
@@ -21,21 +19,15 @@ interface Changes {
 }
 
 export class PreviousRows {
+  /** Those that were read at once. */
   readonly rows: Uint8Array[] = [];
-  /** All rows, from the first one on. Undefined if they were read at once. */
-  source: RowSource | undefined;
   readonly #budget: ReadBudget | undefined;
-  #deferred: { readonly steps: PreviousRowSteps; readonly release: () => void } | undefined;
-  /** The slots of `#deferred`, if they are added one by one. */
+  #later: Changes | undefined;
+  /** The slots of `#later`, if they are added one by one. */
   #slots: number[] | undefined;
 
   constructor(budget?: ReadBudget) {
     this.#budget = budget;
-  }
-
-  /** Whether `rows` is complete. */
-  get isRead(): boolean {
-    return this.#deferred === undefined;
   }
 
   /** Adds a living key just before its change. The changes must be consecutive. */
@@ -65,49 +57,26 @@ export class PreviousRows {
     slots: Changes["slots"],
     first: { readonly main: number; readonly sub: number },
   ): void {
-    const changes = { state, slots, ...first };
-    const earlierRows = [...this.rows];
-    this.source = {
+    this.#later = { state, slots, ...first };
+  }
+
+  /** Call it after the last change. @returns all rows; undefined if `rows` is complete. */
+  hold(): HeldRows | undefined {
+    const [changes, rows] = [this.#later, this.rows];
+    if (changes === undefined) return undefined;
+    const { state, slots, main } = changes;
+    const source: RowSource = {
       isLost: () => state.isReplaced,
-      hold: (response) => state.holds.hold(first.main - 1, response),
-      open: () => new PreviousRowSteps(changes, [...earlierRows]),
+      hold: (response) => state.holds.hold(main - 1, response),
+      open: () => new PreviousRowSteps(changes, [...rows]),
     };
-    this.#deferred = { steps: new PreviousRowSteps(changes, []), release: this.source.hold() };
-  }
-
-  /** See `RowCursor.wantRows`. */
-  wantRows(): boolean {
-    return this.#deferred?.steps.cursor.wantRows() === true;
-  }
-
-  /**
-   * Reads more rows, up to one of the limits.
-   *
-   * @returns the size of these rows.
-   * @throws {EtcdError} if the state was replaced in the meantime, so that the rows can no longer
-   * be found.
-   */
-  read(rowsMax: number, bytesMax: number): number {
-    if (this.#deferred === undefined) return 0;
-    if (this.source?.isLost()) {
-      this.close();
-      throw errTimeoutLeaderFail;
-    }
-    const from = this.rows.length;
-    const bounds = { keys: rowsMax, rows: rowsMax, bytes: bytesMax };
-    if (!this.#deferred.steps.step(bounds, this.rows)) this.close();
-    return totalBytes(this.rows.slice(from));
-  }
-
-  /** Ends the reading and releases the history. */
-  close(): void {
-    this.#deferred?.release();
-    this.#deferred = undefined;
+    const keysToVisit = rows.length + slots.length;
+    return { source, steps: source.open(), keysToVisit, release: source.hold() };
   }
 }
 
 class PreviousRowSteps implements RowSteps {
-  readonly cursor: RowCursor;
+  readonly #cursor: RowCursor;
   readonly #changes: Changes;
   readonly #earlierRows: Uint8Array[];
   #next = 0;
@@ -116,14 +85,18 @@ class PreviousRowSteps implements RowSteps {
   constructor(changes: Changes, earlierRows: Uint8Array[]) {
     this.#changes = changes;
     this.#earlierRows = earlierRows;
-    this.cursor = changes.state.rows.cursor((list) => {
+    this.#cursor = changes.state.rows.cursor((list) => {
       for (let at = this.#next; at < changes.slots.length; at++)
         if (!list(this.#versionAt(at))) return;
     });
   }
 
+  wantRows(): boolean {
+    return this.#cursor.wantRows();
+  }
+
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
-    const { cursor } = this;
+    const cursor = this.#cursor;
     const { length } = this.#changes.slots;
     for (const row of this.#earlierRows.splice(0)) rows.push(row);
     cursor.beginStep(bounds);

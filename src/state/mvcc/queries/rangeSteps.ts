@@ -1,6 +1,7 @@
-// Reads a range at one revision in steps, with writes in between. In the order of keys, each step
-// returns rows; with another order, rows follow after all keys were visited. The caller must hold
-// the revision (revisionHolds.ts).
+// Evaluates a range at one revision in etcd's order: filter, sort, limit, drop values. It does so at once,
+// or in steps with writes in between. In the order of keys, each step returns rows; with another order,
+// rows follow after all keys were visited. The caller must hold the revision (revisionHolds.ts).
+
 import { copyOf } from "../../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
@@ -8,6 +9,7 @@ import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { ListRow, RowCursor, StepBounds } from "../rows/rowCursor.ts";
 import type { StoreState } from "../state.ts";
 import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
+import type { ResponseBytes } from "./responseBytes.ts";
 import { Match, rankOf } from "./sortedRuns.ts";
 import { TopResults } from "./topResults.ts";
 
@@ -110,7 +112,31 @@ export class RangeSteps {
     return false;
   }
 
-  /** See `RowCursor.wantRows`. Call it before the first step. */
+  /**
+   * Replaces all steps, for a few rows. They pass through the cache, and may wait for the disk.
+   * @throws what `size` throws.
+   */
+  readAtOnce(size?: ResponseBytes): readonly Uint8Array[] {
+    const rows: Uint8Array[] = [];
+    const addRow = (main: number, sub: number): void => {
+      this.#state.countWork();
+      const read = this.#state.rows.read(main, sub);
+      const row = this.#responseRow(read);
+      size?.add(row, read);
+      rows.push(row);
+    };
+    const matches: Match[] = [];
+    this.#state.index.visit(this.#range, (slot) => {
+      const version = this.#select(slot);
+      if (version === undefined) return this.#needsMoreKeys;
+      if (this.#topResults === undefined) addRow(version.modified, version.sub);
+      else matches.push(this.#matchOf(version));
+      return true;
+    });
+    for (const { main, sub } of this.#topResults?.firstOf(matches) ?? []) addRow(main, sub);
+    return rows;
+  }
+
   wantRows(): boolean {
     return this.#cursor.wantRows();
   }
@@ -150,13 +176,13 @@ export class RangeSteps {
     const matches: Match[] = [];
     this.#nextKey = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
-      if (this.#wasCountedAtStart && this.#matched >= this.#matchingKeysMax) return false;
+      if (!this.#needsMoreKeys) return false;
       if (this.#cursor.isStepOver) {
         this.#nextKey = copyOf(index.key(slot));
         return false;
       }
       this.#cursor.advance();
-      const version = this.#versionOf(slot);
+      const version = this.#select(slot);
       if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
@@ -164,13 +190,23 @@ export class RangeSteps {
     this.#topResults?.add(matches);
   }
 
-  #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
+  get #needsMoreKeys(): boolean {
+    return !this.#wasCountedAtStart || this.#matched < this.#matchingKeysMax;
+  }
+
+  /** Counts a key. @returns its version if the response may contain it. */
+  #select(slot: number): KeyVersion | undefined {
+    const version = this.#versionOf(slot);
+    if (version === undefined) return undefined;
     if (!this.#wasCountedAtStart) this.#count++;
-    if (this.#matched >= this.#matchingKeysMax) return;
-    if (this.#hasFilter && !passes(this.#query, version)) return;
+    if (this.#matched >= this.#matchingKeysMax) return undefined;
+    if (this.#hasFilter && !passes(this.#query, version)) return undefined;
     this.#matched++;
+    return this.#topResults !== undefined || this.#matched <= this.#rowsMax ? version : undefined;
+  }
+
+  #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
     if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
-    else if (this.#matched > this.#rowsMax) return;
     else if (this.#endsWithRow) {
       this.#returnUnread(rows);
       this.#unread = { modified: version.modified, sub: version.sub };

@@ -1,10 +1,9 @@
-// Ranges at a revision, evaluated in etcd's order: fetch by key → filter → sort → limit → drop
-// values.
+// Queries of the store. `RangeSteps` evaluates ranges; one key and the plain list have fast paths here.
 
 import type { LeaseId, Revision } from "../../../base/brand.ts";
-import { compareBytes, copyOf, spanOf } from "../../../base/bytes.ts";
+import { copyOf, spanOf } from "../../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../../base/errors.ts";
-import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
+import { withoutValue } from "../../../protocol/proto/row.ts";
 import type { UsageRequest } from "../../../protocol/usage/report.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import { noKey } from "../index/keyTable.ts";
@@ -12,17 +11,10 @@ import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { StoreState } from "../state.ts";
 import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
 import { keysPutAfter } from "./putKeys.ts";
-import {
-  hasFilter,
-  isByKey,
-  keyRange,
-  Order,
-  passes,
-  type RangeQuery,
-  Target,
-} from "./rangeQuery.ts";
+import { isByKey, keyRange, passes, type RangeQuery } from "./rangeQuery.ts";
 import { RangeSteps } from "./rangeSteps.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
+import type { RowSource } from "./rowSource.ts";
 import { type UsageBounds, UsageScan } from "./usageScan.ts";
 
 export interface RangeRows {
@@ -34,12 +26,6 @@ export interface RangeRows {
 /** The ranges are only computed while the store is cold. */
 export interface RangesToRead {
   ranges(): readonly RangeQuery[];
-}
-
-/** Keys before filters, sorting and limit; `count` covers the whole range. */
-interface Found {
-  readonly versions: readonly KeyVersion[];
-  readonly count: number;
 }
 
 const noRows: readonly Uint8Array[] = [];
@@ -64,11 +50,10 @@ export class ReadView {
     this.#state.rows.attempt = responseBytes;
     const revision = query.revision <= 0 ? current : query.revision;
     if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
-    const range = keyRange(query.key, query.rangeEnd);
-    if (query.countOnly) return { ...nothing, count: this.#count(range, revision) };
-    if (revision === current && isByKey(query) && !query.keysOnly)
-      return this.#listNow(query, range, responseBytes);
-    return this.#buildResult(query, this.#list(query, range, revision), responseBytes);
+    if (revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly)))
+      return this.#listNow(query, responseBytes);
+    const steps = this.steps(query, revision);
+    return { rows: steps.readAtOnce(responseBytes), more: steps.more, count: steps.count };
   }
 
   /**
@@ -78,6 +63,17 @@ export class ReadView {
    */
   steps(query: RangeQuery, revision: number, subEnd?: number): RangeSteps {
     return new RangeSteps(this.#state, query, revision, subEnd);
+  }
+
+  /** The same range for repeated reading. */
+  source(query: RangeQuery, revision: number, subEnd?: number): RowSource<RangeSteps> {
+    // Within a transaction, it may need rows that later changes of the same revision replace.
+    const heldRevision = subEnd === undefined ? revision : revision - 1;
+    return {
+      isLost: () => this.#state.isReplaced,
+      hold: (response) => this.#state.holds.hold(heldRevision, response),
+      open: () => this.steps(query, revision, subEnd),
+    };
   }
 
   /** See `StateReader.wantRows`. */
@@ -246,27 +242,21 @@ export class ReadView {
     const { index, rows } = this.#state;
     const slot = index.find(spanOf(query.key));
     if (slot === noKey) return nothing;
-    if (revision >= index.main(slot) && !hasFilter(query)) {
-      if (!index.isAlive(slot)) return nothing;
-      if (query.countOnly) return { rows: noRows, more: false, count: 1 };
-      const read = rows.read(index.main(slot), index.sub(slot));
-      const row = query.keysOnly ? withoutValue(read) : read;
-      responseBytes?.add(row, read);
-      return { rows: [row], more: false, count: 1 };
-    }
     const version = index.at(slot, revision);
     if (version === undefined) return nothing;
-    if (query.countOnly) return { rows: noRows, more: false, count: 1 };
-    return this.#buildResult(query, { versions: [version], count: 1 }, responseBytes);
+    if (query.countOnly || !passes(query, version)) return { rows: noRows, more: false, count: 1 };
+    const read = rows.read(version.modified, version.sub);
+    const row = query.keysOnly ? withoutValue(read) : read;
+    responseBytes?.add(row, read);
+    return { rows: [row], more: false, count: 1 };
   }
 
-  /**
-   * A fast path for the usual range. It returns the same as `#list`, without creating a version
-   * object per key.
-   */
-  #listNow(query: RangeQuery, range: KeyBounds, responseBytes?: ResponseBytes): RangeRows {
-    const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
+  /** Counts or lists the current keys, without creating a version object for each. */
+  #listNow(query: RangeQuery, responseBytes?: ResponseBytes): RangeRows {
     const { index, rows: source } = this.#state;
+    const range = keyRange(query.key, query.rangeEnd);
+    if (query.countOnly) return { ...nothing, count: index.countAlive(range) };
+    const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
     const rows: Uint8Array[] = [];
     let more = false;
     index.visit(range, (slot) => {
@@ -281,107 +271,4 @@ export class ReadView {
     });
     return { rows, more, count: more ? index.countAlive(range) : rows.length };
   }
-
-  #list(query: RangeQuery, range: KeyBounds, revision: number): Found {
-    const filtered = hasFilter(query);
-    // One key more than the limit shows whether there are more. With an order or a filter, all keys
-    // are fetched first. As in etcd, order NONE with a target other than KEY applies the limit
-    // before sorting.
-    const fetchMax =
-      query.limit > 0 && query.sortOrder === Order.none && !filtered
-        ? query.limit + 1
-        : Number.MAX_SAFE_INTEGER;
-    const { index } = this.#state;
-    const found: KeyVersion[] = [];
-    index.visit(range, (slot) => {
-      const version = index.at(slot, revision);
-      if (version !== undefined) found.push(version);
-      return found.length < fetchMax;
-    });
-    const count = found.length < fetchMax ? found.length : this.#count(range, revision);
-    return { versions: found, count };
-  }
-
-  #buildResult(
-    query: RangeQuery,
-    { versions, count }: Found,
-    responseBytes?: ResponseBytes,
-  ): RangeRows {
-    const kept = hasFilter(query) ? versions.filter((version) => passes(query, version)) : versions;
-    const sorted = this.#sorted(query, kept, responseBytes);
-    const more = query.limit > 0 && sorted.length > query.limit;
-    const cut = more ? sorted.slice(0, query.limit) : sorted;
-    const rows: Uint8Array[] = [];
-    for (const version of cut) {
-      const read = this.rowOf(version);
-      const row = query.keysOnly ? withoutValue(read) : read;
-      responseBytes?.add(row, read);
-      rows.push(row);
-    }
-    return { rows, more, count };
-  }
-
-  /**
-   * Equal items stay in the order of keys, in both directions; etcd does not specify this. Unknown
-   * targets do not sort.
-   */
-  #sorted(
-    query: RangeQuery,
-    found: readonly KeyVersion[],
-    responseBytes: ResponseBytes | undefined,
-  ): readonly KeyVersion[] {
-    const down = query.sortOrder === Order.descend;
-    switch (query.sortTarget) {
-      case Target.key:
-        return down ? found.toReversed() : found;
-      case Target.version:
-        return sortedBy(found, down, (a, b) => a.version - b.version);
-      case Target.create:
-        return sortedBy(found, down, (a, b) => a.created - b.created);
-      case Target.mod:
-        return sortedBy(found, down, (a, b) => a.modified - b.modified);
-      case Target.value:
-        // All values are read for sorting, but their size only counts if the response returns all of
-        // them.
-        return this.#sortedByValue(
-          found,
-          down,
-          returnsAll(query, found) ? responseBytes?.fork() : undefined,
-        );
-      default:
-        return found;
-    }
-  }
-
-  #sortedByValue(
-    found: readonly KeyVersion[],
-    down: boolean,
-    responseBytes: ResponseBytes | undefined,
-  ): readonly KeyVersion[] {
-    const pairs = found.map((version) => {
-      const row = this.rowOf(version);
-      responseBytes?.add(row);
-      return { version, value: rowValue(row) };
-    });
-    return sortedBy(pairs, down, (a, b) => compareBytes(a.value, b.value)).map((p) => p.version);
-  }
-
-  #count(range: KeyBounds, revision: number): number {
-    const { index } = this.#state;
-    if (revision >= this.#state.revision) return index.countAlive(range);
-    let count = 0;
-    index.visit(range, (slot) => {
-      if (index.at(slot, revision) !== undefined) count++;
-      return true;
-    });
-    return count;
-  }
-}
-
-function sortedBy<T>(items: readonly T[], down: boolean, order: (a: T, b: T) => number): T[] {
-  return items.toSorted(down ? (a, b) => order(b, a) : order);
-}
-
-function returnsAll({ keysOnly, limit }: RangeQuery, found: readonly KeyVersion[]): boolean {
-  return !keysOnly && (limit <= 0 || found.length <= limit);
 }

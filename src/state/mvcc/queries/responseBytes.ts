@@ -2,22 +2,12 @@
 import { errResponseTooLarge } from "../../../base/errors.ts";
 
 export class ResponseBytes {
-  readonly #max: number;
-  #read: number;
+  bytes = 0;
+  protected readonly bytesMax: number;
 
-  /** @param max bytes of all rows in the response, over all its ranges. */
-  constructor(max: number, read = 0) {
-    this.#max = max;
-    this.#read = read;
-  }
-
-  get bytes(): number {
-    return this.#read;
-  }
-
-  /** Whether a row exceeded the limit. */
-  get isOver(): boolean {
-    return this.#read > this.#max;
+  /** @param bytesMax for all rows in the response, over all its ranges. */
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
   }
 
   /**
@@ -26,35 +16,30 @@ export class ResponseBytes {
    * @throws {EtcdError} if the response becomes too large.
    */
   add(row: Uint8Array, _read?: Uint8Array): void {
-    this.#read += row.length;
+    this.bytes += row.length;
     this.expect(0);
   }
 
   /** @throws {EtcdError} if the response would be too large with this many more bytes. */
-  expect(bytes: number): void {
-    if (this.#read + bytes > this.#max) throw errResponseTooLarge(this.#read + bytes, this.#max);
+  expect(moreBytes: number): void {
+    const bytes = this.bytes + moreBytes;
+    if (bytes > this.bytesMax) throw errResponseTooLarge(bytes, this.bytesMax);
   }
 
   /** Called when a row had to be read from the disk. */
   onWait(): void {}
-
-  /** A copy, for rows that are read before they become a part of the response. */
-  fork(): ResponseBytes {
-    return new ResponseBytes(this.#max, this.#read);
-  }
 }
 
-/** Limits the work of a read: values count even if the response leaves them out, and so does the disk. */
-export class ReadBytes extends ResponseBytes {
+/** Whoever creates a `ReadAttempt` catches this, and starts the read again in steps. */
+export const errNeedsSteps = new Error("the read is too long for one step");
+
+/** Ends a read in one step when it has read too many bytes, returned or not, or has waited for the disk. */
+export class ReadAttempt extends ResponseBytes {
   #hasWaited = false;
 
   override add(row: Uint8Array, read = row): void {
-    super.add(read);
-    if (this.#hasWaited) throw errResponseTooLarge(this.bytes, this.bytes);
-  }
-
-  override get isOver(): boolean {
-    return this.#hasWaited || super.isOver;
+    this.bytes += read.length;
+    if (this.#hasWaited || this.bytes > this.bytesMax) throw errNeedsSteps;
   }
 
   override onWait(): void {

@@ -2,18 +2,33 @@
 import type { HoldingResponse } from "../revisionHolds.ts";
 import type { StepBounds } from "../rows/rowCursor.ts";
 
-export interface RowSource {
+export interface RowSource<Steps extends RowSteps = RowSteps> {
   /** Whether a snapshot has replaced the store, so that the rows can no longer be read. */
   isLost(): boolean;
   /** See `RevisionHolds.hold`. */
   hold(response?: HoldingResponse): () => void;
-  open(): RowSteps;
+  open(): Steps;
 }
 
 export interface RowSteps {
+  /** The memory of the rows that wait to be sorted. */
+  readonly sortBytes?: number;
+  /** See `RowCursor.wantRows`. Call it before the first step. */
+  wantRows(): boolean;
   /**
    * @param rows receives the rows of this step.
    * @returns false if everything was read.
    */
   step(bounds: StepBounds, rows: Uint8Array[]): boolean;
+}
+
+/** Rows for the response to a write, which are read after it. Compaction waits until they are released. */
+export interface HeldRows {
+  readonly source: RowSource;
+  /** The first reading. */
+  readonly steps: RowSteps;
+  readonly keysToVisit: number;
+  /** Set if not every key has a row to read. */
+  readonly keysPerStep?: number;
+  readonly release: () => void;
 }

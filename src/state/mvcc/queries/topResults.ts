@@ -51,6 +51,15 @@ export class TopResults {
     this.#runs.add(worst === undefined ? matches : matches.filter(isGood));
   }
 
+  /** The results if these are all finds. Takes ownership of the array. */
+  firstOf(matches: Match[]): readonly Match[] {
+    const runs = this.#runs;
+    // etcd's clients ask for the first or last key of a lock's queue.
+    if (this.#limit === 1 && matches.length > 0)
+      return [matches.reduce((best, match) => (runs.compare(match, best) < 0 ? match : best))];
+    return matches.sort((a, b) => runs.compare(a, b)).slice(0, this.#limit);
+  }
+
   /** One step of reducing the finds to the limit. */
   pick(max: number): void {
     this.#retainedRuns ??= new SortedRuns(this.#isDescending);

@@ -87,9 +87,9 @@ export class RecentRows {
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
   /** The part of it in runs, whose size the index limits, and in the values of copies. */
-  deferredBytes = 0;
+  lazyBytes = 0;
   #bytesInBatch = 0;
-  #deferredBytesInBatch = 0;
+  #lazyBytesInBatch = 0;
   #waitingRows = 0;
 
   /** @param nextMain the next main revision. */
@@ -129,7 +129,7 @@ export class RecentRows {
     this.#append(main, sub, copy, 0, copy.bytes);
     this.#copies.push(copy);
     this.waitingCopies++;
-    this.deferredBytes += copy.source.valueBytes;
+    this.lazyBytes += copy.source.valueBytes;
   }
 
   #append(main: number, sub: number, slab: Buffer | RowCopy, from: number, length: number): void {
@@ -166,7 +166,7 @@ export class RecentRows {
     this.#runs.push({ main, sub, run });
     this.#waitingRows += run.count;
     this.pendingBytes += run.bytes;
-    this.deferredBytes += run.bytes;
+    this.lazyBytes += run.bytes;
   }
 
   /**
@@ -177,7 +177,7 @@ export class RecentRows {
   }
 
   /** Main revision of the oldest such run, or copy; Infinity if there is none. */
-  get firstDeferred(): number {
+  get firstLazy(): number {
     return Math.min(this.#runs[0]?.main ?? Infinity, this.#copies.first?.main ?? Infinity);
   }
 
@@ -276,9 +276,9 @@ export class RecentRows {
       if (isCopy) {
         this.waitingCopies--;
         this.#copiesInBatch.push(maker);
-        this.#deferredBytesInBatch += maker.source.valueBytes;
+        this.#lazyBytesInBatch += maker.source.valueBytes;
       } else if (maker !== undefined) {
-        this.#deferredBytesInBatch += bytes;
+        this.#lazyBytesInBatch += bytes;
         runBytesLeft -= stored.length;
       }
       visit(main, sub, stored);
@@ -294,13 +294,13 @@ export class RecentRows {
     this.#writtenRowsOfPartialRevision = this.#batchedRowsOfPartialRevision;
     this.pendingBytes -= this.#bytesInBatch;
     this.#retainedBytes += this.#bytesInBatch;
-    this.deferredBytes -= this.#deferredBytesInBatch;
-    this.#bytesInBatch = this.#deferredBytesInBatch = 0;
+    this.lazyBytes -= this.#lazyBytesInBatch;
+    this.#bytesInBatch = this.#lazyBytesInBatch = 0;
     for (const copy of this.#copiesInBatch) copy.onWritten();
     this.#copiesInBatch = [];
     while (
       this.#firstRevision < this.#writtenUpToRevision &&
-      (this.#isOverBudget || this.firstDeferred < this.#writtenUpToRevision)
+      (this.#isOverBudget || this.firstLazy < this.#writtenUpToRevision)
     )
       this.#evict();
   }

@@ -3,7 +3,7 @@
 // asks for the rows of the next positions, and the member fetches them before the reader's next step.
 
 /** What a cursor uses of `Rows`. */
-interface RowSource {
+interface CursorRows {
   readonly isCold: boolean;
   readonly waitCount: number;
   want(main: number, sub: number): boolean;
@@ -33,7 +33,7 @@ const noLimit = Number.POSITIVE_INFINITY;
 const noBounds: StepBounds = { keys: noLimit, rows: noLimit, bytes: noLimit };
 
 export class RowCursor {
-  readonly #rows: RowSource;
+  readonly #rows: CursorRows;
   readonly #listNext: ((list: ListRow) => void) | undefined;
   /** Positions from the current one on whose rows were asked for. */
   #listedLeft = 0;
@@ -47,7 +47,7 @@ export class RowCursor {
   #waitCount = 0;
 
   /** @param listNext lists the positions from the current one on, or none if no more rows are read. */
-  constructor(rows: RowSource, listNext?: (list: ListRow) => void) {
+  constructor(rows: CursorRows, listNext?: (list: ListRow) => void) {
     this.#rows = rows;
     this.#listNext = listNext;
   }

@@ -10,7 +10,7 @@ import {
 import { Writer } from "../../../../src/protocol/proto/writer.ts";
 import { Headers } from "../../../../src/server/api/header.ts";
 import { KvService } from "../../../../src/server/api/kv/kv.ts";
-import { firstDeferredOf, type Outcome, rowBytesOf } from "../../../../src/state/apply/outcome.ts";
+import { heldRowsOf, type Outcome, rowBytesOf } from "../../../../src/state/apply/outcome.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { command, Machine, op, rangeOf, show } from "../../../state/apply/support.ts";
 import { FakeCall, FakeMember } from "../fakeMember.ts";
@@ -61,7 +61,7 @@ test("a large deletion returns the deleted keys in several parts", () => {
     steps++;
   } while (read.hasMore === true);
   const want = short.do(command.delete("k", "l", true));
-  assert.ok(want.kind === "deleteRange" && want.deferred === undefined);
+  assert.ok(want.kind === "deleteRange" && want.held === undefined);
   const header = new Headers(member).at(want.revision);
   const bytes = encodeDeleteRangeResponse(new Writer(), header, want);
   const [response] = call.responses;
@@ -167,11 +167,11 @@ test("the writes of a batch share the bytes that are read at once, unless their 
   ]) {
     const batch = (count: number) => Array.from({ length: count }, (_, i) => write(`k${i}`));
     const outcomes = filled(new Machine(), 10, 400_000).apply(...batch(10));
-    assert.equal(outcomes.filter((each) => firstDeferredOf(each) === undefined).length, 3);
+    assert.equal(outcomes.filter((each) => heldRowsOf(each) === undefined).length, 3);
     const wanted = filled(new Machine(atOnce), 10, 400_000).apply(...batch(10));
     assert.ok(outcomes.map(show).join() === wanted.map(show).join());
     const small = filled(new Machine(), 1_000, 3_000).apply(...batch(1_000));
-    assert.ok(small.every((each) => firstDeferredOf(each) === undefined));
+    assert.ok(small.every((each) => heldRowsOf(each) === undefined));
   }
 });
 

@@ -1,4 +1,4 @@
-// A store that defers copies must be indistinguishable from one that makes them at once.
+// A store with lazy copies must be indistinguishable from one that makes them at once.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { noLease } from "../../../../src/base/brand.ts";
@@ -24,7 +24,7 @@ function contentsOf({ store }: StoreHarness): unknown {
   return [store.stateHash(), rows.map((row) => Buffer.from(row)), store.hash(0).step(1e6)];
 }
 
-test(`deferred copies survive partial batches, compactions and crashes (seed ${seed})`, () => {
+test(`lazy copies survive partial batches, compactions and crashes (seed ${seed})`, () => {
   const random = new Prng(seed);
   const lazy = new StoreHarness({
     copyBytesMax: () => 500,
@@ -63,7 +63,7 @@ test(`deferred copies survive partial batches, compactions and crashes (seed ${s
   assert.ok(crashesWithinCopies > 0);
 });
 
-test("a deferred copy keeps its value after a compaction has removed the original row", () => {
+test("a lazy copy keeps its value after a compaction has removed the original row", () => {
   const harness = new StoreHarness({ copyBytesMax: () => 0, recentBytesMax: 0, cacheBytesMax: 0 });
   const value = "v".repeat(1_000);
   harness.put("a", value);
