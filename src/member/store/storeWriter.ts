@@ -21,6 +21,12 @@ const seriesGapMs = 100;
 const seriesBytesMax = flushBytes / 4;
 
 /**
+ * On a disk with limited bandwidth, the log's syncs wait behind a whole batch. A smaller batch is
+ * therefore written early, if enough rows and time share the fixed cost of its commit.
+ */
+const earlyBatch = { bytes: 512 << 10, rows: 128, delayMs: 20 } as const;
+
+/**
  * Between the parts of a long deletion the writer rests as long as the last part took, up to this
  * time. All members write them at once, and would otherwise take processors and disk from the log.
  */
@@ -159,6 +165,7 @@ export class StoreWriter {
     const waitedMs = nowMs - this.#lastFlushMs;
     const { unflushedRows: rows, unflushedBytes: bytes } = this.#source;
     if (rows >= flushRows || bytes >= flushBytes) return true;
+    if (bytes >= earlyBatch.bytes && rows >= earlyBatch.rows) return waitedMs >= earlyBatch.delayMs;
     if (rows >= flushRows / 2) return waitedMs >= halfDelayMs;
     const { appliedIndex } = this.#log;
     const entries = appliedIndex - this.#appliedIndex;

@@ -131,6 +131,19 @@ test("a few large rows are flushed immediately", () => {
   assert.equal(leavesAfter(2), 0);
 });
 
+test("512 KiB are flushed after 20 ms if at least 128 rows share the commit", () => {
+  const { state, leavesAfter } = writer();
+  for (const [kib, rows, ms] of [
+    [512, 128, 20],
+    [511, 128, 200],
+    [512, 127, 200],
+  ] as const) {
+    state.bytes = kib << 10;
+    assert.equal(leavesAfter(rows), ms, `${rows} rows of ${kib} KiB`);
+    state.done();
+  }
+});
+
 test("only one batch is written at a time", () => {
   const { state, writer: each, leavesAfter } = writer();
   leavesAfter(4_000);
