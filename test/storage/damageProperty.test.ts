@@ -26,7 +26,11 @@ interface LogHistory {
   readonly vote: bigint;
 }
 
-const small = { segmentBytesMax: segmentHeadBytes + 14 * sector, recentBytesMax: 1000 };
+const small = {
+  segmentBytesMax: segmentHeadBytes + 14 * sector,
+  recentBytesMax: 1000,
+  largeSyncBytes: 1024,
+};
 
 function open(disk: FaultyDisk, mayRepair: boolean, mayCreate = false): DiskRaftLog {
   return openRaftLog(options(disk, { ...small, mayCreate, mayRepair }));

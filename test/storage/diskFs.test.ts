@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
@@ -29,8 +29,8 @@ function save(log: DiskRaftLog, from: number, to: number, bytes: number): Promis
 const spares = (directory: string): string[] =>
   fs.readdirSync(directory).filter((name) => name.startsWith("spare-"));
 
-const prepared = (disk: FsLogDisk, bytes: number): Promise<Error | undefined> =>
-  new Promise((resolve) => disk.prepare(bytes, resolve));
+const prepared = (disk: FsLogDisk, bytes: number, needsZeros = true): Promise<Error | undefined> =>
+  new Promise((resolve) => disk.prepare(bytes, needsZeros, resolve));
 
 test("the log directory is created with owner-only permissions, and leftover files are removed", () => {
   const directory = path.join(freshPath(), "log");
@@ -127,42 +127,68 @@ test("a log that spans segments of increasing size is recovered on reopening", a
   again.close();
 });
 
-test("a full disk stops the log and loses nothing that was acknowledged", async (t) => {
+/** @returns undefined if the test is skipped. */
+function mountSmallDisk(t: TestContext): string | undefined {
   const mount = freshPath();
   fs.mkdirSync(mount);
   try {
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=9m", "tmpfs", mount], { stdio: "ignore" });
   } catch {
-    return t.skip("may not mount a tmpfs");
+    t.skip("may not mount a tmpfs");
+    return undefined;
   }
-  try {
-    const { log: notes, lines } = recordingLog();
-    const disk = new FsLogDisk(path.join(mount, "log"));
-    const log = openRaftLog(options(disk, { segmentBytesMax: 64 * mebibyte, log: notes }));
-    let last = 0;
-    const failed: unknown = await (async () => {
-      for (;;) {
-        await save(log, last + 1, last + 2, 300_000);
-        last++;
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-    })().catch((error: unknown) => error);
-    assert.ok(failed instanceof LogFault);
-    assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.log" });
-    assert.ok(last > 10, "the first segment was used up");
-    log.close();
-    assert.ok(lines.length <= 1);
-    const again = openRaftLog(
-      options(new FsLogDisk(path.join(mount, "log")), { mayCreate: false }),
-    );
-    assert.ok(spares(path.join(mount, "log")).length <= 1, "only the one being made now");
-    assert.deepEqual(disk.list(), ["0000000001.log"], "nothing half made has a name");
-    assert.equal(again.lastIndex(), last);
-    assert.ok(again.save({ entries: [entry(last + 1, 1, 10)] }, true, () => {}));
-    again.close();
-  } finally {
-    execFileSync("umount", ["-l", mount]);
-  }
+  t.after(() => execFileSync("umount", ["-l", mount]));
+  return mount;
+}
+
+test("a full disk stops the log and loses nothing that was acknowledged", async (t) => {
+  const mount = mountSmallDisk(t);
+  if (mount === undefined) return;
+  const { log: notes, lines } = recordingLog();
+  const disk = new FsLogDisk(path.join(mount, "log"));
+  const log = openRaftLog(options(disk, { segmentBytesMax: 64 * mebibyte, log: notes }));
+  let last = 0;
+  const failed: unknown = await (async () => {
+    for (;;) {
+      await save(log, last + 1, last + 2, 300_000);
+      last++;
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  })().catch((error: unknown) => error);
+  assert.ok(failed instanceof LogFault);
+  assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.log" });
+  assert.ok(last > 10, "the first segment was used up");
+  log.close();
+  assert.ok(lines.length <= 1);
+  const again = openRaftLog(options(new FsLogDisk(path.join(mount, "log")), { mayCreate: false }));
+  assert.ok(spares(path.join(mount, "log")).length <= 1, "only the one being made now");
+  assert.deepEqual(disk.list(), ["0000000001.log"], "nothing half made has a name");
+  assert.equal(again.lastIndex(), last);
+  assert.ok(again.save({ entries: [entry(last + 1, 1, 10)] }, true, () => {}));
+  again.close();
+});
+
+test("a spare file without zeros keeps its space when another file fills the disk", async (t) => {
+  const mount = mountSmallDisk(t);
+  if (mount === undefined) return;
+  const disk = new FsLogDisk(path.join(mount, "log"));
+  const bytes = 4 * mebibyte;
+  assert.equal(await prepared(disk, bytes, false), undefined);
+  assert.throws(() => fs.writeFileSync(path.join(mount, "other"), Buffer.alloc(9 * mebibyte)), {
+    code: "ENOSPC",
+  });
+  const file = disk.create("segment", Buffer.from("head"), bytes);
+  assert.ok(file.isUnfilled);
+  file.write(Buffer.alloc(bytes, 1), bytes, 0);
+  file.syncNow();
+  file.close();
+  // The disk may also fill up after the check of its free space.
+  const space = { ...fs.statfsSync(mount), bavail: bytes };
+  t.mock.method(fs, "statfs", (_path: string, done: (error: null, space: object) => void) =>
+    done(null, space),
+  );
+  assert.match(`${await prepared(disk, bytes, false)}`, /ENOSPC.*write/);
+  assert.deepEqual(spares(path.join(mount, "log")), []);
 });
 
 function backgroundLog(directory: string): { disk: FsLogDisk; log: DiskRaftLog } {

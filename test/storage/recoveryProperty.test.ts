@@ -157,7 +157,13 @@ class Run {
 
   #open(mayCreate: boolean): DiskRaftLog {
     const segmentBytesMax = segmentHeadBytes + 12 * sector;
-    const changed = { sync: this.#sync, mayCreate, segmentBytesMax, recentBytesMax: 1000 };
+    const changed = {
+      sync: this.#sync,
+      mayCreate,
+      segmentBytesMax,
+      recentBytesMax: 1000,
+      largeSyncBytes: 1024,
+    };
     return openRaftLog(options(this.#disk, changed));
   }
 

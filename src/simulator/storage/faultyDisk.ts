@@ -124,6 +124,7 @@ export class FaultyDisk implements LogDisk {
   /** Pooled syncs under way; `completeSync` ends the oldest. */
   readonly syncs: (() => void)[] = [];
   readonly prepared: number[] = [];
+  #unfilledSpareBytes: number | undefined;
   syncCount = 0;
   /** Every write, in order. */
   readonly writes: { readonly name: string; readonly offset: number; readonly bytes: number }[] =
@@ -144,12 +145,15 @@ export class FaultyDisk implements LogDisk {
     this.step();
     if (this.faults.create) throw systemError(this.faults.create);
     this.files.set(name, new FileState(bytes, head.slice()));
-    return this.open(name);
+    const isUnfilled = this.#unfilledSpareBytes === bytes;
+    if (isUnfilled) this.#unfilledSpareBytes = undefined;
+    return new FaultyFile(this, name, this.#file(name), isUnfilled);
   }
 
-  prepare(bytes: number, done: (error: Error | undefined) => void): void {
+  prepare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void {
     this.prepared.push(bytes);
     const { prepare } = this.faults;
+    this.#unfilledSpareBytes = needsZeros || prepare !== undefined ? undefined : bytes;
     this.syncs.push(() => done(prepare === undefined ? undefined : systemError(prepare)));
   }
 
@@ -229,10 +233,12 @@ export class FaultyDisk implements LogDisk {
 
 class FaultyFile implements SegmentFile {
   readonly name: string;
+  readonly isUnfilled: boolean;
   readonly #disk: FaultyDisk;
   readonly #file: FileState;
 
-  constructor(disk: FaultyDisk, name: string, file: FileState) {
+  constructor(disk: FaultyDisk, name: string, file: FileState, isUnfilled = false) {
+    this.isUnfilled = isUnfilled;
     this.#disk = disk;
     this.name = name;
     this.#file = file;

@@ -78,6 +78,7 @@ export class MemoryStore implements LogStore {
 const segmentBytesMax = 64 * 1024;
 const recentBytesMax = 2 * 1024;
 const uncopiedBytesMin = 100;
+const largeSyncBytes = 1024;
 const clusterId = 9n;
 
 export class SegmentStore implements LogStore {
@@ -175,6 +176,7 @@ export class SegmentStore implements LogStore {
       segmentBytesMax,
       recentBytesMax,
       uncopiedBytesMin,
+      largeSyncBytes,
       sync: this.#sync,
     });
   }

@@ -1,6 +1,6 @@
 // LogDisk on real files. A file gets its final name only once its contents are durable.
 //
-// The next segment is filled with zeros as a spare file, and obsolete segments are deleted
+// The next segment is prepared as a spare file, and obsolete segments are deleted
 // (removalQueue.ts), outside the queue of the log's operations. All members reach this work at the
 // same time, so every write would otherwise wait for it.
 //
@@ -14,7 +14,8 @@ import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
 import { spaceOf } from "../fileSystemSpace.ts";
 import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
-import { DiskQueue } from "./diskQueue.ts";
+import { allocate } from "./allocate.ts";
+import { DiskQueue, type Finish } from "./diskQueue.ts";
 import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
@@ -26,6 +27,7 @@ const temporarySuffix = ".tmp";
 interface Spare {
   readonly fd: number;
   readonly bytes: number;
+  readonly isUnfilled: boolean;
 }
 
 export class FsLogDisk implements LogDisk {
@@ -88,7 +90,7 @@ export class FsLogDisk implements LogDisk {
     this.#check?.();
     const spare = this.#takeSpare(bytes);
     if (this.isBackground) {
-      const file = this.#file(name, -1, bytes);
+      const file = this.#file(name, -1, bytes, spare?.isUnfilled);
       this.#createInBackground(file, head, spare);
       return file;
     }
@@ -105,10 +107,10 @@ export class FsLogDisk implements LogDisk {
       fs.rmSync(temporary, { force: true });
       throw error;
     }
-    return this.#file(name, fd, bytes);
+    return this.#file(name, fd, bytes, spare?.isUnfilled);
   }
 
-  prepare(bytes: number, done: (error: Error | undefined) => void): void {
+  prepare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void {
     if (this.#preparing || this.#spare?.bytes === bytes) {
       setImmediate(done, undefined);
       return;
@@ -126,7 +128,7 @@ export class FsLogDisk implements LogDisk {
         this.#prepared(error, undefined, done);
       } else {
         // The previous spare file may not have been renamed yet.
-        this.#queue.after(() => this.#fillSpare(bytes, done));
+        this.#queue.after(() => this.#createSpare(bytes, needsZeros, done));
       }
     });
   }
@@ -154,8 +156,15 @@ export class FsLogDisk implements LogDisk {
     this.#spare = undefined;
   }
 
-  #file(name: string, fd: number, bytes: number): FsSegmentFile {
-    return new FsSegmentFile({ name, fd, bytes, check: this.#check, queue: this.#queue });
+  #file(name: string, fd: number, bytes: number, isUnfilled = false): FsSegmentFile {
+    return new FsSegmentFile({
+      name,
+      fd,
+      bytes,
+      isUnfilled,
+      check: this.#check,
+      queue: this.#queue,
+    });
   }
 
   #enqueue(operation: () => Promise<void>): void {
@@ -206,8 +215,8 @@ export class FsLogDisk implements LogDisk {
     }
   }
 
-  #fillSpare(bytes: number, done: (error: Error | undefined) => void): void {
-    fs.open(this.#path(this.#spareName), "w+", 0o600, (error, fd) => {
+  #createSpare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void {
+    fs.open(this.#path(this.#spareName), "w+", 0o600, async (error, fd) => {
       if (error) {
         this.#prepared(error, undefined, done);
         return;
@@ -216,7 +225,11 @@ export class FsLogDisk implements LogDisk {
         lastWriteBytes: () => this.#queue.lastWriteBytes,
         isClosed: () => this.#closed,
       };
-      fillAhead(fd, bytes, log, (failed) => this.#prepared(failed, { fd, bytes }, done));
+      const isUnfilled = !needsZeros && (await allocate(fd, bytes));
+      const finish: Finish = (failed) =>
+        this.#prepared(failed ?? undefined, { fd, bytes, isUnfilled }, done);
+      if (isUnfilled) fs.fdatasync(fd, finish);
+      else fillAhead(fd, bytes, log, finish);
     });
   }
 

@@ -29,6 +29,7 @@ interface QueuedWrite extends Step {
 export class FsSegmentFile implements SegmentFile {
   readonly name: string;
   readonly bytes: number;
+  readonly isUnfilled: boolean;
   /** -1 while the file is being created in the background. */
   fd: number;
   readonly #check: Check | undefined;
@@ -43,11 +44,13 @@ export class FsSegmentFile implements SegmentFile {
     name: string;
     fd: number;
     bytes: number;
+    isUnfilled: boolean;
     check: Check | undefined;
     queue: DiskQueue;
   }) {
     this.name = parts.name;
     this.bytes = parts.bytes;
+    this.isUnfilled = parts.isUnfilled;
     this.fd = parts.fd;
     this.#check = parts.check;
     this.#queue = parts.queue;

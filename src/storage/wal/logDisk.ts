@@ -13,15 +13,16 @@ export interface LogDisk {
   /** @throws {Error} if the file cannot be read. */
   open(name: string): SegmentFile;
   /**
-   * Creates a file with `head`, filled with zeros up to `bytes`. Contents and name are durable on
+   * Creates a file with `head`, which reads as zeros up to `bytes`. Contents and name are durable on
    * return. Uses the spare file if its length fits, which avoids long writes.
    * @throws {Error} with code ENOSPC if the disk is full; then nothing was created.
    */
   create(name: string, head: Uint8Array, bytes: number): SegmentFile;
   /**
    * Creates the spare file in the background if there is none of this length. `done` is called in a later turn.
+   * @param needsZeros if false, the disk may reserve the space without writing to it.
    */
-  prepare(bytes: number, done: (error: Error | undefined) => void): void;
+  prepare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void;
   /** Renames a file and replaces one with the new name; durable on return. */
   rename(from: string, to: string): void;
   /**
@@ -36,6 +37,8 @@ export interface LogDisk {
 export interface SegmentFile {
   readonly name: string;
   readonly bytes: number;
+  /** `create` has reserved its space without writing zeros. This affects only the cost of syncs. */
+  readonly isUnfilled?: boolean;
   /**
    * Fills `into` with the bytes at `offset`.
    * @returns the number of bytes read; fewer only at the end of the file.

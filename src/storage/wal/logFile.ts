@@ -3,6 +3,7 @@
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import type { Histogram } from "../../base/collections/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import { FillPolicy } from "./fillPolicy.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { type LogSummary, padToSector, type RecordBuilder } from "./record.ts";
@@ -44,6 +45,8 @@ export interface LogFileOptions {
   readonly defer: (run: () => void) => void;
   readonly segmentBytesMax: number;
   readonly sync: SyncChoice;
+  /** See `FillPolicy`. The simulator lowers it. */
+  readonly largeSyncBytes?: number;
   /** If set, writes and syncs are measured, and a slow sync is logged. */
   readonly counters?: LogCounters;
 }
@@ -61,6 +64,7 @@ type Done = (error?: Error) => void;
 export class LogFile {
   readonly #options: LogFileOptions;
   readonly #mode: SyncMode;
+  readonly #fill: FillPolicy;
   /** In ascending order; the last one is active. */
   readonly #segments: OpenSegment[];
   #active: OpenSegment;
@@ -83,6 +87,7 @@ export class LogFile {
   constructor(options: LogFileOptions, tail: LogTail) {
     this.#options = options;
     this.#mode = new SyncMode(options.sync);
+    this.#fill = new FillPolicy(options.largeSyncBytes);
     this.#segments = [...tail.segments];
     this.#active = lastOf(this.#segments);
     this.#offset = tail.offset;
@@ -136,7 +141,10 @@ export class LogFile {
     const offset = this.#offset;
     const { clock, counters } = this.#options;
     const startMs = clock.nowMs();
+    const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#busy);
     try {
+      if (zeroBytes > 0)
+        this.#active.file.writeParts([new Uint8Array(zeroBytes)], offset + batch.length);
       const parts = batch.parts();
       if (parts === undefined) this.#active.file.write(batch.bytes, batch.length, offset);
       else this.#active.file.writeParts(parts, offset);
@@ -175,6 +183,7 @@ export class LogFile {
     }
     this.#active = { sequence, file, seed: segmentSeed(head) };
     this.#segments.push(this.#active);
+    this.#fill.onNewSegment(file);
     this.#offset = segmentHeadBytes;
     return true;
   }
@@ -186,6 +195,7 @@ export class LogFile {
   syncNow(): boolean {
     if (this.#fault) return false;
     const startMs = this.#options.clock.nowMs();
+    this.#fill.onSync();
     try {
       this.#active.file.syncNow();
     } catch (error) {
@@ -268,6 +278,7 @@ export class LogFile {
     this.#busy = true;
     this.#syncingBatchNumber = this.#nextBatchNumber - 1;
     this.#syncStartMs = this.#options.clock.nowMs();
+    this.#fill.onSync();
     this.#active.file.sync(this.#onSynced);
   }
 
@@ -353,7 +364,7 @@ export class LogFile {
   #prepare(): void {
     const { disk, log } = this.#options;
     this.#isPreparing = true;
-    disk.prepare(this.#nextBytes(), (error) => {
+    disk.prepare(this.#nextBytes(), this.#fill.needsZeros, (error) => {
       this.#isPreparing = false;
       const wasOutOfSpace = this.#isOutOfSpace;
       this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";

@@ -44,7 +44,7 @@ export class SharedDisk implements LogDisk {
   }
 
   /** Memory needs no preparation. */
-  prepare(_bytes: number, _done: (error: Error | undefined) => void): void {}
+  prepare(): void {}
 
   rename(from: string, to: string): void {
     const buffer = this.#files.get(from);
