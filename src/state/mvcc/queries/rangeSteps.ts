@@ -133,7 +133,10 @@ export class RangeSteps {
       else matches.push(this.#matchOf(version));
       return true;
     });
-    for (const { main, sub } of this.#topResults?.firstOf(matches) ?? []) addRow(main, sub);
+    // In the descending order of keys, only the last matches can be returned.
+    const candidates =
+      this.#query.sortTarget === Target.key ? matches.slice(-this.#rowsMax) : matches;
+    for (const { main, sub } of this.#topResults?.firstOf(candidates) ?? []) addRow(main, sub);
     return rows;
   }
 
