@@ -128,7 +128,7 @@ export class RangeSteps {
     const matches: Match[] = [];
     this.#state.index.visit(this.#range, (slot) => {
       const version = this.#select(slot);
-      if (version === undefined) return this.#needsMoreKeys;
+      if (version === undefined) return this.#needsMoreKeys();
       if (this.#topResults === undefined) addRow(version.modified, version.sub);
       else matches.push(this.#matchOf(version));
       return true;
@@ -179,7 +179,7 @@ export class RangeSteps {
     const matches: Match[] = [];
     this.#nextKey = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
-      if (!this.#needsMoreKeys) return false;
+      if (!this.#needsMoreKeys()) return false;
       if (this.#cursor.isStepOver) {
         this.#nextKey = copyOf(index.key(slot));
         return false;
@@ -193,7 +193,7 @@ export class RangeSteps {
     this.#topResults?.add(matches);
   }
 
-  get #needsMoreKeys(): boolean {
+  #needsMoreKeys(): boolean {
     return !this.#wasCountedAtStart || this.#matched < this.#matchingKeysMax;
   }
 
