@@ -6,6 +6,9 @@
 // of initial windows also add up, so a connection that holds too much gets a smaller initial window.
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
+//
+// Credit costs a round trip. A connection that sends one long message at a time therefore gets an advance:
+// the announced initial window is larger than the one with which credit is computed.
 
 import { type ClientMemory, reducedWindowBytes, streamWindowOf } from "./clientMemory.ts";
 import type { CreditWaiter } from "./creditPool.ts";
@@ -31,8 +34,13 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
   #creditBytes = 0;
   /** Why the initial window is the least one, if the connection's share would allow more. */
   #reducedAs: "heavy" | "withdrawn" | undefined;
-  /** As last announced. */
+  /** As last announced, without the advance. */
   initialBytes = initialWindowBytes;
+  #advanceBytes = 0;
+  /** The largest so far, since data may be on its way when an advance ends. */
+  advanceBytesMax = 0;
+  /** Whether its requests have used too much memory for an advance since the last sweep. */
+  #isBusy = false;
 
   constructor(parts: StreamWindowsParts) {
     this.#parts = parts;
@@ -131,6 +139,17 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     memory.windows.lend(this, window.sizeBytes);
   }
 
+  /** Call it when a message with credit is complete, so that the next one need not wait for credit. */
+  advanceFor(messageBytes: number): void {
+    if (this.#isBusy || this.#creditBytes > 0 || this.initialBytes < initialWindowBytes) return;
+    const { memory, window } = this.#parts;
+    const bytes = 2 ** Math.ceil(Math.log2(messageBytes));
+    if (bytes <= this.#advanceBytes || bytes > window.sizeBytes || memory.isShort) return;
+    if (bytes > memory.windows.addSender(this) || !memory.windows.mayLend(window.sizeBytes)) return;
+    this.#setInitial(initialWindowBytes, bytes);
+    memory.windows.lend(this, window.sizeBytes);
+  }
+
   onWithdrawn(): void {
     this.#reduce(this.#reducedAs ?? "withdrawn");
   }
@@ -142,8 +161,10 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
   /** @param requestBytes the memory that the connection's requests use now. */
   reduceIfHeavy(requestBytes: number): void {
     if (this.#reducedAs === "heavy" || requestBytes <= initialWindowBytes) return;
-    if (requestBytes <= 2 * this.#creditBytesMax && !this.#parts.memory.isShort) return;
-    this.#reduce("heavy");
+    const { memory } = this.#parts;
+    this.#isBusy ||= requestBytes > memory.limits.connectionWindowBytes;
+    if (requestBytes > 2 * this.#creditBytesMax || memory.isShort) this.#reduce("heavy");
+    else if (this.#isBusy) this.#setInitial(this.initialBytes);
   }
 
   #reduce(reason: "heavy" | "withdrawn"): void {
@@ -159,6 +180,7 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     this.onTurn();
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
+    this.#isBusy = false;
     if (this.initialBytes === initialWindowBytes || this.#waiting.size > 0) return;
     if (requestBytes > (memory.isShort ? 0 : this.#creditBytesMax)) return;
     const equalBytes = Math.max(initialWindowBytes, memory.connectionWindowBytes);
@@ -174,10 +196,12 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     return Math.min(limits.creditBytesPerConnectionMax, share);
   }
 
-  #setInitial(bytes: number): void {
-    if (bytes === this.initialBytes) return;
+  #setInitial(bytes: number, advanceBytes = 0): void {
+    if (bytes === this.initialBytes && advanceBytes === this.#advanceBytes) return;
     this.initialBytes = bytes;
-    this.#parts.out.settings([[Setting.initialWindowSize, bytes]]);
+    this.#advanceBytes = advanceBytes;
+    this.advanceBytesMax = Math.max(this.advanceBytesMax, advanceBytes);
+    this.#parts.out.settings([[Setting.initialWindowSize, bytes + advanceBytes]]);
     this.#parts.onOutput();
   }
 

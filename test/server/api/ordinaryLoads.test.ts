@@ -7,7 +7,7 @@ import {
   LockstepNetwork,
   type Request,
   requestOf,
-} from "./locks/lockstepNetwork.ts";
+} from "./lockstepNetwork.ts";
 
 const mib = 2 ** 20;
 const times = <T>(count: number, make: (i: number) => T): T[] =>
@@ -49,8 +49,7 @@ const send = (
 const distantWrites = [
   { count: 1, bytes: 50_000, roundTrips: 1 },
   { count: 50, bytes: 10_000, roundTrips: 1 },
-  // The first round trip announces the length.
-  { count: 1, bytes: 1_000_000, roundTrips: 2 },
+  { count: 1, bytes: 1_000_000, roundTrips: 1 },
 ] as const;
 
 /** A new connection may need a second round trip once, in which it shows that it has much to send. */

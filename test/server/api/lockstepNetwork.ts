@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
-import { unlimitedMemory } from "../../../../src/base/memory/memoryBudget.ts";
-import { ClientMemory } from "../../../../src/protocol/http2/clientMemory.ts";
+import { unlimitedMemory } from "../../../src/base/memory/memoryBudget.ts";
+import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import {
   connectionPreface,
   Flag,
@@ -13,23 +13,23 @@ import {
   Http2FrameReader,
   initialWindowBytes,
   Setting,
-} from "../../../../src/protocol/http2/frames.ts";
-import { HpackDecoder } from "../../../../src/protocol/http2/hpack.ts";
-import { defaultHttp2Limits } from "../../../../src/protocol/http2/limits.ts";
-import { Http2Server } from "../../../../src/protocol/http2/server.ts";
-import { defaultGrpcLimits } from "../../../../src/server/grpc/exchange.ts";
-import { GrpcServer } from "../../../../src/server/grpc/server.ts";
-import { usualFields } from "../../../../src/server/grpc/status.ts";
-import { ManualTimers } from "../../../protocol/http2/manualTimers.ts";
+} from "../../../src/protocol/http2/frames.ts";
+import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
+import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
+import { Http2Server } from "../../../src/protocol/http2/server.ts";
+import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
+import { GrpcServer } from "../../../src/server/grpc/server.ts";
+import { usualFields } from "../../../src/server/grpc/status.ts";
+import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import {
   frameBytes,
   grpcHeaders,
   grpcMessage,
   setting,
   u32,
-} from "../../../protocol/http2/rawPeer.ts";
-import { encodeMessage } from "../../../support/messages.ts";
-import { LocalServer } from "../localServer.ts";
+} from "../../protocol/http2/rawPeer.ts";
+import { encodeMessage } from "../../support/messages.ts";
+import { LocalServer } from "./localServer.ts";
 
 export interface Request {
   readonly head: Buffer;
