@@ -13,11 +13,15 @@ import { Timeline } from "../../src/backup/timeline.ts";
 
 const newDestination = (): Promise<Destination> => openDestination(tempDir(), { write: true });
 
-async function startWriter(destination: Destination): Promise<ArchiveWriter> {
+async function newWriter(destination: Destination): Promise<ArchiveWriter> {
   const archive = await findArchive(destination);
   const timeline = new Timeline(systemRuntime(), archive?.manifest);
   const options = { timeline, idleIntervalMs: 1_000, onRemovalError: assert.fail };
-  const writer = new ArchiveWriter(destination, archive, options);
+  return new ArchiveWriter(destination, archive, options);
+}
+
+async function startWriter(destination: Destination): Promise<ArchiveWriter> {
+  const writer = await newWriter(destination);
   await writer.commit([]);
   return writer;
 }
@@ -80,4 +84,33 @@ test("a writer does not continue after a newer manifest that it cannot read", as
   await destination.create(manifestName(2), [Buffer.from("damaged")]);
   await assert.rejects(writer.commit([]), Superseded);
   assert.deepEqual(await manifestNumbers(destination), [2, 1]);
+});
+
+test("a repeated request that finds its own manifest continues with the next number", async () => {
+  const real = await newDestination();
+  const create: Destination["create"] = async (name, content) =>
+    (await real.create(name, content)) && name !== manifestName(2);
+  await (await startWriter(withMethods(real, { create }))).commit([]);
+  assert.deepEqual(await manifestNumbers(real), [3, 2, 1]);
+});
+
+test("a writer does not continue another backup whose manifest has the same number", async () => {
+  const destination = await newDestination();
+  const writer = await startWriter(destination);
+  await destination.remove(manifestName(1));
+  await startWriter(destination);
+  await assert.rejects(writer.commit([]), Superseded);
+  assert.deepEqual(await manifestNumbers(destination), [1]);
+});
+
+test("a writer that has stored nothing removes no manifest because of a foreign one", async () => {
+  const [real, foreign] = [await newDestination(), await newDestination()];
+  await startWriter(foreign);
+  await (await startWriter(real)).commit([]);
+  await real.remove(manifestName(1));
+  const writer = await newWriter(withMethods(real, { create: () => assert.fail("full") }));
+  await assert.rejects(writer.commit([]), /full/);
+  await real.create(manifestName(1), foreign.read(manifestName(1)));
+  await assert.rejects(writer.commit([]));
+  assert.deepEqual(await manifestNumbers(real), [2, 1]);
 });
