@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { constants, generateKeyPairSync, type KeyObject, sign, verify } from "node:crypto";
 import { test } from "node:test";
+import { errAuthUnsigned, errNoLeader } from "../../../../src/base/errors.ts";
 import { type JwtMethod, jwtMethods } from "../../../../src/base/jwtMethods.ts";
 import { Malformed } from "../../../../src/protocol/proto/reader.ts";
 import { JwtTokens } from "../../../../src/server/api/auth/jwtTokens.ts";
@@ -73,7 +74,16 @@ test("nbf and exp are optional, and apply to cached tokens", () => {
 
 test("malformed claims are rejected, and a huge revision is limited to fit the log", () => {
   const tokens = jwtTokens("RS256");
-  for (const bad of [{ exp: "9" }, { nbf: "0" }, { username: "" }, { revision: -1 }]) {
+  for (const bad of [
+    { exp: "9" },
+    { nbf: "0" },
+    { username: "" },
+    { username: 1 },
+    { revision: -1 },
+    { revision: "3" },
+    { revision: undefined },
+    { padding: "x".repeat(4_096) },
+  ]) {
     assert.equal(tokens.callerOf(external({ ...claims, ...bad })), undefined);
   }
   assert.deepEqual(tokens.callerOf(external({ ...claims, revision: 2 ** 63 })), {
@@ -119,7 +129,8 @@ test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
   }
 });
 
-test("a simple token stays valid for a full TTL after each use", () => {
+/** A member with authentication that applies each change at once. */
+function applyingMember(): FakeMember {
   const member = new FakeMember();
   const request = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
   member.auth.apply({ kind: "userAdd", request }, () => {});
@@ -131,12 +142,50 @@ test("a simple token stays valid for a full TTL after each use", () => {
     assert.ifError(member.auth.apply(change, () => {}));
     completion.onOutcome({ kind: "auth", index: 1 } as Outcome);
   };
+  return member;
+}
+
+test("a simple token stays valid for a full TTL after each use", () => {
   let nowMs = 0;
-  const tokens = new SimpleTokens(member, { ttlSec: 100, nowMs: () => nowMs });
+  const tokens = new SimpleTokens(applyingMember(), { ttlSec: 100, nowMs: () => nowMs });
   const token = issue(tokens);
   const results = [45, 99, 5, 99, 111].map((idleSec) => {
     nowMs += idleSec * 1000;
     return tokens.callerOf(token) !== undefined;
   });
   assert.deepEqual(results, [true, true, true, true, false]);
+});
+
+test("a simple token has one renewal at a time, and none while a full TTL remains", () => {
+  const member = applyingMember();
+  let nowMs = 0;
+  const tokens = new SimpleTokens(member, { ttlSec: 100, nowMs: () => nowMs });
+  const token = issue(tokens);
+  assert.notEqual(issue(tokens), token);
+  member.propose = FakeMember.prototype.propose;
+  const renewalsAt = (second: number): number => {
+    nowMs = second * 1_000;
+    assert.ok(tokens.callerOf(token));
+    return member.proposed.length;
+  };
+  assert.deepEqual([9, 11, 12].map(renewalsAt), [0, 1, 1]);
+  member.proposed[0]?.completion.onRejected(errNoLeader);
+  assert.equal(renewalsAt(13), 2);
+});
+
+test("unusable JWT keys are rejected at startup, and a public key alone only verifies", () => {
+  for (const [options, error] of [
+    [{ method: "HS256" }, /non-empty secret/],
+    [{ method: "RS256" }, /requires pub-key or priv-key/],
+    [{ method: "ES256", privateKey: pem(rsa) }, /key of type ec/],
+    [
+      { method: "ES256", privateKey: keyFor("ES256"), publicKey: keyFor("ES256") },
+      /does not match/,
+    ],
+  ] as const)
+    assert.throws(() => new JwtTokens({ ...options, ttlSec: 60 }), error);
+  const tokens = new JwtTokens({ method: "RS256", publicKey: pem(rsa), ttlSec: 60 });
+  assert.throws(() => issue(tokens), errAuthUnsigned);
+  assert.deepEqual(tokens.callerOf(external(claims)), root);
+  assert.equal(tokens.callerOf(issue(jwtTokens("RS512"))), undefined);
 });

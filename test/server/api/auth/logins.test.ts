@@ -1,0 +1,285 @@
+// Passwords, tokens and open streams while users change, on members in one thread.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type EtcdError, errTooManyRequests } from "../../../../src/base/errors.ts";
+import { encode } from "../../../../src/cli/message.ts";
+import { findMethod } from "../../../../src/protocol/proto/descriptors.ts";
+import { JwtTokens } from "../../../../src/server/api/auth/jwtTokens.ts";
+import type { Passwords } from "../../../../src/server/api/auth/passwords.ts";
+import { SimpleTokens } from "../../../../src/server/api/auth/simpleTokens.ts";
+import {
+  noopStreamHandler,
+  type StreamHandler,
+  type StreamMethod,
+} from "../../../../src/server/api/call.ts";
+import { bindMethods } from "../../../../src/server/api/methods.ts";
+import { LocalCluster } from "../../../support/localCluster.ts";
+import { decodeMessage } from "../../../support/messages.ts";
+import { RecordedCall } from "../securedServer.ts";
+
+type Fields = Parameters<typeof encode>[1];
+interface Credentials {
+  readonly token?: string;
+  readonly certificate?: string;
+  readonly isOwner?: boolean;
+}
+
+const owner = { isOwner: true };
+const ttlSec = 100;
+const hashOf = (password: string): string => `$2a$04$${password.padEnd(53, ".")}`;
+const responseOf = (type: string, { received }: RecordedCall) =>
+  decodeMessage(type, Buffer.from(received, "latin1"));
+
+function callOf({ token, certificate, isOwner = false }: Credentials, path: string): RecordedCall {
+  const metadata = (name: string): string | undefined => (name === "token" ? token : undefined);
+  return Object.assign(new RecordedCall("anonymous", path), {
+    metadata,
+    commonName: () => certificate,
+    isOwner,
+  });
+}
+
+/** root and ann have their names as passwords, and ann may use the key "k". */
+function start(kind: "simple" | "jwt", size = 1) {
+  const cluster = new LocalCluster(size);
+  cluster.tick(size > 1 ? 30 : 1);
+  const clock = { nowMs: 1e6 };
+  const checks: ((error?: EtcdError) => void)[] = [];
+  const passwords: Passwords = {
+    hash: (password, _call, done) => done(hashOf(password)),
+    // Even a match must not admit a user that has no hash.
+    check: ({ password, hash }, _call, done) =>
+      void checks.push((error) => done(error ?? (!hash || hash === hashOf(password)))),
+  };
+  const options = {
+    ttlSec,
+    nowMs: () => clock.nowMs,
+    method: "HS256",
+    privateKey: Buffer.from("secret"),
+  } as const;
+  const members = [...new Set([cluster.leader(), ...cluster.members.values()])];
+  const tables = members.map(({ service }) =>
+    bindMethods(service, undefined, {
+      passwords,
+      requiresKnownUser: true,
+      tokensOf: (member) =>
+        kind === "jwt" ? new JwtTokens(options) : new SimpleTokens(member, options),
+    }),
+  );
+  /** @param at 0 for the leader. */
+  const send = (
+    credentials: Credentials,
+    method: string,
+    fields: Fields = {},
+    at = 0,
+  ): RecordedCall => {
+    const path = `/etcdserverpb.${method}`;
+    const [call, request] = [
+      callOf(credentials, path),
+      encode(findMethod(path)?.request.name ?? "", fields),
+    ];
+    tables[at]?.unary.get(path)?.(call, request);
+    tables[at]?.stream.get(path)?.(call).onMessage(request);
+    cluster.settle();
+    return call;
+  };
+  const change = (method: string, fields: Fields = {}): void =>
+    assert.equal(send(owner, `Auth/${method}`, fields).result, "ok");
+  const logIn = (
+    name: string,
+    password = name,
+    duringCheck = (): EtcdError | undefined => undefined,
+  ) => {
+    const call = send({}, "Auth/Authenticate", { name, password });
+    for (; checks.length > 0; cluster.settle()) checks.shift()?.(duringCheck());
+    return { result: `${call.result}`, token: `${responseOf("AuthenticateResponse", call).token}` };
+  };
+  const get = (credentials: Credentials, key = "k"): string =>
+    `${send(credentials, "KV/Range", { key }).result}`;
+  /** Opens a stream whose handler only records its events. */
+  const open = (credentials: Credentials, method: string) => {
+    const path = `/etcdserverpb.${method}`;
+    const events: string[] = [];
+    const handler: StreamHandler = {
+      onMessage: () => void events.push("message"),
+      onDrain: () => void events.push("drain"),
+      onHalfClose: () => void events.push("halfClose"),
+      onCancel: () => void events.push("cancel"),
+    };
+    const call = callOf(credentials, path);
+    const table = tables[0]?.bindMore(({ access }) => {
+      const method: StreamMethod = (opened) => {
+        if (access.rejection === undefined) return handler;
+        opened.fail(access.rejection);
+        return noopStreamHandler;
+      };
+      return { unary: new Map(), stream: new Map([[path, method]]) };
+    });
+    const stream = table?.stream.get(path)?.(call) ?? assert.fail();
+    const deliverAll = (): string => {
+      stream.onMessage(Buffer.of());
+      cluster.settle();
+      stream.onDrain();
+      stream.onHalfClose();
+      stream.onCancel();
+      return `${events}: ${call.result ?? "no error"}`;
+    };
+    return deliverAll;
+  };
+  for (const name of ["root", "ann"]) {
+    change("UserAdd", { name, password: name });
+    change("RoleAdd", { name });
+    change("UserGrantRole", { user: name, role: name });
+  }
+  change("RoleGrantPermission", { name: "ann", perm: { permType: 2, key: "k" } });
+  change("AuthEnable");
+  return { cluster, members, clock, send, change, logIn, get, open };
+}
+
+test("only the current password of a user is accepted", () => {
+  const { change, logIn } = start("simple");
+  const accepted = (name: string): string[] =>
+    ["", "ann", "a", "b"].filter((password) => logIn(name, password).result === "ok");
+  const hashedPassword = btoa(hashOf("b"));
+  for (const [method, fields, expected] of [
+    ["UserAdd", { name: "1", password: "a", hashedPassword }, ["a"]],
+    ["UserAdd", { name: "2", hashedPassword }, ["b"]],
+    ["UserAdd", { name: "3" }, [""]],
+    ["UserAdd", { name: "4", password: "a", options: { no_password: true } }, []],
+    ["UserChangePassword", { name: "4", password: "a" }, []],
+    ["UserChangePassword", { name: "ann", password: "a", hashedPassword }, ["a"]],
+    ["UserChangePassword", { name: "ann", hashedPassword }, ["b"]],
+    ["UserChangePassword", { name: "ann" }, []],
+    ["UserDelete", { name: "1" }, []],
+  ] as const) {
+    change(method, fields);
+    assert.deepEqual(accepted(fields.name), expected, JSON.stringify(fields));
+  }
+  assert.match(logIn("4").result, /no password/);
+  assert.equal(logIn("root", "wrong", () => errTooManyRequests).result, errTooManyRequests.message);
+});
+
+test("a password is checked again if users change during the check, at most ten times", () => {
+  for (const [method, fields, times, expected] of [
+    ["UserChangePassword", { name: "root" }, 9, /^ok$/],
+    ["UserChangePassword", { name: "root" }, 10, /auth store is old/],
+    ["UserChangePassword", { name: "ann", password: "new" }, 1, /authentication failed/],
+    ["UserDelete", { name: "ann" }, 1, /authentication failed/],
+    ["AuthDisable", {}, 1, /not enabled/],
+  ] as const) {
+    const { change, logIn } = start("simple");
+    let count = 0;
+    assert.match(
+      logIn("ann", "ann", () => void (count++ < times && change(method, fields))).result,
+      expected,
+    );
+  }
+});
+
+test("a change that is rejected when it is applied is reported as rejected", () => {
+  const { cluster, members, send } = start("simple");
+  for (const { id } of members) cluster.paused.add(id);
+  const calls = ["a", "b"].map((password) =>
+    send(owner, "Auth/UserAdd", { name: "bob", password }),
+  );
+  cluster.paused.clear();
+  cluster.settle();
+  assert.match(`${calls.map(({ result }) => result)}`, /^ok,.*already exists$/);
+});
+
+const [keepAlive, snapshot] = ["Lease/LeaseKeepAlive", "Maintenance/Snapshot"];
+const served = "message,drain,halfClose,cancel: no error";
+
+for (const [kind, lifetimeMs] of [
+  ["simple", 1_100 * ttlSec],
+  ["jwt", 1_000 * ttlSec],
+] as const) {
+  test(`a ${kind} token has its user's rights until it expires, whatever the certificate`, () => {
+    const { clock, logIn, get, open } = start(kind);
+    const [root, ann] = [logIn("root"), { ...logIn("ann"), certificate: "root" }];
+    assert.deepEqual([get(root, "other"), get(ann)], ["ok", "ok"]);
+    assert.match(get(ann, "other"), /permission denied/);
+    for (const token of [`a${ann.token}`, `${ann.token}x`, `${"a".repeat(16)}.999`])
+      assert.match(get({ ...ann, token }), /invalid auth token/);
+    assert.deepEqual([open(ann, keepAlive)(), open(root, snapshot)()], [served, served]);
+    const stream = open(ann, keepAlive);
+    clock.nowMs += lifetimeMs - 1;
+    assert.equal(get(root), "ok");
+    clock.nowMs++;
+    assert.match(get(ann), /invalid auth token/);
+    assert.match(stream(), /^cancel: .*invalid auth token/);
+  });
+
+  test(`a ${kind} token does not outlive its password or its user`, () => {
+    for (const methods of [["UserChangePassword"], ["UserDelete", "UserAdd"]]) {
+      const { send, change, logIn, open } = start(kind);
+      const ann = logIn("ann");
+      const stream = open(ann, keepAlive);
+      for (const method of methods)
+        change(method, { name: "ann", ...(method !== "UserDelete" && { password: "ann" }) });
+      const rejected = kind === "jwt" ? /store is old/ : /invalid auth token/;
+      assert.match(`${send(ann, "Auth/UserGet", { name: "ann" }).result}`, rejected);
+      assert.match(stream(), /^cancel: /);
+      assert.equal(send(logIn("ann"), "Auth/UserGet", { name: "ann" }).result, "ok");
+    }
+  });
+
+  test(`a member that is behind gives a new ${kind} token exactly its user's rights`, () => {
+    const { cluster, members, send, change, logIn } = start(kind, 3);
+    change("AuthDisable");
+    assert.match(logIn("ann").result, /not enabled/);
+    cluster.tick(1);
+    cluster.cut.add(members[1]?.id ?? assert.fail());
+    change("AuthEnable");
+    const ann = logIn("ann");
+    const calls = ["k", "other"].flatMap((key) => [
+      send(ann, "KV/Range", { key, serializable: true }, 1),
+      send(ann, "Watch/Watch", { create_request: { key } }, 1),
+    ]);
+    send(ann, "KV/Put", { key: "k" }, 1).close();
+    cluster.cut.clear();
+    cluster.tick(20);
+    assert.match(`${calls.map(({ result }) => result)}`, /^ok,ok,.*denied,.*denied$/);
+    assert.equal(cluster.leader().service.state.revision, 1);
+  });
+}
+
+test("an open stream of a certificate ends with its user or the required role", () => {
+  const { send, change, open } = start("simple");
+  const ann = { certificate: "ann" };
+  change("UserGrantRole", { user: "ann", role: "root" });
+  const [download, kept, ended] = [open(ann, snapshot), open(ann, keepAlive), open(ann, keepAlive)];
+  change("UserRevokeRole", { name: "ann", role: "root" });
+  assert.match(download(), /^cancel: .*permission denied/);
+  assert.equal(kept(), served);
+  change("UserDelete", { name: "ann" });
+  assert.match(ended(), /^cancel: .*permission denied/);
+  assert.match(`${send(ann, "Lease/LeaseGrant", { TTL: 60 }).result}`, /permission denied/);
+  change("AuthDisable");
+  assert.equal(open(ann, keepAlive)(), served);
+});
+
+test("a watch gets no event after it has lost its permission", () => {
+  for (const [method, fields] of [
+    ["RoleRevokePermission", { role: "ann", key: "k" }],
+    ["UserRevokeRole", { name: "ann", role: "ann" }],
+    ["RoleDelete", { role: "ann" }],
+    ["UserChangePassword", { name: "ann" }],
+    ["AuthEnable", {}],
+  ] as const) {
+    const { send, change, logIn } = start("simple");
+    if (method === "AuthEnable") change("AuthDisable");
+    const watches = [logIn("ann"), { certificate: "root" }].map((one) =>
+      send(one, "Watch/Watch", { create_request: { key: "k" } }),
+    );
+    send(owner, "KV/Put", { key: "k", value: "before" });
+    change(method, fields);
+    assert.equal(responseOf("WatchResponse", watches[0] ?? assert.fail()).canceled, true, method);
+    send(owner, "KV/Put", { key: "k", value: "after" });
+    assert.deepEqual(
+      watches.map(({ received }) => `${received.match(/before|after/g)}`),
+      ["before", "before,after"],
+      method,
+    );
+  }
+});

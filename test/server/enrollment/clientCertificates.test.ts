@@ -1,0 +1,332 @@
+// Which client certificates a member issues, renews and accepts, through revocations and rotations.
+import assert from "node:assert/strict";
+import { createPublicKey, generateKeyPairSync, sign, X509Certificate } from "node:crypto";
+import { type TestContext, test } from "node:test";
+import { silentLog } from "../../../src/base/ports.ts";
+import { provenBytes } from "../../../src/protocol/credentials.ts";
+import { hostsFor, serialOf, termsOf } from "../../../src/server/enrollment/clientCertificate.ts";
+import { ClientIssuer } from "../../../src/server/enrollment/clientIssuer.ts";
+import type { Json } from "../../../src/server/enrollment/protocol.ts";
+import { TrustController } from "../../../src/server/enrollment/trustController.ts";
+import {
+  isTrustState,
+  laterRotation,
+  mergeTrust,
+  Phase,
+} from "../../../src/server/enrollment/trustState.ts";
+import { TrustStore } from "../../../src/server/enrollment/trustStore.ts";
+import {
+  type CertificateRequest,
+  issueCertificate,
+  newPrivateKey,
+  privateKeyText,
+  yearMs,
+} from "../../../src/server/tls/issue.ts";
+import { socketWith } from "../tls/fakeSocket.ts";
+import { hourMs, stoppedClock, subject, trustedMember } from "./trustedMember.ts";
+
+/** All clients have this key. */
+const key = newPrivateKey();
+
+function proofFor(requested = key): Json {
+  const publicKey = `${createPublicKey(requested).export({ type: "spki", format: "pem" })}`;
+  return { publicKey, proof: sign("sha256", provenBytes(publicKey), key).toString("base64") };
+}
+
+/** The first of three members. `peers` decides how the others respond. */
+function start(t: TestContext) {
+  const clock = stoppedClock(t);
+  const { pki, store } = trustedMember();
+  const peers = {
+    responding: [1n, 2n, 3n],
+    outdated: 0n,
+    removed: ["a"],
+    onExchange: async (): Promise<unknown> => undefined,
+  };
+  const list = peers.responding.map((id) => ({ id, name: `m${id}`, clientUrls: [] }));
+  const auth = { isEnabled: true, users: new Set(["root", "ann", "bob"]) };
+  const parts = {
+    pki,
+    store,
+    log: silentLog,
+    member: { id: 1n, members: () => list, auth },
+    removedMembers: () => peers.removed,
+    catchUp: async () => {},
+    synchronize: () => peers.onExchange(),
+    exchange: {
+      until: async (isEnough: (ids: Set<bigint>) => boolean) =>
+        peers.responding.some((_, at) => isEnough(new Set(peers.responding.slice(0, at + 1)))),
+      isOutdated: (id: bigint) => id === peers.outdated,
+    },
+  } as never;
+  const [controller, issuer] = [new TrustController(parts), new ClientIssuer(parts)];
+  const firstCa = pki.read("client-ca");
+  /** Signs with the key of the first CA, without the member's knowledge. */
+  const signed = (commonName: string, more: Partial<CertificateRequest> = {}): X509Certificate => {
+    const hosts = hostsFor({ isRenewable: true, origins: [] });
+    const request = {
+      commonName,
+      hosts,
+      issuer: firstCa,
+      key: privateKeyText(key),
+      validMs: hourMs,
+    };
+    return new X509Certificate(issueCertificate({ ...request, ...more }).cert);
+  };
+  const call =
+    (method: "issue" | "renew") =>
+    async (certificate: X509Certificate, request: Json = {}): Promise<X509Certificate> => {
+      const caller = { certificate, address: "", isConnected: () => true };
+      const { cert } = await issuer[method](caller, {
+        ...proofFor(),
+        name: "bob",
+        ttlMs: hourMs,
+        ...request,
+      });
+      return new X509Certificate(`${cert}`);
+    };
+  const accepts = (...all: X509Certificate[]): boolean[] =>
+    all.map((one) => store.clientError(one) === undefined);
+  const restarted = (): TrustController => new TrustController(parts);
+  return {
+    clock,
+    pki,
+    store,
+    peers,
+    controller,
+    restarted,
+    signed,
+    accepts,
+    issue: call("issue"),
+    renew: call("renew"),
+  };
+}
+
+test("a certificate serves only a client, and a renewal cannot change its name or terms", async (t) => {
+  const { pki, signed, issue, renew } = start(t);
+  const issued = await issue(signed("root"), { ttlMs: 1_000, isRenewable: true });
+  const renewed = await renew(issued, { name: "root", ttlMs: yearMs });
+  for (const one of [issued, renewed]) {
+    assert.deepEqual(
+      [one.subject, one.ca, one.keyUsage],
+      ["O=quorlet\nCN=bob", false, ["1.3.6.1.5.5.7.3.2"]],
+    );
+    assert.deepEqual(termsOf(one), { ...termsOf(issued), lifetimeMs: 1_000, isRenewable: true });
+    assert.ok(pki.readTrust().certificates.some(({ serial }) => serial === serialOf(one)));
+  }
+  await assert.rejects(
+    renew(await issue(signed("root"), { ttlMs: 100 * yearMs })),
+    /not renewable/,
+  );
+});
+
+test("an invalid request, or one of an unsuitable caller, gets no certificate", async (t) => {
+  const { store, signed, issue } = start(t);
+  const root = signed("root");
+  const otherCurve = generateKeyPairSync("ec", { namedCurve: "P-384" }).privateKey;
+  for (const request of [
+    ...[1, "", "a\nb", "n".repeat(65)].map((name) => ({ name })),
+    ...["1000", 999, 100 * yearMs + 1].map((ttlMs) => ({ ttlMs })),
+    { publicKey: privateKeyText(key) },
+    proofFor(otherCurve),
+  ])
+    await assert.rejects(issue(root, request), { status: 400 }, JSON.stringify(request));
+  await assert.rejects(
+    issue(root, { publicKey: proofFor(newPrivateKey()).publicKey }),
+    /must be signed/,
+  );
+  await assert.rejects(issue(signed("deleted")), /no user is named/);
+  await assert.rejects(issue(signed("root", { validMs: 0 })), /has expired/);
+  await assert.rejects(
+    issue(signed("root", { hosts: [], validMs: yearMs - 1_000 })),
+    /not renewable/,
+  );
+  Object.defineProperty(store, "isFull", { value: true });
+  await assert.rejects(issue(root), /which is the limit/);
+  await store.merge();
+  assert.deepEqual(
+    store.state.certificates.filter(({ name }) => name !== "root"),
+    [],
+  );
+});
+
+test("a renewal fails without a majority, or if the majority knows a revocation", async (t) => {
+  const { peers, controller, signed, renew } = start(t);
+  peers.onExchange = () => Promise.reject(new Error("no majority"));
+  await assert.rejects(renew(signed("ann")), /no majority/);
+  peers.onExchange = () => controller.revoke("ann");
+  await assert.rejects(renew(signed("ann")), /is revoked/);
+});
+
+for (const isSerial of [false, true]) {
+  test(`revoking a ${isSerial ? "serial number" : "name"} reaches renewals, issued certificates and open connections`, async (t) => {
+    const { pki, store, controller, signed, accepts, issue, renew } = start(t);
+    const [ann, unlisted, bob] = [signed("ann"), signed("ann"), signed("bob")];
+    const derived = [await renew(ann), await issue(ann)];
+    const sockets = [socketWith([ann]), socketWith([bob])];
+    for (const socket of sockets) assert.equal(store.clients.admit(socket), undefined);
+    const result = await controller.revoke(
+      isSerial ? `serial=${ann.serialNumber.match(/../g)?.join(":")}` : "ann",
+    );
+    assert.deepEqual(result, {
+      isSerial,
+      listed: 2,
+      otherNames: ["bob"],
+      hasMajority: true,
+      unreachable: [],
+      outdated: [],
+    });
+    assert.deepEqual(accepts(ann, ...derived, unlisted, bob), [
+      false,
+      false,
+      false,
+      isSerial,
+      true,
+    ]);
+    assert.deepEqual(
+      sockets.map(({ destroyed }) => destroyed),
+      [true, false],
+    );
+    assert.match(
+      `${new TrustStore(pki, subject, silentLog).clients.admit(socketWith([ann]))}`,
+      /is revoked/,
+    );
+  });
+}
+
+test("a revocation applies without a record of its certificate, and without a majority", async (t) => {
+  const { clock, store, peers, controller, signed, accepts, issue } = start(t);
+  const issued = await issue(signed("ann"), { ttlMs: yearMs });
+  clock.nowMs += 25 * hourMs;
+  await store.merge({}, true);
+  const unlisted = signed("root");
+  peers.responding = [1n];
+  for (const target of ["ann", serialOf(unlisted)]) {
+    const { listed, hasMajority, unreachable } = await controller.revoke(target);
+    assert.deepEqual([listed, hasMajority, unreachable], [0, false, ["m2", "m3"]]);
+  }
+  assert.deepEqual(accepts(issued, unlisted), [false, false]);
+});
+
+test("a revoked name can get a new certificate, and lose it, within one second", async (t) => {
+  const { clock, pki, controller, signed, accepts, issue } = start(t);
+  const root = signed("root", { nowMs: clock.nowMs - 48 * hourMs, validMs: yearMs });
+  await controller.revoke("bob");
+  const unlisted = new X509Certificate(pki.issueClientCertificate("bob", hourMs).cert);
+  const issued = await issue(root);
+  assert.deepEqual(accepts(issued), [true]);
+  await controller.revoke("bob");
+  assert.deepEqual(accepts(issued, unlisted), [false, false]);
+  clock.nowMs -= 25 * hourMs;
+  await assert.rejects(issue(root), /clock was ahead/);
+});
+
+test("a connection needs a certificate, and is closed when that expires", (t) => {
+  const { clock, store, signed } = start(t);
+  assert.match(`${store.clients.admit(socketWith([]))}`, /didn't provide/);
+  const socket = socketWith([signed("ann")]);
+  store.clients.admit(socket);
+  for (const [stepMs, isClosed] of [
+    [hourMs - 1, false],
+    [1, true],
+  ] as const) {
+    clock.nowMs += stepMs;
+    store.closeExpired();
+    assert.equal(socket.destroyed, isClosed);
+  }
+});
+
+test("a rotation waits for every member, then rejects old peers, and finally old clients", async (t) => {
+  const { clock, pki, store, peers, controller, restarted, signed, accepts, renew } = start(t);
+  const [ann, revoked] = [signed("ann"), signed("bob")];
+  const [peer, client] = [
+    socketWith([new X509Certificate(pki.read("peer").cert)]),
+    socketWith([ann]),
+  ];
+  store.peers.admit(peer);
+  store.clients.admit(client);
+  const state = (): unknown => [store.rotation?.phase, peer.destroyed, client.destroyed];
+  await controller.revoke("bob");
+  assert.equal((await controller.status()).isExposed, true);
+  await controller.rotate(hourMs / 2);
+  const early = await renew(ann);
+  for (const obstacle of [{ responding: [1n, 2n] }, { responding: [1n, 2n, 3n], outdated: 3n }]) {
+    Object.assign(peers, obstacle);
+    await controller.advance();
+    await controller.finish();
+    assert.deepEqual(state(), [Phase.distributing, false, false]);
+  }
+  peers.outdated = 0n;
+  await controller.advance();
+  await controller.rotate(0);
+  await restarted().advance();
+  assert.deepEqual(state(), [Phase.overlap, true, false]);
+  assert.deepEqual(accepts(revoked), [false]);
+  for (const serialPrefix of [undefined, serialOf(ann), serialOf(early)])
+    await assert.rejects(renew(signed("root", { serialPrefix })), /was not listed/);
+  const late = await renew(await renew(early));
+  clock.nowMs += hourMs / 2;
+  await restarted().advance();
+  assert.deepEqual(state(), [Phase.complete, true, true]);
+  assert.deepEqual(accepts(ann, early, late), [false, false, true]);
+  assert.equal((await controller.status()).isExposed, false);
+  peers.removed = ["a", "b"];
+  assert.equal((await controller.status()).isExposed, true);
+  await controller.rotate(0);
+  assert.deepEqual([store.rotation?.generation, store.rotation?.formerFingerprints.length], [3, 4]);
+  await assert.rejects(renew(late), /without an overlap/);
+});
+
+test("a revocation during a rotation outlasts the old CA", async (t) => {
+  const { pki, controller, signed, accepts } = start(t);
+  const ann = signed("ann");
+  await controller.record(ann);
+  await controller.rotate(hourMs);
+  await controller.advance();
+  const issuer = pki.read("client-ca");
+  const unlisted = [
+    signed("ann", { issuer, serialPrefix: serialOf(ann).slice(0, 20) }),
+    signed("bob", { issuer }),
+  ];
+  for (const target of [serialOf(ann), "bob"]) await controller.revoke(target);
+  await controller.finish();
+  assert.deepEqual(accepts(...unlisted), [false, false]);
+});
+
+test("trust states merge to the later rotation and revocation, and incomplete ones are invalid", async (t) => {
+  const { store, controller, signed } = start(t);
+  await controller.record(signed("ann"));
+  await controller.revoke("ann");
+  await controller.rotate(0);
+  const { state, rotation = assert.fail() } = store;
+  const ascending = (
+    [
+      [2, 3, "b", 2],
+      [2, 3, "b", 1],
+      [2, 3, "c", 3],
+      [2, 4, "a", 4],
+      [3, 1, "", 5],
+    ] as const
+  ).map(([generation, phase, id, overlapEndsMs]) => ({
+    ...rotation,
+    generation,
+    phase,
+    id,
+    overlapEndsMs,
+  }));
+  for (const [i, a] of ascending.entries())
+    for (const [k, b] of ascending.entries())
+      assert.equal(laterRotation(a, b), ascending[Math.max(i, k)]);
+  const merged = mergeTrust(state, { names: [{ name: "ann", untilMs: 1, generation: 2 }] }, 0);
+  assert.deepEqual(merged.names, [{ name: "ann", untilMs: Date.now(), generation: 2 }]);
+  assert.ok(isTrustState(state));
+  const json = JSON.stringify(state);
+  for (const { index, 1: name = "" } of json.matchAll(/"([\w-]+)":/g)) {
+    const renamed = JSON.parse(`${json.slice(0, index)}"_${json.slice(index + 1)}`);
+    assert.equal(
+      isTrustState(renamed),
+      ["rotation", "listedClients", "terms", "isRenewable"].includes(name),
+      name,
+    );
+  }
+});

@@ -1,0 +1,96 @@
+// Which host names and pages may use the gateway, the dashboard and a browser's certificate.
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { test } from "node:test";
+import { SiteAccess } from "../../../src/server/gateway/access.ts";
+import { certificateUsers, webSocketUser } from "../../../src/server/gateway/clientCertificate.ts";
+import type { HttpRequest } from "../../../src/server/gateway/exchange.ts";
+import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
+
+const requestOf = (headers: Record<string, string>, more: Partial<HttpRequest> = {}): HttpRequest =>
+  ({ header: (name: string) => headers[name], ...more }) as HttpRequest;
+
+test("without TLS, the gateway serves only listed host names", () => {
+  for (const [hostWhitelist, host, rejected] of [
+    [[], "b", undefined],
+    [["a", "*"], "b", undefined],
+    [["a"], "a:2379", undefined],
+    [["::1"], "[::1]:2379", undefined],
+    [["a"], "b.a:2379", "b.a"],
+    [["a"], "", ""],
+  ] as const) {
+    const access = new SiteAccess({ cors: [], hostWhitelist });
+    assert.equal(access.disallowedHost(requestOf({ host })), rejected);
+    assert.equal(access.disallowedHost(requestOf({ host }, { isSecure: true })), undefined);
+  }
+});
+
+test("another page may use a certificate only if its origin is listed by name", () => {
+  const headers = { host: "own", origin: "https://page" };
+  for (const [cors, allowed] of [
+    [[], "*"],
+    [["*"], "*"],
+    [["https://page"], "https://page"],
+    [["https://other"], undefined],
+  ] as const) {
+    const access = new SiteAccess({ cors, hostWhitelist: [] });
+    assert.equal(
+      new Map(access.corsFields(requestOf(headers))).get("Access-Control-Allow-Origin"),
+      allowed,
+    );
+    assert.equal(access.hasDisallowedOrigin(requestOf(headers)), false);
+    assert.equal(
+      access.hasDisallowedOrigin(requestOf(headers, { hasCertificate: true })),
+      allowed !== headers.origin,
+    );
+    assert.equal(
+      access.hasDisallowedOrigin(requestOf({ ...headers, host: "page" }, { hasCertificate: true })),
+      false,
+    );
+  }
+});
+
+test("a WebSocket has its certificate's user, unless it comes from another page or a proxy", () => {
+  const socket = new PassThrough();
+  certificateUsers.set(socket, "ann");
+  const userWith = (headers: object): unknown =>
+    webSocketUser({ socket, headers: { host: "own", ...headers } } as never);
+  assert.deepEqual([userWith({}), userWith({ origin: "https://own" })], ["ann", "ann"]);
+  for (const name of ["origin", "forwarded", "x-forwarded-for", "x-real-ip", "via"])
+    assert.equal(userWith({ [name]: "http://own" }), undefined, name);
+});
+
+test("the dashboard accepts only names that cannot be rebound, and only the members' pages", () => {
+  const clientUrls = (): string[] => ["http://m1:1", "http://m2:2", "http://a;b:3"];
+  const rules = new SiteRules({ clientUrls, hostWhitelist: ["*", "listed"], addsMembers: false });
+  const known = ["localhost:2379", "127.0.0.1", "[::1]:2379", "listed", "m2:9"];
+  const hosts = [
+    ...known,
+    "other",
+    "a;b",
+    "a@localhost",
+    "localhost/a",
+    "localhost:99999",
+    undefined,
+  ];
+  assert.deepEqual(
+    hosts.filter((host) => rules.siteOf(host, false)),
+    known,
+  );
+  assert.deepEqual(
+    hosts.filter((host) => rules.siteOf(host, true)),
+    [...known, "other"],
+  );
+  const site = new URL("http://listed:5");
+  const own = [undefined, "http://listed:5", "https://listed:5", "http://m2:2"];
+  assert.deepEqual(
+    [...own, "null", "http://listed:6", "http://m2:1"].filter((origin) =>
+      rules.admits(site, origin),
+    ),
+    own,
+  );
+  assert.match(
+    `${rules.fields(site)}`,
+    /connect-src 'self' ws:\/\/m1:1 ws:\/\/m2:2;.*frame-ancestors 'none'/,
+  );
+});

@@ -1,0 +1,188 @@
+// Each rule for the certificates of callers. certificatePolicy.slow.test.ts uses real handshakes.
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { loadX509 } from "../../../src/server/libraries.ts";
+import {
+  type CertificatePolicy,
+  certificateError,
+  requiresClientCert,
+} from "../../../src/server/tls/certificatePolicy.ts";
+import {
+  type CertificateRequest,
+  issueCertificate,
+  yearMs,
+} from "../../../src/server/tls/issue.ts";
+import { RevocationLists } from "../../../src/server/tls/revocation.ts";
+import { socketWith } from "./fakeSocket.ts";
+
+type Chain = readonly X509Certificate[];
+
+function issue(commonName: string, request: Partial<CertificateRequest> = {}) {
+  const pair = issueCertificate({ commonName, validMs: yearMs, ...request });
+  return Object.assign(new X509Certificate(pair.cert), pair);
+}
+
+const ca = issue("ca", { isCa: true });
+const unrelated = issue("unrelated", { isCa: true });
+const middle = issue("middle", { isCa: true, issuer: ca });
+const hosts = ["ann.invalid", "*.team.invalid", "w*.part.invalid", "127.0.0.1"];
+const ann = issue("ann", { issuer: ca, hosts, purposes: ["serverAuth", "clientAuth"] });
+const bob = issue("bob, jr", { issuer: middle });
+const expired = { validMs: -60_000 };
+
+function accepts(
+  chain: Chain,
+  issuers: Chain,
+  policy: CertificatePolicy,
+  error?: string,
+  revoked?: X509Certificate,
+): boolean {
+  const revocationFault = (checked: Chain): string | undefined =>
+    checked.some((one) => revoked?.raw.equals(one.raw)) ? "revoked" : undefined;
+  return (
+    certificateError(socketWith(chain, error), { issuers, revocationFault }, policy) === undefined
+  );
+}
+
+test("each rule about certificates requires one", () => {
+  for (const policy of [
+    { clientCertAuth: true },
+    { trustedCaFile: "ca" },
+    { allowedCn: "a" },
+    { allowedHostname: "a" },
+  ]) {
+    assert.equal(requiresClientCert(policy), true);
+    assert.equal(accepts([], [ca], policy), false);
+  }
+  assert.deepEqual([{}, { clientCertAuth: false }].map(requiresClientCert), [false, false]);
+});
+
+test("a certificate must have one of the allowed names", () => {
+  for (const [policy, expected] of [
+    [{ allowedCn: "ann" }, true],
+    [{ allowedCn: "bob, ann" }, true],
+    [{ allowedCn: "anna,an" }, false],
+    [{ allowedHostname: "bob.invalid, ann.invalid" }, true],
+    [{ allowedHostname: "a.team.invalid" }, true],
+    [{ allowedHostname: "a.b.team.invalid" }, false],
+    [{ allowedHostname: "www.part.invalid" }, false],
+    [{ allowedHostname: "127.0.0.1" }, true],
+    [{ allowedHostname: "127.0.0.2,::1%lo" }, false],
+    [{ allowedCn: "ann", allowedHostname: "bob.invalid" }, false],
+    [{ allowedCn: "bob", allowedHostname: "ann.invalid" }, false],
+  ] as const)
+    assert.equal(accepts([ann], [ca], policy), expected, JSON.stringify(policy));
+  assert.equal(accepts([bob], [ca], { allowedCn: "bob, jr" }), true);
+  assert.equal(accepts([middle], [ca], { allowedHostname: "middle" }), false);
+});
+
+test("a certificate that OpenSSL rejects is accepted only where Go accepts it", () => {
+  const [purpose, unknown] = ["INVALID_PURPOSE", "UNABLE_TO_VERIFY_LEAF_SIGNATURE"];
+  for (const [what, certificate, issuer, error, expected] of [
+    ["listed itself", bob, bob, unknown, true],
+    ["only the key usage", ann, ca, purpose, true],
+    ["another error", ann, ca, unknown, false],
+    ["no direct issuer", bob, ca, purpose, false],
+    ["an issuer with another key", ann, issue("ca", { isCa: true }), purpose, false],
+    ["an issuer with another name", ann, issue("x", { isCa: true, key: ca.key }), purpose, false],
+    [
+      "an expired issuer",
+      ann,
+      issue("ca", { isCa: true, key: ca.key, ...expired }),
+      purpose,
+      false,
+    ],
+    ["an issuer that is no CA", issue("x", { issuer: ann }), ann, purpose, false],
+    [
+      "a wrong signature",
+      issue("x", { issuer: { cert: ca.cert, key: ann.key } }),
+      ca,
+      purpose,
+      false,
+    ],
+    ["for servers", issue("x", { issuer: ca, purposes: ["serverAuth"] }), ca, purpose, false],
+    ["expired", issue("x", { issuer: ca, ...expired }), ca, purpose, false],
+    ["not yet valid", issue("x", { issuer: ca, nowMs: Date.now() + yearMs }), ca, purpose, false],
+  ] as const)
+    assert.equal(accepts([certificate], [unrelated, issuer], {}, error), expected, what);
+});
+
+test("revocation is checked along a verified chain, except for its root", () => {
+  const impostor = issue("middle", { isCa: true, issuer: ca });
+  const outdated = issue("middle", { isCa: true, issuer: ca, key: middle.key, ...expired });
+  for (const [what, chain, issuers, revoked, expected] of [
+    ["another certificate", [bob, middle], [unrelated, ca], ann, true],
+    ["the caller", [bob, middle, ca], [ca], bob, false],
+    ["its issuer", [bob, middle, ca], [ca], middle, false],
+    ["the root", [bob, middle, ca], [ca], ca, true],
+    ["a self-signed caller", [ca], [ca], ca, false],
+    ["a listed caller", [bob], [bob], ann, true],
+    ["an issuer of the same name", [bob, impostor, ca], [ca], middle, false],
+    ["an expired copy of the issuer", [bob, outdated, ca], [ca], middle, false],
+    ["an omitted issuer", [bob], [ca], middle, false],
+    ["another root", [bob, middle, ca], [unrelated], ann, false],
+    ["a root of the system", [bob, middle, ca], [], ann, true],
+    ["no root", [bob, middle], [], ann, false],
+  ] as const)
+    assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), expected, what);
+});
+
+/** An unsigned revocation list in DER. */
+function listOf(issuer: X509Certificate, ...revoked: Chain): Buffer {
+  const { AsnConvert, ...x509 } = loadX509();
+  const fieldsOf = ({ raw }: X509Certificate) =>
+    AsnConvert.parse(raw, x509.Certificate).tbsCertificate;
+  const { subject, signature } = fieldsOf(issuer);
+  const time = new x509.Time(new Date(Date.UTC(revoked.length > 1 ? 2060 : 2020)));
+  const entries = revoked.map(
+    (one) =>
+      new x509.RevokedCertificate({
+        userCertificate: fieldsOf(one).serialNumber,
+        revocationDate: time,
+      }),
+  );
+  const optional = revoked.length > 0 && {
+    version: 1,
+    nextUpdate: time,
+    revokedCertificates: entries,
+  };
+  const tbsCertList = new x509.TBSCertList({
+    signature,
+    issuer: subject,
+    thisUpdate: time,
+    ...optional,
+  });
+  return Buffer.from(
+    AsnConvert.serialize(new x509.CertificateList({ tbsCertList, signatureAlgorithm: signature })),
+  );
+}
+
+test("the lists of a certificate's issuer decide, and without one, any list does", () => {
+  const path = join(tempDir(), "crl");
+  const read = (content: string | Buffer): RevocationLists => {
+    writeFileSync(path, content);
+    return RevocationLists.read(path);
+  };
+  const pem = (der: Buffer): string =>
+    `-----BEGIN X509 CRL-----\n${der.toString("base64")}\n-----END X509 CRL-----\n`;
+  for (const [lists, expected] of [
+    [[listOf(middle, ann)], undefined],
+    [[listOf(middle, ann, bob)], bob],
+    [[listOf(middle), listOf(ca, bob), listOf(middle, bob)], bob],
+    [[listOf(ca, bob)], bob],
+    [[listOf(ca, bob), listOf(middle)], undefined],
+    [[listOf(ca, middle)], middle],
+    [[listOf(unrelated, middle)], undefined],
+  ] as const)
+    assert.equal(read(ca.cert + lists.map(pem).join("")).revokedOf([bob, middle]), expected);
+  for (const serialPrefix of ["01", "0080", "80", "f1", "1001"]) {
+    const certificate = issue("x", { issuer: ca, serialPrefix });
+    assert.equal(read(listOf(ca, certificate)).revokedOf([certificate]), certificate, serialPrefix);
+  }
+  for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)])
+    assert.throws(() => read(content), /revocation list|empty/);
+});
