@@ -1,0 +1,69 @@
+// Each operation on a log survives a power cut once it has returned, and none loses data if it fails.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LogIndex, Term } from "../../src/base/brand.ts";
+import { FaultyDisk } from "../../src/simulator/storage/faultyDisk.ts";
+import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { contentsOf, entry, hardState, membership, never, options } from "./logFixture.ts";
+
+const at = (index: number, term: number) => ({ index: LogIndex(index), term: Term(term) });
+const ignore = (): void => {};
+const stateOf = (log: DiskRaftLog) => ({ ...contentsOf(log), repair: log.initialState().repair });
+const afterPowerCut = (disk: FaultyDisk) => stateOf(openRaftLog(options(disk.crash(() => false))));
+
+/** A log of three segments that is under repair. */
+function start(): { disk: FaultyDisk; log: DiskRaftLog } {
+  const disk = new FaultyDisk();
+  const log = openRaftLog(options(disk));
+  for (const index of [1, 2, 3]) log.save({ entries: [entry(index, 1, 40_000)] }, true, never);
+  log.save({ entries: [], hardState: hardState(5, 0xa2n, 2), repair: at(9, 1) }, true, never);
+  return { disk, log };
+}
+
+const saving = (write: Partial<Parameters<DiskRaftLog["save"]>[0]>) => (log: DiskRaftLog) =>
+  log.save({ entries: [], ...write }, true, ignore);
+
+const operations: Record<string, (log: DiskRaftLog) => unknown> = {
+  "a vote": saving({ hardState: hardState(6, 0xa3n, 2) }),
+  "a replaced entry": saving({ entries: [entry(3, 2)] }),
+  "an entry in a new segment": saving({ entries: [entry(4, 1, 40_000)] }),
+  "a snapshot": saving({
+    snapshot: { ...at(7, 2), membership },
+    hardState: hardState(5, 0xa2n, 7),
+  }),
+  "a higher repair floor": saving({ repair: at(12, 2) }),
+  "the end of a repair": saving({ repaired: true }),
+  "a compaction": (log) => log.compact(LogIndex(2), membership),
+  "a restart": (log) => log.restart({ ...at(0, 0), membership }, at(3, 4)),
+};
+
+for (const [name, operate] of Object.entries(operations)) {
+  test(`${name} is durable on return`, () => {
+    const { disk, log } = start();
+    const before = stateOf(log);
+    operate(log);
+    assert.notDeepEqual(stateOf(log), before);
+    assert.deepEqual(afterPowerCut(disk), stateOf(log));
+  });
+
+  test(`${name} that cannot be written or synced stops the log, and removes nothing`, () => {
+    for (const fault of ["write", "sync"] as const) {
+      const { disk, log } = start();
+      const before = stateOf(log);
+      disk.faults[fault] = "EIO";
+      assert.notEqual(operate(log), true);
+      disk.faults[fault] = undefined;
+      for (const mustSync of [false, true])
+        assert.equal(log.save({ entries: [] }, mustSync, ignore), false);
+      log.close();
+      assert.deepEqual(afterPowerCut(disk), before, fault);
+    }
+  });
+}
+
+test("a restarted log keeps its vote, and must be repaired up to everything that it had promised", () => {
+  const { disk, log } = start();
+  operations["a restart"]?.(log);
+  const { state, entries, repair } = afterPowerCut(disk);
+  assert.deepEqual([state, entries, repair], [hardState(5, 0xa2n, 0), [], at(9, 4)]);
+});
