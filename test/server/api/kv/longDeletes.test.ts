@@ -2,7 +2,12 @@
 // with the bytes that one response at once would have.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EtcdError, errCanceled, StatusCode } from "../../../../src/base/errors.ts";
+import {
+  EtcdError,
+  errCanceled,
+  errTimeoutLeaderFail,
+  StatusCode,
+} from "../../../../src/base/errors.ts";
 import {
   encodeDeleteRangeResponse,
   encodeTxnResponse,
@@ -117,6 +122,19 @@ test("a cancelled or oversized response stops reading and releases the history",
     while (machine.applier.unflushedRows > 0) machine.flush();
     machine.apply(command.compact(machine.applier.revision));
     assert.equal(machine.applier.store.sweep(1), true);
+  }
+});
+
+test("a write reports an unknown outcome if a snapshot replaces the store while its rows are read", () => {
+  for (const ops of [[op.delete("k", "l", true)], [op.range("k", "l"), op.put("x")]]) {
+    const machine = filled(new Machine(), 10, 400_000);
+    const { call, read } = served(machine.do(command.txn([], ops)));
+    read.onReady();
+    assert.equal(call.responses.length, 0);
+    machine.applier.store.replaced();
+    read.onReady();
+    assert.ok(call.responses[0] === errTimeoutLeaderFail);
+    assert.equal(read.hasMore, false);
   }
 });
 
