@@ -1,7 +1,7 @@
 // Input that is larger than the number of arguments that a call can have.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { printTable } from "../../../src/cli/output/table.ts";
 import { Cluster } from "../../../src/quorlet.ts";
@@ -30,8 +30,10 @@ test("code that handles users' data does not spread it into the arguments of a b
     /(Math\.(max|min)|\.(push|unshift|of|fromCharCode|fromCodePoint))\(\s*([\w.]+(\(\w*\))?,\s*)*\.\.\./;
   const folders = "src/cli/commands src/cli/import src/cli/output src/client bench bench/report";
   for (const folder of folders.split(" ")) {
-    for (const file of readdirSync(join(projectRoot, folder))) {
-      if (!file.endsWith(".ts")) continue;
+    const recursive = folder.startsWith("src/");
+    for (const file of readdirSync(join(projectRoot, folder), { recursive, encoding: "utf8" })) {
+      // The client's connections handle no lists of users' data.
+      if (!file.endsWith(".ts") || dirname(file) === "connection") continue;
       const found = spread.exec(readFileSync(join(projectRoot, folder, file), "utf8"))?.[0];
       assert.equal(found, undefined, `${folder}/${file}: use a loop, maxOf or minOf`);
     }
