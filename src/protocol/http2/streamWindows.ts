@@ -144,10 +144,18 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     if (this.#isBusy || this.#creditBytes > 0 || this.initialBytes < initialWindowBytes) return;
     const { memory, window } = this.#parts;
     const bytes = 2 ** Math.ceil(Math.log2(messageBytes));
-    if (bytes <= this.#advanceBytes || bytes > window.sizeBytes || memory.isShort) return;
-    if (bytes > memory.windows.addSender(this) || !memory.windows.mayLend(window.sizeBytes)) return;
-    this.#setInitial(initialWindowBytes, bytes);
-    memory.windows.lend(this, window.sizeBytes);
+    if (bytes > Math.min(window.sizeBytes, memory.windows.addSender(this)) || memory.isShort)
+      return;
+    // An advance admits two connection windows without credit: one until it ends, and one in transit.
+    const countMax = Math.floor(
+      memory.credit.bytesMax() / (2 * memory.limits.connectionWindowBytes),
+    );
+    if (!memory.windows.takeAdvance(this, Math.max(1, countMax))) this.endAdvance();
+    else this.#setInitial(initialWindowBytes, Math.max(bytes, this.#advanceBytes));
+  }
+
+  endAdvance(): void {
+    this.#setInitial(this.initialBytes);
   }
 
   onWithdrawn(): void {
@@ -164,7 +172,7 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     const { memory } = this.#parts;
     this.#isBusy ||= requestBytes > memory.limits.connectionWindowBytes;
     if (requestBytes > 2 * this.#creditBytesMax || memory.isShort) this.#reduce("heavy");
-    else if (this.#isBusy) this.#setInitial(this.initialBytes);
+    else if (this.#isBusy) this.endAdvance();
   }
 
   #reduce(reason: "heavy" | "withdrawn"): void {

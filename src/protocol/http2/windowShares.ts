@@ -8,6 +8,8 @@
 export interface WindowHolder {
   /** It must reduce its windows until it is a sender again. */
   onWithdrawn(): void;
+  /** It must end its advance (streamWindows.ts), which another connection needs. */
+  endAdvance(): void;
 }
 
 /** One connection alone must leave space for those that come later. */
@@ -28,6 +30,7 @@ export class WindowShares {
   /** What connections have beyond the equal share, oldest first. */
   readonly #loans = new Map<WindowHolder, number>();
   #lentBytes = 0;
+  readonly #advances = new Set<WindowHolder>();
 
   constructor(bytesMax: () => number) {
     this.#bytesMax = bytesMax;
@@ -58,7 +61,22 @@ export class WindowShares {
     this.#lentBytes += bytes;
   }
 
+  /** Takes one of `countMax` advances, if necessary from an idle connection. @returns false if all are in use. */
+  takeAdvance(holder: WindowHolder, countMax: number): boolean {
+    this.#advances.delete(holder);
+    for (const other of this.#advances) {
+      if (this.#advances.size < countMax) break;
+      if (this.#senders.has(other) || this.#earlierSenders.has(other)) continue;
+      this.#advances.delete(other);
+      other.endAdvance();
+    }
+    if (this.#advances.size >= countMax) return false;
+    this.#advances.add(holder);
+    return true;
+  }
+
   remove(holder: WindowHolder): void {
+    this.#advances.delete(holder);
     this.#senders.delete(holder);
     this.#earlierSenders.delete(holder);
     this.#endLoan(holder);

@@ -342,11 +342,6 @@ export class Store {
     this.#state.onWork = onWork;
   }
 
-  /** Whether another store has replaced this one: its rows can no longer be read. */
-  get isReplaced(): boolean {
-    return this.#state.isReplaced;
-  }
-
   /** Called when another store replaces this one. */
   replaced(): void {
     this.#state.isReplaced = true;

@@ -94,6 +94,22 @@ type Load = (network: LockstepNetwork, connectionCount: number) => Promise<void>
 const loads: Readonly<Record<string, Load>> = {
   "distant clients alone": assertDistantClients,
 
+  "clients that have each sent a large request, and then all send several at once": async (
+    network,
+  ) => {
+    const clients = await network.connect(16);
+    for (const client of clients) {
+      await send(network, [client], [upload(500_000)]);
+      assert.equal(await send(network, [client], [upload(500_000)]), 1);
+      await network.pass(3_000);
+    }
+    await send(
+      network,
+      clients,
+      times(8, () => upload(500_000)),
+    );
+  },
+
   "distant clients beside idle connections, quiet watchers and former writers": async (
     network,
     connectionCount,
