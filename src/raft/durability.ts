@@ -47,10 +47,6 @@ export class Durability {
     return this.#vote;
   }
 
-  get settled(): boolean {
-    return this.#outstanding.length === 0;
-  }
-
   /** Ticks since the oldest unfinished write began; 0 without one. */
   waitedTicks(now: number): number {
     const oldest = this.#outstanding[0];
