@@ -265,3 +265,22 @@ test("a comparison finds a gap or none, and fails if it could not be completed",
   cluster.error = errLost;
   await assert.rejects(findGap(source, recorded, signal), errLost);
 });
+
+test("leases whose TTLs must be requested again do not fill an empty buffer", async (t) => {
+  const buffer = new ChangeBuffer(
+    { leaseTtl: () => Promise.reject(errLost) },
+    (await follow(t)).period.end,
+  );
+  const event = Buffer.of();
+  for (let id = 1n; id <= 10_000n; id++)
+    buffer.add(event, {
+      revision: 3,
+      isDelete: false,
+      key: event,
+      keyValue: event,
+      lease: LeaseId(id),
+    });
+  buffer.completeRevision(0);
+  await buffer.take();
+  assert.equal(buffer.isFull, false);
+});

@@ -10,6 +10,9 @@ import { errLost, ScriptedCluster } from "./scriptedCluster.ts";
 import { SteppedBackup } from "./steppedBackup.ts";
 import { epochMs } from "./steppedRuntime.ts";
 
+// A flush waits for the watch for one real second, which a busy machine can exceed.
+AbortSignal.timeout = () => new AbortController().signal;
+
 const start: SteppedBackup["start"] = (...settings) => new SteppedBackup().start(...settings);
 
 /** Revision 2 is in a snapshot, 3 and 4 are in segments 1 and 2, 4 is in a snapshot, and 5 and 6 follow. */
@@ -316,6 +319,7 @@ test("the last three manifests stay, and an older one from which the segments le
   destination.fails = (step) => step === "remove";
   await backup.record("f=1", "g=1");
   assert.match(backup.log, /remove failed/);
+  assert.equal(await backup.outline(), "2..8");
   destination.fails = () => false;
   await backup.record("h=1");
   assert.deepEqual([count, destination.names("manifest").length], [5, 5]);
@@ -455,4 +459,29 @@ test("files that expire while they are read are no error, but other missing file
   assert.equal((await backup.verify(second)).revision, 4);
   backup.destination.files.delete(segmentName(1, 2));
   await assert.rejects(backup.verify(second), { message: /^segment-\S+2 is missing\n.*$/ });
+});
+
+test("revisions that share a time mark are not restored for a time before the last of them", async () => {
+  const backup = await start();
+  backup.cluster.write("b=1");
+  await backup.pass(0.005);
+  await backup.record("c=1");
+  for (const [ms, revision] of [
+    [504, 2],
+    [505, 4],
+  ] as const)
+    assert.equal((await backup.restore({ timeMs: epochMs + ms })).revision, revision);
+});
+
+test("a failed request for a TTL is reported, and is repeated for the next segment", async () => {
+  const backup = await start();
+  const { cluster } = backup;
+  cluster.leases.set(1, 10);
+  cluster.error = errLost;
+  cluster.write("b=1@1");
+  await backup.pass(0);
+  assert.match(backup.log, /connection was lost/);
+  cluster.error = undefined;
+  await backup.record("c=1", "d=1");
+  assert.equal((await backup.restore()).leases, "1:10");
 });

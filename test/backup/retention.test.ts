@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { filesOf } from "../../src/backup/archive.ts";
 import {
   bundleName,
+  manifestName,
   type Period,
   releaseName,
   segmentName,
@@ -111,4 +112,29 @@ test("a release is removed once it is applied, and a bundle once it is no longer
   const [pending, applied] = [releaseName(1, backupId), releaseName(2, backupId)];
   const names = [recorded, replaced, pending, applied, releaseName(2, randomUUID())];
   assert.deepEqual(unneededFiles({ backupId, periods }, names), [replaced, applied]);
+});
+
+test("a period that has no snapshot yet stays with its segments, as do the files of later periods", () => {
+  const periods = retainedPeriods(
+    periodsOf([2, 0]),
+    { keepMs: 0, keepSnapshots: 1, graceMs: 0 },
+    ageAt(999),
+  );
+  assert.deepEqual(timesOf(periods), [[10], []]);
+  const names = [
+    manifestName(1),
+    segmentName(2, 1),
+    snapshotName(3, 1, 1),
+    bundleName(3, randomUUID()),
+  ];
+  assert.deepEqual(unneededFiles({ backupId, periods }, names), []);
+});
+
+test("the periods are returned unchanged without rules, and while nothing has expired", () => {
+  const periods = periodsOf([3]);
+  for (const keepSnapshots of [0, 3])
+    assert.equal(
+      retainedPeriods(periods, { keepMs: 0, keepSnapshots, graceMs: 0 }, ageAt(999)),
+      periods,
+    );
 });

@@ -370,3 +370,13 @@ test("waiting reads are limited, and every ending frees their places", () => {
     [0, readsForwardedMax, false],
   );
 });
+
+test("without leases, a completed round confirms no later read", () => {
+  const { receive } = leader(3, { checkQuorum: true });
+  receive(appendReply);
+  for (const readId of [1, 2])
+    assert.deepEqual(
+      [receive({ ...readIndex, term: 0 }), receive({ ...heartbeatReply, readId })],
+      ["", "read at 4"],
+    );
+});

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { FaultyDisk } from "../../src/simulator/storage/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
+import { segmentHeadBytes, segmentName } from "../../src/storage/wal/segment.ts";
 import { contentsOf, entry, hardState, membership, never, options } from "./logFixture.ts";
 
 const at = (index: number, term: number) => ({ index: LogIndex(index), term: Term(term) });
@@ -66,4 +67,39 @@ test("a restarted log keeps its vote, and must be repaired up to everything that
   operations["a restart"]?.(log);
   const { state, entries, repair } = afterPowerCut(disk);
   assert.deepEqual([state, entries, repair], [hardState(5, 0xa2n, 0), [], at(9, 4)]);
+});
+
+test("a snapshot, a compaction and a restart remove the segments that they replace", () => {
+  for (const name of ["a snapshot", "a compaction", "a restart"]) {
+    const { disk, log } = start();
+    operations[name]?.(log);
+    assert.deepEqual(disk.list(), [segmentName(3)], name);
+  }
+});
+
+test("a vote in the current term survives the loss of either of its two copies", () => {
+  for (const copy of [-1, -2]) {
+    const { disk, log } = start();
+    for (const vote of [0n, 0xa3n])
+      log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
+    const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
+    disk.patch(name, offset, new Uint8Array(bytes));
+    assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));
+  }
+});
+
+test("a compacted log whose batches are all lost is damaged, not new", () => {
+  const { disk, log } = start();
+  log.compact(LogIndex(2), membership);
+  disk.patch(segmentName(3), segmentHeadBytes, new Uint8Array(60_000));
+  assert.throws(() => afterPowerCut(disk), /damaged/);
+});
+
+test("on a full disk, the end of the last segment is reserved for votes", () => {
+  const { disk, log } = start();
+  disk.faults.prepare = "ENOSPC";
+  operations["an entry in a new segment"]?.(log);
+  assert.equal(log.hasSpace(1e6), true);
+  while (disk.syncs.length > 0) disk.completeSync();
+  assert.deepEqual([log.hasSpace(10_000), log.hasSpace(18_000)], [true, false]);
 });

@@ -8,6 +8,7 @@ import { hostsFor, serialOf, termsOf } from "../../../src/server/enrollment/clie
 import { ClientIssuer } from "../../../src/server/enrollment/clientIssuer.ts";
 import type { Json } from "../../../src/server/enrollment/protocol.ts";
 import { TrustController } from "../../../src/server/enrollment/trustController.ts";
+import { TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
 import {
   isTrustState,
   laterRotation,
@@ -329,4 +330,11 @@ test("trust states merge to the later rotation and revocation, and incomplete on
       name,
     );
   }
+});
+
+test("the revocation of a name is extended to a later generation of CAs", () => {
+  const revocation = { name: "ann", untilMs: 1, generation: 1 };
+  const index = new TrustIndex({ certificates: [], names: [revocation] });
+  index.merge({ names: [{ ...revocation, generation: 2 }] }, 0);
+  assert.equal(index.revocationOf("ann")?.generation, 2);
 });

@@ -5,6 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { silentLog } from "../../../src/base/ports.ts";
 import { loadX509 } from "../../../src/server/libraries.ts";
 import {
   type CertificatePolicy,
@@ -16,6 +17,7 @@ import {
   issueCertificate,
   yearMs,
 } from "../../../src/server/tls/issue.ts";
+import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { socketWith } from "./fakeSocket.ts";
 
@@ -185,4 +187,16 @@ test("the lists of a certificate's issuer decide, and without one, any list does
   }
   for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)])
     assert.throws(() => read(content), /revocation list|empty/);
+});
+
+test("the TLS URLs that a member's certificate does not cover are found", () => {
+  const file = join(tempDir(), "peer.pem");
+  writeFileSync(file, ann.cert + ann.key);
+  const tls = new PeerTls({ certFile: file, keyFile: file, trustedCaFile: file }, silentLog);
+  const uncovered = ["https://bob.invalid:1", "wss://[::1]:1"];
+  assert.deepEqual(
+    tls.uncoveredUrls([...uncovered, "https://ann.invalid:1", "http://bob.invalid:1"]),
+    uncovered,
+  );
+  assert.equal(tls.callOptions().rejectUnauthorized, true);
 });

@@ -279,3 +279,14 @@ test("each command in the log has the rights of its own caller, not those of the
     assert.equal(results(), "EEEEE");
   }
 });
+
+test("the readable keys are listed only for valid credentials", () => {
+  const { state } = setUp();
+  const readable = (caller: Caller): unknown =>
+    new Access(() => state, caller, isWithin).readable();
+  assert.deepEqual([named("ann"), named("deleted")].map(readable), [
+    [{ from: "a", to: "c\0" }],
+    [],
+  ]);
+  assert.throws(() => readable(jwt("ann", revision - 1)), errAuthOldRevision);
+});

@@ -1,9 +1,14 @@
 // Passwords, tokens and open streams while users change, on members in one thread.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errTooManyRequests } from "../../../../src/base/errors.ts";
+import {
+  type EtcdError,
+  errInvalidAuthToken,
+  errTooManyRequests,
+} from "../../../../src/base/errors.ts";
 import { encode } from "../../../../src/cli/message.ts";
 import { findMethod } from "../../../../src/protocol/proto/descriptors.ts";
+import { ConfirmingStream } from "../../../../src/server/api/auth/denials.ts";
 import { JwtTokens } from "../../../../src/server/api/auth/jwtTokens.ts";
 import type { Passwords } from "../../../../src/server/api/auth/passwords.ts";
 import { SimpleTokens } from "../../../../src/server/api/auth/simpleTokens.ts";
@@ -15,6 +20,7 @@ import {
 import { bindMethods } from "../../../../src/server/api/methods.ts";
 import { LocalCluster } from "../../../support/localCluster.ts";
 import { decodeMessage } from "../../../support/messages.ts";
+import { FakeMember } from "../fakeMember.ts";
 import { RecordedCall } from "../securedServer.ts";
 
 type Fields = Parameters<typeof encode>[1];
@@ -133,7 +139,7 @@ function start(kind: "simple" | "jwt", size = 1) {
   }
   change("RoleGrantPermission", { name: "ann", perm: { permType: 2, key: "k" } });
   change("AuthEnable");
-  return { cluster, members, clock, send, change, logIn, get, open };
+  return { cluster, tables, members, clock, send, change, logIn, get, open };
 }
 
 test("only the current password of a user is accepted", () => {
@@ -282,4 +288,32 @@ test("a watch gets no event after it has lost its permission", () => {
       method,
     );
   }
+});
+
+test("every Auth method rejects a truncated request", () => {
+  const { tables } = start("simple");
+  for (const [path, method] of tables[0]?.unary ?? assert.fail()) {
+    if (!path.includes(".Auth/")) continue;
+    const call = callOf(owner, path);
+    method(call, Buffer.of(0x0a, 9));
+    assert.match(`${call.result}`, /unexpected EOF/, path);
+  }
+});
+
+test("a stream that is restarted after a denial keeps its request, its half-close and its flow control", () => {
+  const member = new FakeMember();
+  const call = Object.assign(callOf({ certificate: "new" }, ""), { mustPostpone: () => true });
+  const events: string[] = [];
+  const stream = new ConfirmingStream(member, call, (inner) => ({
+    ...noopStreamHandler,
+    onMessage: (request) => void inner.writeInParts([request], 0),
+    onHalfClose: () => void events.push(`${inner.mustPostpone?.(1, { onCapacity: () => {} })}`),
+  }));
+  stream.onMessage(Buffer.from("request"));
+  stream.onHalfClose();
+  stream.fail(errInvalidAuthToken);
+  member.reads[0]?.onReady();
+  assert.deepEqual([call.result, call.received, events], ["ok", "request", ["true"]]);
+  stream.fail(errInvalidAuthToken);
+  assert.equal(call.result, errInvalidAuthToken.message);
 });
