@@ -67,6 +67,7 @@ interface ConditionOptions {
   readonly uncached?: boolean;
   readonly readIops?: number;
   readonly readMbps?: number;
+  readonly writeMbps?: number;
 }
 
 export interface ConnectionSettings {
@@ -230,6 +231,7 @@ export function conditionFlags(): readonly Option[] {
     new Option("--uncached", "evict the stores from the page cache once a second"),
     count("--read-iops <n>", "disk reads per second of each member", undefined, 2, 1e9),
     count("--read-mbps <n>", "megabytes that each member can read per second", undefined, 1, 1e6),
+    count("--write-mbps <n>", "megabytes that each member can write per second", undefined, 1, 1e6),
   ]).map((flag) => flag.implies({ transport: "ws" }));
 }
 

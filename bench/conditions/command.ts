@@ -57,7 +57,7 @@ export function addConditions(program: Command, commandLine: string): void {
     count("--rounds <n>", "runs per cell and server", 2),
     duration(
       "--time-limit <time>",
-      "repeat disturbed rounds, and add rounds if in doubt, only within this total time; by default 7m per server for the whole table",
+      "repeat disturbed rounds, and add rounds if in doubt, only within this total time; by default 8m per server for the whole table",
       0,
     ),
     count(
@@ -198,6 +198,6 @@ function listsText(): string {
     ...loads.map(({ name, text }) => line(name, text)),
     "\nConditions, with the flags that create them in other commands:",
     ...conditions.map(({ name, flags }) => line(name, flags)),
-    "\nAll loads under all conditions take about fourteen minutes with one peer.",
+    "\nAll loads under all conditions take about sixteen minutes with one peer.",
   ].join("\n");
 }

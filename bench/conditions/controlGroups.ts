@@ -1,4 +1,4 @@
-// Limits the CPU time, memory and disk reads of processes with Linux control groups, version 1 or 2.
+// Limits the CPU time, memory and disk I/O of processes with Linux control groups, version 1 or 2.
 // Every group is created under the group of this process, so that its limits still apply.
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -8,14 +8,16 @@ import { Unavailable } from "./unavailable.ts";
 export interface Limits {
   readonly cores?: number | undefined;
   readonly memoryBytes?: number | undefined;
-  readonly reads?: ReadLimits | undefined;
+  readonly disk?: DiskLimits | undefined;
 }
 
-interface ReadLimits {
+interface DiskLimits {
   /** MAJOR:MINOR of a whole disk. */
   readonly device: string;
-  readonly perSec: number | undefined;
-  readonly bytesPerSec: number | undefined;
+  readonly readsPerSec?: number | undefined;
+  readonly readBytesPerSec?: number | undefined;
+  /** Version 1 limits what a process's own syncs write, but not the kernel's background writeback. */
+  readonly writeBytesPerSec?: number | undefined;
 }
 
 export interface ControlGroup extends Disposable {
@@ -36,7 +38,7 @@ export interface KernelFiles {
   rmdir(path: string): void;
 }
 
-const limitOf = { cpu: "cores", memory: "memoryBytes", io: "reads" } as const;
+const limitOf = { cpu: "cores", memory: "memoryBytes", io: "disk" } as const;
 type Controller = keyof typeof limitOf;
 
 interface Hierarchy {
@@ -217,7 +219,7 @@ export function ownControlGroups(): ControlGroups {
 function settingsOf(
   controller: Controller,
   version: 1 | 2,
-  { cores, memoryBytes, reads }: Limits,
+  { cores, memoryBytes, disk }: Limits,
 ): readonly (readonly [file: string, text: string])[] {
   if (controller === "cpu") {
     const quotaUs = cores && Math.round(cores * periodUs);
@@ -233,12 +235,15 @@ function settingsOf(
       [version === 2 ? "memory.max" : "memory.limit_in_bytes", `${memoryBytes}`],
       [version === 2 ? "memory.swap.max" : "memory.swappiness", "0"],
     ];
-  const { device, perSec, bytesPerSec } = reads ?? {};
-  if (version === 2)
-    return [["io.max", `${device} riops=${perSec ?? "max"} rbps=${bytesPerSec ?? "max"}`]];
+  const { device, readsPerSec, readBytesPerSec, writeBytesPerSec } = disk ?? {};
+  if (version === 2) {
+    const reads = `riops=${readsPerSec ?? "max"} rbps=${readBytesPerSec ?? "max"}`;
+    return [["io.max", `${device} ${reads} wbps=${writeBytesPerSec ?? "max"}`]];
+  }
   // In version 1, 0 means no limit.
   return [
-    ["blkio.throttle.read_iops_device", `${device} ${perSec ?? 0}`],
-    ["blkio.throttle.read_bps_device", `${device} ${bytesPerSec ?? 0}`],
+    ["blkio.throttle.read_iops_device", `${device} ${readsPerSec ?? 0}`],
+    ["blkio.throttle.read_bps_device", `${device} ${readBytesPerSec ?? 0}`],
+    ["blkio.throttle.write_bps_device", `${device} ${writeBytesPerSec ?? 0}`],
   ];
 }

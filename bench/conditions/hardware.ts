@@ -21,22 +21,27 @@ export class Hardware implements AsyncDisposable {
 
   /** @throws {Unavailable} */
   constructor(program: Program, options: ClusterOptions) {
-    const { members, rtt, syncDelay, cpuLimit, memoryLimit, uncached, readIops, readMbps } =
-      options;
+    const { members, rtt, syncDelay, cpuLimit, memoryLimit, uncached } = options;
+    const { readIops, readMbps, writeMbps } = options;
     this.#options = options;
     this.#network = rtt ? new PeerNetwork({ delayMs: rtt / 2 }) : undefined;
     this.#syncs = syncDelay ? slowSyncs(program) : undefined;
     const volume = nearestExisting(resolve(options.dataDir ?? tmpdir()));
     if (uncached && statfsSync(volume).type === tmpfsType) throw notOnDisk(volume);
-    const limitsReads = readIops !== undefined || readMbps !== undefined;
-    if (cpuLimit === undefined && memoryLimit === undefined && !limitsReads) return;
+    const limitsDisk = (readIops ?? readMbps ?? writeMbps) !== undefined;
+    if (cpuLimit === undefined && memoryLimit === undefined && !limitsDisk) return;
     if (process.platform !== "linux") throw new Unavailable("control groups require Linux");
-    const reads = limitsReads
-      ? { device: diskOf(volume), perSec: readIops, bytesPerSec: readMbps && readMbps * 1e6 }
+    const disk = limitsDisk
+      ? {
+          device: diskOf(volume),
+          readsPerSec: readIops,
+          readBytesPerSec: readMbps && readMbps * 1e6,
+          writeBytesPerSec: writeMbps && writeMbps * 1e6,
+        }
       : undefined;
     const memoryBytes = memoryLimit && memoryLimit * 2 ** 20;
     for (let at = 0; at < members; at++)
-      this.#groups.push(ownControlGroups().create({ cores: cpuLimit, memoryBytes, reads }));
+      this.#groups.push(ownControlGroups().create({ cores: cpuLimit, memoryBytes, disk }));
   }
 
   get clusterOptions(): Pick<ProcessClusterOptions, "peerProxy" | "env" | "onSpawn"> {

@@ -84,6 +84,7 @@ export const conditions: readonly Condition[] = [
   { name: "local", flags: "--transport ws", options: {} },
   { name: "sync-10ms", flags: "--sync-delay 10ms", options: { syncDelay: 10 } },
   { name: "sync-100ms", flags: "--sync-delay 100ms", options: { syncDelay: 100 } },
+  { name: "disk-40mbps", flags: "--write-mbps 40", options: { writeMbps: 40 } },
   { name: "rtt-80ms", flags: "--rtt 80ms", options: { rtt: 80 } },
   { name: "quarter-core", flags: "--cpu-limit 0.25", options: { cpuLimit: 0.25 } },
   { name: "memory-256mib", flags: "--memory-limit 256", options: { memoryLimit: 256 } },

@@ -43,6 +43,7 @@ export function startedSetup(
     ...(uncached ? ["stores not in the page cache"] : []),
     ...(readIops ? [`${readIops} disk reads per second`] : []),
     ...(readMbps ? [`disk reads of ${readMbps} MB per second`] : []),
+    ...(options.writeMbps ? [`disk writes of ${options.writeMbps} MB per second`] : []),
   ];
   return {
     version,

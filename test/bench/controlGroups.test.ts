@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ControlGroups, type KernelFiles } from "../../bench/conditions/controlGroups.ts";
 import { Unavailable } from "../../bench/conditions/unavailable.ts";
 
-const limits = { cores: 0.25, reads: { device: "8:0", perSec: 3_000, bytesPerSec: undefined } };
+const limits = { cores: 0.25, disk: { device: "8:0", readsPerSec: 3_000, writeBytesPerSec: 40e6 } };
 const name = `quorlet-bench-${process.pid}`;
 const scope = "/sys/fs/cgroup/run.scope";
 
@@ -83,6 +83,7 @@ test("version 1: the groups are created under those of this process, and removed
     [`/sys/fs/cgroup/cpu/app/${name}-1/cpu.cfs_quota_us`]: "25000",
     [`/sys/fs/cgroup/blkio/${name}-1/blkio.throttle.read_iops_device`]: "8:0 3000",
     [`/sys/fs/cgroup/blkio/${name}-1/blkio.throttle.read_bps_device`]: "8:0 0",
+    [`/sys/fs/cgroup/blkio/${name}-1/blkio.throttle.write_bps_device`]: "8:0 40000000",
   });
   group[Symbol.dispose]();
   assert.deepEqual([...kernel.directories], []);
@@ -95,7 +96,7 @@ test("version 2: this process moves to a child group, and its own group is resto
   groups.create({ cores: 2 });
   assert.deepEqual(Object.fromEntries(kernel.settings), {
     [`${scope}/${name}-1/cpu.max`]: "25000 100000",
-    [`${scope}/${name}-1/io.max`]: "8:0 riops=3000 rbps=max",
+    [`${scope}/${name}-1/io.max`]: "8:0 riops=3000 rbps=max wbps=40000000",
     [`${scope}/${name}-2/cpu.max`]: "200000 100000",
   });
   assert.deepEqual([...kernel.enabled], ["cpu", "io"]);
