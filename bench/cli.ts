@@ -1,4 +1,5 @@
 // The commands of `quorlet bench`.
+
 import { Argument, Command, Option } from "commander";
 import { keepFreedMemory } from "../src/base/memory/allocator.ts";
 import { tuneThreads } from "../src/base/system.ts";
@@ -38,10 +39,12 @@ import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
+import { conclusionLines } from "./report/conclusion.ts";
 import { explanationTables } from "./report/explanationTables.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable, reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
+import { conclusionOfRuns } from "./report/runConclusion.ts";
 import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
@@ -56,12 +59,13 @@ import {
 } from "./targets/connectionFlags.ts";
 import { usesExisting } from "./targets/openTarget.ts";
 import { warmUpMsMax } from "./warmUp.ts";
+import { warnIfBusy } from "./warnings.ts";
 import { builtInWorkloads } from "./workloads/builtIn.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
 const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For example:
 
-  quorlet bench headline --peer etcd
+  quorlet bench headline --quick --peer etcd
   quorlet bench run --workload kubernetes --duration 30s
   quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
 
@@ -127,9 +131,10 @@ export function benchCommand(commandLine: string): Command {
       adjustToComparison(command);
       if (command.getOptionValue("explain")) prepareForProfiling();
       const options = command.opts<Options>();
-      return reportResults({ name, commandLine }, options, (onResult) =>
-        run(options, onResult, command),
-      );
+      return reportResults({ name, commandLine }, options, async (onResult) => {
+        await checkMachine(command);
+        await run(command.opts<Options>(), onResult, command);
+      });
     });
   };
   const runLoad =
@@ -152,6 +157,10 @@ export function benchCommand(commandLine: string): Command {
     "headline",
     "reproduce the README's results in about five minutes",
     [
+      new Option("--quick", "take less than a minute: three loads, in runs of 1s").implies({
+        duration: 1_000,
+        repeatsMax: 0,
+      }),
       onlyRows,
       count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),
       ...timedFlags(
@@ -246,6 +255,16 @@ export function benchCommand(commandLine: string): Command {
   return program;
 }
 
+/** The members of an existing cluster may be what keeps this machine busy. */
+async function checkMachine(command: Command): Promise<void> {
+  const options = command.opts<BenchOptions>();
+  const isLong = options.peer || ["headline", "suite", "capacity", "run"].includes(command.name());
+  if (!isLong || usesExisting(options) || !(await warnIfBusy())) return;
+  // A repeated run would be disturbed as well.
+  if (command.getOptionValueSource("repeatsMax") === "default")
+    command.setOptionValue("repeatsMax", 0);
+}
+
 /** Sets the defaults that depend on the other side of a comparison. */
 function adjustToComparison(command: Command): void {
   const { peer, against, endpoints = [], label } = command.opts<Partial<BenchOptions>>();
@@ -337,7 +356,10 @@ function addCompare(program: Command): void {
       const results = sidesOfFiles(first, second);
       if (report !== undefined) checkWritable("--report", report);
       console.log(
-        [...explanationTables(results), ...summaryTables(results)].flatMap(textTable).join("\n"),
+        [...explanationTables(results), ...summaryTables(results)]
+          .flatMap(textTable)
+          .concat(conclusionLines(conclusionOfRuns(results)))
+          .join("\n"),
       );
       if (report !== undefined) writeOutput(report, htmlReport(results));
     });

@@ -1,6 +1,6 @@
-// The cost rows: CPU and memory of separate processes with TLS and authentication, at low load.
+// The cost rows: CPU, memory and disk writes of separate processes with TLS and authentication, at low load.
 import { setTimeout as delay } from "node:timers/promises";
-import { usageOf } from "./measure/usage.ts";
+import { usageBetween, usageOf } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
 import { type OnResult, usageResult } from "./result.ts";
@@ -19,6 +19,10 @@ const lowRate = {
 };
 /** Requests at full speed, after which V8 has optimised most of their path. */
 const warmUpTotal = 20_000;
+
+/** The time that `measureCost` spends in runs of a fixed length. */
+export const timedCostMs = (duration: number, clusters: number): number =>
+  duration * (4 + clusters * (2.2 + 2 * rates.length));
 
 export async function measureCost(
   base: BenchOptions & { duration: number },
@@ -44,13 +48,7 @@ export async function measureCost(
       await delay(idleMs);
       const before = usageOf(pids);
       await delay(idleMs);
-      const { userMs, systemMs, rssMiB } = usageOf(pids);
-      const usage = {
-        ms: idleMs,
-        userMs: userMs - before.userMs,
-        systemMs: systemMs - before.systemMs,
-        rssMiB,
-      };
+      const usage = { ...usageBetween(before, usageOf(pids)), ms: idleMs };
       return usageResult({ name, setup, row: "idle", verb: "idle", options: settings }, usage);
     }),
   );

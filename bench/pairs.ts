@@ -1,6 +1,6 @@
 // Compares two sides: the ratio of their medians, and the range of the ratios of their rounds.
 import { verdictOf } from "./failures.ts";
-import type { BenchResult } from "./result.ts";
+import { type BenchResult, type MemoryFigure, memoryFigureOf } from "./result.ts";
 import { type Difference, differencesOf } from "./settings.ts";
 
 export interface Spread {
@@ -27,7 +27,8 @@ export interface RowComparison {
   readonly perSec: Ratio | undefined;
   readonly p99: Ratio | undefined;
   readonly cpu: Ratio | undefined;
-  readonly rss: Ratio | undefined;
+  readonly memory: Ratio | undefined;
+  readonly written: Ratio | undefined;
 }
 
 export interface RowMedians {
@@ -36,17 +37,24 @@ export interface RowMedians {
   readonly p50: number | undefined;
   readonly p99: number | undefined;
   readonly cpuUs: number | undefined;
-  readonly rssMiB: number | undefined;
+  readonly memoryMiB: number | undefined;
+  readonly writtenBytes: number | undefined;
 }
 
 type Figure = (result: BenchResult) => number | undefined;
+
+/** Fewer bytes per operation are background work during a load that only reads. */
+const writtenBytesMin = 16;
 
 const figures = {
   perSec: (result: BenchResult) => result.perSec,
   p50: (result: BenchResult) => result.latencyMs.p50,
   p99: (result: BenchResult) => result.latencyMs.p99,
   cpuUs: (result: BenchResult) => result.server?.cpuUs,
-  rssMiB: (result: BenchResult) => result.server?.rssMiB,
+  writtenBytes: ({ verb, server }: BenchResult) =>
+    verb === "range" || (server?.writtenBytes ?? 0) < writtenBytesMin
+      ? undefined
+      : server?.writtenBytes,
 };
 
 /** Rows that both sides have, in the order of the first; the n-th run of one meets the n-th of the other. */
@@ -55,10 +63,11 @@ export function comparisons(
   second: readonly BenchResult[],
 ): readonly RowComparison[] {
   const rows = [...new Set(first.map(({ row }) => row))];
+  const memory = memoryFigureOf([...first, ...second]);
   return rows.flatMap((row) => {
     const ours = first.filter((result) => result.row === row);
     const theirs = second.filter((result) => result.row === row);
-    return theirs.length === 0 ? [] : [comparison(row, ours, theirs)];
+    return theirs.length === 0 ? [] : [comparison(row, ours, theirs, memory)];
   });
 }
 
@@ -84,6 +93,7 @@ function comparison(
   row: string,
   first: readonly BenchResult[],
   second: readonly BenchResult[],
+  memory: MemoryFigure,
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
   const ratio = (figure: Figure): Ratio | undefined => {
@@ -104,12 +114,13 @@ function comparison(
     verdict: [...first, ...second].map(verdictOf).find(Boolean),
     hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
     differences: differencesOf(first, second),
-    first: mediansOf(first),
-    second: mediansOf(second),
+    first: mediansOf(first, memory),
+    second: mediansOf(second, memory),
     perSec: ratio(figures.perSec),
     p99: ratio(figures.p99),
     cpu: ratio(figures.cpuUs),
-    rss: ratio(figures.rssMiB),
+    memory: ratio(({ server }) => server?.[memory]),
+    written: ratio(figures.writtenBytes),
   };
 }
 
@@ -133,7 +144,10 @@ export function ratioOfMedians(
   return range && { ...range, median };
 }
 
-export function mediansOf(results: readonly BenchResult[]): RowMedians {
+export function mediansOf(
+  results: readonly BenchResult[],
+  memory = memoryFigureOf(results),
+): RowMedians {
   const median = (figure: Figure): number | undefined => {
     const known = results.map(figure).filter((value) => value !== undefined);
     return known.length < results.length ? undefined : spreadOf(known)?.median;
@@ -144,7 +158,8 @@ export function mediansOf(results: readonly BenchResult[]): RowMedians {
     p50: median(figures.p50),
     p99: median(figures.p99),
     cpuUs: median(figures.cpuUs),
-    rssMiB: median(figures.rssMiB),
+    memoryMiB: median(({ server }) => server?.[memory]),
+    writtenBytes: median(figures.writtenBytes),
   };
 }
 

@@ -98,6 +98,10 @@ export interface ServerFigures {
   readonly systemUs: number;
   /** After the run. */
   readonly rssMiB: number;
+  /** The part of it that is not mapped from files. */
+  readonly anonMiB?: number | undefined;
+  /** To storage, for one operation. */
+  readonly writtenBytes?: number | undefined;
   /** Syncs of the log, operations in a raft entry, collector time, event loop: where servers count them. */
   readonly syncs?: number;
   readonly opsPerSync?: number;
@@ -150,13 +154,15 @@ export function rowName(verb: LoadKind, options: BenchOptions): string {
 /** The result of a period without requests. CPU time is divided by `done`. */
 export function usageResult(
   identity: Pick<BenchResult, "name" | "row" | "verb" | "options" | "setup">,
-  { ms, userMs, systemMs, rssMiB }: ServerUsage & { readonly ms: number },
+  { ms, userMs, systemMs, rssMiB, anonMiB, writtenBytes }: ServerUsage & { readonly ms: number },
   done = 1,
 ): BenchResult {
   const server = {
     cpuUs: (1000 * (userMs + systemMs)) / done,
     systemUs: (1000 * systemMs) / done,
     rssMiB,
+    anonMiB,
+    writtenBytes: writtenBytes && writtenBytes / done,
   };
   return {
     ...identity,
@@ -178,3 +184,9 @@ export function usageResult(
     machine: machineFacts(),
   };
 }
+
+export type MemoryFigure = "anonMiB" | "rssMiB";
+
+/** The memory figure that all these results have. Files from before 0.9.0 lack the anonymous memory. */
+export const memoryFigureOf = (results: readonly BenchResult[]): MemoryFigure =>
+  results.every(({ server }) => !server || server.anonMiB) ? "anonMiB" : "rssMiB";

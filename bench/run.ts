@@ -229,9 +229,11 @@ async function runPhase(
       firstKey: start(total < Infinity ? total : keySpace),
     };
   });
-  using _ = showProgress(`${title} ${rowName(verb, options)} on ${target.name}`, () =>
-    progress.reduce((sum, n) => sum + n),
-  );
+  using _ = showProgress(`${title} ${rowName(verb, options)} on ${target.name}`, {
+    completed: () => progress.reduce((sum, n) => sum + n),
+    total: total * (phase.verb.startsWith("watch") ? options.watchers : 1),
+    durationMs: phase.durationMs + Math.max(0, (phase.startAtMs ?? 0) - Date.now()),
+  });
   interrupted.throwIfAborted();
   const running = Promise.all(tasks.map((task) => pool?.run(task) ?? runEmbedded(task, target)));
   const stop = async (): Promise<void> => {

@@ -163,12 +163,15 @@ export class Session implements AsyncDisposable {
     return await (observation?.around(() => run(warm)) ?? profiled(target.pids, () => run(warm)));
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async closeTargets(): Promise<void> {
     const closed = await Promise.allSettled(
-      this.#targets.map((target) => target[Symbol.asyncDispose]()),
+      this.#targets.splice(0).map((target) => target[Symbol.asyncDispose]()),
     );
-    await this.#pool?.destroy();
     for (const outcome of closed) if (outcome.status === "rejected") throw outcome.reason;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.closeTargets().finally(() => this.#pool?.destroy());
   }
 }
 

@@ -1,7 +1,10 @@
 // The rows of `bench headline` and of the longer `bench suite`.
+
 import { setTimeout as delay } from "node:timers/promises";
-import { measureCost } from "./cost.ts";
+import { measureCost, timedCostMs } from "./cost.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
+import { runSteps, type Step } from "./report/progress.ts";
+import { wrap } from "./report/table.ts";
 import { type OnResult, rowName } from "./result.ts";
 import { startResults } from "./scale/restart.ts";
 import { alternating, Session } from "./session.ts";
@@ -9,6 +12,7 @@ import { usesExisting } from "./targets/openTarget.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
 export interface SuiteOptions extends BenchOptions {
+  readonly quick?: boolean;
   readonly scale?: number;
   readonly only?: string;
   readonly startKeys?: number;
@@ -23,15 +27,17 @@ interface ColdStart {
   readonly verbs: readonly LoadKind[];
 }
 
-interface Plan {
-  readonly rows: readonly Row[];
-  readonly coldStart: ColdStart;
-}
-
 const atOnce: ColdStart = { when: "first calls", idleMs: 0, verbs: ["put", "range"] };
 const afterIdle: ColdStart = { ...atOnce, when: "first calls after 10 s", idleMs: 10_000 };
 
 const defaultDurationMs = 5_000;
+/** Typical durations of the work that has no fixed length, for the estimate of the remaining time. */
+const typicalMs = { clusterStart: 2_000, betweenRuns: 400, coldRun: 1_000, restartPerKey: 0.02 };
+/** In multiples of a run's duration. The first row also warms up the code that all rows share. */
+const warmUps = { full: { first: 1.6, later: 0.4 }, quick: { first: 4, later: 1.5 } };
+
+const quickNotice =
+  "A quick comparison has short runs of three loads, so small differences are noise. It omits mixed workloads, watches, the first requests after a start, and the cost at low load. Run it without --quick for those.";
 
 /** @param total length of a run with the Go client, which has no duration. */
 function row(
@@ -45,13 +51,17 @@ function row(
 
 const workloadRow = (name: string): Row => row("run", 100, 0, { workload: loadWorkload(name) });
 
+const quickRows: readonly Row[] = [
+  row("put", 100, 60_000),
+  row("put", 1, 5_000),
+  row("range", 100, 120_000),
+];
+
 const headlineRows = (): readonly Row[] => [
   // First, so that its compactions do not have to remove the history of other rows.
   workloadRow("kubernetes"),
   workloadRow("ycsb-a"),
-  row("put", 100, 60_000),
-  row("put", 1, 5_000),
-  row("range", 100, 120_000),
+  ...quickRows,
   row("watch", 20, 10_000, { conns: 10 }),
 ];
 
@@ -71,43 +81,97 @@ const additionalRows = (): readonly Row[] => [
   row("range", 10, 4_000, { conns: 10, valSize: 1 << 20, keySpace: 20 }),
 ];
 
-export async function runHeadline(
-  options: SuiteOptions,
-  onResult: OnResult,
-  { rows, coldStart }: Plan = { rows: headlineRows(), coldStart: { ...atOnce, verbs: ["put"] } },
-): Promise<void> {
-  const { only = "", scale = 1, peer, client, memory, embedded } = options;
-  if (peer?.startsWith("zookeeper"))
-    throw new Error("--peer zookeeper supports only put and range");
-  const duration = (options.duration ?? defaultDurationMs) * scale;
-  {
-    await using session = new Session(options);
-    // The first row also warms up the code that all rows share.
-    let warmupTime = options.warmupTime ?? 1.6 * duration;
-    for (const { verb, ...own } of rows) {
-      const length = client === "go" ? { total: own.total * scale } : { duration, warmupTime };
-      const settings = { ...options, ...own, ...length };
-      if (!rowName(verb, settings).includes(only) || (client === "go" && verb === "run")) continue;
-      await session.alternate(verb, settings, onResult);
-      warmupTime = options.warmupTime ?? 0.4 * duration;
-    }
+export async function runHeadline(options: SuiteOptions, onResult: OnResult): Promise<void> {
+  if (options.quick) {
+    console.error(wrap(quickNotice).join("\n"));
+    return await runRows(quickRows, options, onResult, []);
   }
-  if (!usesExisting(options)) await measureColdStart(options, coldStart, onResult);
-  const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
-  if (canStart && "cost".includes(only)) await measureCost({ ...options, duration }, onResult);
+  await runRows(headlineRows(), options, onResult, [
+    ...coldStartSteps(options, { ...atOnce, verbs: ["put"] }, onResult),
+    ...costSteps(options, onResult),
+  ]);
 }
 
 export async function runSuite(options: SuiteOptions, onResult: OnResult): Promise<void> {
-  const { only = "", peer, dataDir, startKeys = 0 } = options;
-  await runHeadline(options, onResult, {
-    rows: [...headlineRows(), ...additionalRows()],
-    coldStart: atOnce,
+  await runRows([...headlineRows(), ...additionalRows()], options, onResult, [
+    ...coldStartSteps(options, atOnce, onResult),
+    ...costSteps(options, onResult),
+    ...coldStartSteps(options, afterIdle, onResult),
+    ...restartSteps(options, onResult),
+  ]);
+}
+
+const clustersOf = ({ peer, against }: SuiteOptions): number => (peer || against ? 2 : 1);
+
+const durationOf = ({ duration = defaultDurationMs, scale = 1 }: SuiteOptions): number =>
+  duration * scale;
+
+/** @param later steps with their own clusters, which start after those of the rows have ended. */
+async function runRows(
+  rows: readonly Row[],
+  options: SuiteOptions,
+  onResult: OnResult,
+  later: readonly Step[],
+): Promise<void> {
+  const { only = "", scale = 1, peer, client, rounds, quick } = options;
+  if (peer?.startsWith("zookeeper"))
+    throw new Error("--peer zookeeper supports only put and range");
+  const duration = durationOf(options);
+  const warmUp = quick ? warmUps.quick : warmUps.full;
+  const titleOf = (one: Row): string => rowName(one.verb, { ...options, ...one });
+  const selected = rows.filter(
+    (one) => titleOf(one).includes(only) && !(client === "go" && one.verb === "run"),
+  );
+  await using session = new Session(options);
+  const steps = selected.map((one, at): Step => {
+    const { verb, ...own } = one;
+    const warmupTime = options.warmupTime ?? duration * (at === 0 ? warmUp.first : warmUp.later);
+    const length = client === "go" ? { total: own.total * scale } : { duration, warmupTime };
+    const preparationMs = warmupTime + (at === 0 ? typicalMs.clusterStart : 0);
+    return {
+      title: titleOf(one),
+      plannedMs:
+        clustersOf(options) * (preparationMs + rounds * (duration + typicalMs.betweenRuns)),
+      run: async () => {
+        await session.alternate(verb, { ...options, ...own, ...length }, onResult);
+        if (at === selected.length - 1) await session.closeTargets();
+      },
+    };
   });
-  if (usesExisting(options)) return;
-  await measureColdStart(options, afterIdle, onResult);
-  const canRestart = !options.memory && (peer?.startsWith("etcd") ?? true);
-  if (canRestart && startKeys > 0 && "start".includes(only))
-    for await (const result of startResults({ keys: startKeys, peer, dataDir })) onResult(result);
+  await runSteps([...steps, ...later]);
+}
+
+function costSteps(options: SuiteOptions, onResult: OnResult): readonly Step[] {
+  const { only = "", memory, embedded, peer } = options;
+  const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
+  if (!canStart || !"cost".includes(only)) return [];
+  const [duration, clusters] = [durationOf(options), clustersOf(options)];
+  const plannedMs = timedCostMs(duration, clusters) + 4 * clusters * typicalMs.clusterStart;
+  const run = (): Promise<void> => measureCost({ ...options, duration }, onResult);
+  return [{ title: "cost at low load", plannedMs, run }];
+}
+
+function restartSteps(options: SuiteOptions, onResult: OnResult): readonly Step[] {
+  const { only = "", memory, peer, dataDir, startKeys: keys = 0 } = options;
+  const canRestart = !usesExisting(options) && !memory && (peer?.startsWith("etcd") ?? true);
+  if (!canRestart || keys === 0 || !"start".includes(only)) return [];
+  const plannedMs = clustersOf(options) * (typicalMs.clusterStart + keys * typicalMs.restartPerKey);
+  const run = async (): Promise<void> => {
+    for await (const result of startResults({ keys, peer, dataDir })) onResult(result);
+  };
+  return [{ title: `restart with ${keys} keys`, plannedMs, run }];
+}
+
+function coldStartSteps(
+  options: SuiteOptions,
+  coldStart: ColdStart,
+  onResult: OnResult,
+): readonly Step[] {
+  const { when, idleMs, verbs } = coldStart;
+  if (usesExisting(options) || !when.includes(options.only ?? "")) return [];
+  const eachMs = typicalMs.clusterStart + idleMs + verbs.length * typicalMs.coldRun;
+  const plannedMs = clustersOf(options) * options.rounds * eachMs;
+  return [{ title: when, plannedMs, run: () => measureColdStart(options, coldStart, onResult) }];
 }
 
 async function measureColdStart(
@@ -115,7 +179,6 @@ async function measureColdStart(
   { when, idleMs, verbs }: ColdStart,
   onResult: OnResult,
 ): Promise<void> {
-  if (!when.includes(options.only ?? "")) return;
   await using session = new Session(options);
   // The puts create every key that the reads use.
   const cold = {

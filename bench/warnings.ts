@@ -1,6 +1,11 @@
 // The reasons to distrust the figures of a run.
+
+import { cpus } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 import { failuresOf } from "./failures.ts";
+import { cpuMsOf, sampleUsage } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
+import { wrap } from "./report/table.ts";
 import { type BenchResult, generatorBusyMax, operationsPerClientMin } from "./result.ts";
 
 const foreignShareMax = 0.1;
@@ -8,6 +13,7 @@ const foreignShareMax = 0.1;
 const stealShareMax = 0.08;
 const rateShareMin = 0.95;
 const startLateMsMax = 250;
+const idleCheck = { ms: 250, attempts: 3 };
 
 /** The warnings about CPU time that other work on the machine, or the hypervisor, took from the run. */
 export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
@@ -21,6 +27,40 @@ export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly 
 }
 
 export const wasDisturbed = (result: BenchResult): boolean => disturbancesOf(result).length > 0;
+
+/** Warns before a long command whose runs would all be disturbed. @returns whether it has warned. */
+export async function warnIfBusy(): Promise<boolean> {
+  const cores = cpus().length;
+  let busyCores = cores;
+  for (let i = 0; i < idleCheck.attempts; i++) {
+    const before = sampleUsage([]);
+    await delay(idleCheck.ms);
+    const { machine, own, atMs } = sampleUsage([]);
+    const foreignMs = machine.busyMs - before.machine.busyMs - cpuMsOf(own) + cpuMsOf(before.own);
+    busyCores = Math.min(busyCores, foreignMs / (atMs - before.atMs));
+    if (busyCores <= foreignShareMax * cores) return false;
+  }
+  const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores, so runs will take longer and may fail. Press Ctrl-C, and repeat the command when the machine is idle.`;
+  console.error(wrap(text).join("\n"));
+  return true;
+}
+
+/** Combines the warnings that differ only in their numbers, which become ranges. */
+export function groupWarnings(
+  warnings: readonly { readonly run: string; readonly text: string }[],
+): readonly { readonly runs: readonly string[]; readonly text: string }[] {
+  const number = /\d+(?:\.\d+)?/g;
+  const patternOf = ({ text }: { readonly text: string }): string => text.replace(number, "0");
+  return [...new Set(warnings.map(patternOf))].map((pattern) => {
+    const group = warnings.filter((warning) => patternOf(warning) === pattern);
+    const numbers = group.map(({ text }) => [...(text.match(number) ?? [])]);
+    const text = pattern.replace(number, () => {
+      const sorted = numbers.map((list) => list.shift()).sort((a, b) => Number(a) - Number(b));
+      return [...new Set([sorted[0], sorted.at(-1)])].join(" to ");
+    });
+    return { runs: group.map(({ run }) => run), text };
+  });
+}
 
 /** The reasons to distrust a run. */
 export function warningsOf(

@@ -1,4 +1,5 @@
 // The command `bench backup`: what a continuous backup costs a cluster, and how it scales.
+
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -14,6 +15,7 @@ import { putOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { cpuMsOf, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
+import { CostComparison } from "../report/costComparison.ts";
 import { machineLine } from "../report/table.ts";
 import { callAll, Puts, pause } from "../scale/callers.ts";
 import { quotaFlags } from "../targets/started.ts";
@@ -46,13 +48,15 @@ export function addBackup(program: Command): void {
     .addOption(new Option("--peer <etcd[=path]>", "also back up etcd"))
     .action(async (options: Options) => {
       console.log(machineLine(machineFacts()));
+      const comparison = new CostComparison();
       for (const server of programsOf(options.peer)) {
-        if (options.only !== "scale") await measureCost(server, options);
+        if (options.only !== "scale") await measureCost(server, options, comparison);
         if (options.only === "cost") continue;
         for (const keys of [Math.round(options.keys / 10), options.keys]) {
-          await measureScale(server, keys);
+          await measureScale(server, keys, comparison);
         }
       }
+      comparison.printVerdict();
     });
 }
 
@@ -70,7 +74,11 @@ interface Cost {
   readonly backupCpuUs: number;
 }
 
-async function measureCost(program: Program, { clients, ms, rounds }: Options): Promise<void> {
+async function measureCost(
+  program: Program,
+  { clients, ms, rounds }: Options,
+  comparison: CostComparison,
+): Promise<void> {
   await using cluster = await ProcessCluster.start({ program, flags: quotaFlags(program) });
   const caller = await GrpcConnection.open(cluster.endpoint);
   const writer = new Writer();
@@ -120,6 +128,12 @@ async function measureCost(program: Program, { clients, ms, rounds }: Options): 
     if (round % 2 === 1) without.push(await measure([]));
   }
   caller.close();
+  for (const { perSec, memberCpuUs, backupCpuUs } of running)
+    comparison.add({
+      side: program.name,
+      name: "puts",
+      costs: { "time per put during a backup": 1 / perSec, "CPU time": memberCpuUs + backupCpuUs },
+    });
   const lost = running.map(({ perSec }, i) => 100 * (1 - perSec / (without[i]?.perSec ?? perSec)));
   const rateOf = (costs: readonly Cost[]): number => median(costs.map(({ perSec }) => perSec));
   const of = (costs: readonly Cost[], field: keyof Cost, digits: number): string =>
@@ -139,7 +153,11 @@ function median(values: readonly number[]): number {
   return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2;
 }
 
-async function measureScale(program: Program, keys: number): Promise<void> {
+async function measureScale(
+  program: Program,
+  keys: number,
+  comparison: CostComparison,
+): Promise<void> {
   await using cluster = await ProcessCluster.start({
     program,
     members: 1,
@@ -163,7 +181,13 @@ async function measureScale(program: Program, keys: number): Promise<void> {
         `--to=${directory}`,
         `--endpoints=${cluster.endpoint}`,
       ]);
-      print(`back up ${name}`, await until(backup, directory));
+      const usage = await until(backup, directory);
+      print(`back up ${name}`, usage);
+      comparison.add({
+        side: program.name,
+        name: `${keys} keys, ${name}`,
+        costs: { "backup time": usage.ms },
+      });
     }
     await using restore = new BackupProcess(["restore", `--from=${directory}`, `--out=${out}`]);
     const usage = await restore.succeeded();

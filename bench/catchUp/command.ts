@@ -1,8 +1,11 @@
 // The command `bench catch-up`.
+
 import { type Command, Option } from "commander";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { programsOf } from "../harness/programs.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { count } from "../options.ts";
+import { CostComparison } from "../report/costComparison.ts";
 import { machineLine } from "../report/table.ts";
 import { type CatchUp, type CatchUpOptions, catchUp, type Method } from "./catchUp.ts";
 
@@ -33,15 +36,28 @@ export function addCatchUp(program: Command): void {
 
 async function run(options: Options): Promise<void> {
   console.log(machineLine(machineFacts()));
+  const comparison = new CostComparison();
   const methods: readonly Method[] = options.by === "both" ? ["log", "snapshot"] : [options.by];
   for (let round = 0; round < options.rounds; round++) {
     for (const method of methods) {
       for (const program of programsOf(options.peer)) {
         const found = await catchUp(program, method, options);
         for (const line of linesOf(found)) console.log(`${program.name}, by ${method}: ${line}`);
+        const costs = {
+          "time to catch up": found.ms,
+          "slowdown of puts": found.putsBefore / Math.max(1, found.putsDuring),
+          "peak memory": maxOf(found.anonMiB),
+        };
+        comparison.add({
+          side: program.name,
+          name: method,
+          costs,
+          hasFailed: found.failedPuts > 0,
+        });
       }
     }
   }
+  comparison.printVerdict();
 }
 
 function linesOf(found: CatchUp): readonly string[] {

@@ -1,4 +1,5 @@
 // `bench conditions`: ordinary loads on slow disks, distant members, and little CPU or memory, against peers.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Program, quorlet } from "../harness/programs.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
@@ -16,11 +17,14 @@ import {
 } from "../options.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
+import { runSteps } from "../report/progress.ts";
 import { htmlTable, wrap } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
 import { programOf } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
+import { warnIfBusy } from "../warnings.ts";
 import { type Cell, hasTolerance, type Tolerances, violationsOf } from "./cells.ts";
+import { conclusionOfCells } from "./conclusion.ts";
 import { heatMaps, heatMapsHtml } from "./heatMap.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
@@ -102,6 +106,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
   // An unusable directory would otherwise be reported as a failure of every cell.
   removeDir(tempDir(flags.dataDir));
   const output = new Output({ name: "conditions", commandLine }, flags);
+  await warnIfBusy();
   const records: BenchResult[] = [];
   const cells: Cell[] = [];
   let isFinished = false;
@@ -110,10 +115,12 @@ async function run(given: Options, commandLine: string): Promise<void> {
     isFinished = true;
     const tables = conditionTables(cells, isPartial);
     const maps = heatMaps(cells, isPartial);
+    const conclusions = conclusionOfCells(cells, isPartial);
     const html = htmlPage({
       title: servers.map(({ name }) => name).join(" compared with "),
       machine: output.machine,
       commands: [commandLine],
+      conclusions,
       failures: [],
       answers: [],
       body: [heatMapsHtml(maps), ...tables.map(htmlTable)],
@@ -122,6 +129,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
       {
         records: isPartial ? records.map((record) => ({ ...record, isPartial })) : records,
         tables: [...maps, ...tables],
+        conclusions,
         html,
       },
       tables,
@@ -137,20 +145,19 @@ async function run(given: Options, commandLine: string): Promise<void> {
     console.error(wrap(`${position} ${cellText(cell)}`).join("\n"));
   };
   const runs = defaultLimit.perRun * loads.length * flags.rounds + defaultLimit.perCondition;
-  const limitMs = timeLimit ?? conditions.length * servers.length * runs * flags.duration;
+  const plannedMs = servers.length * runs * flags.duration;
+  const limitMs = timeLimit ?? conditions.length * plannedMs;
   const schedule = new Schedule(performance.now(), limitMs, loads, conditions);
   using _ = onInterruptedExit(() => finish(true));
   try {
-    for (const condition of conditions)
-      await measureCondition(condition, {
-        options,
-        servers,
-        loads,
-        tolerances,
-        schedule,
-        onResult,
-        onCell,
-      });
+    const measurement = { options, servers, loads, tolerances, schedule, onResult, onCell };
+    await runSteps(
+      conditions.map((condition) => ({
+        title: condition.name,
+        plannedMs,
+        run: () => measureCondition(condition, measurement),
+      })),
+    );
     finish(false);
   } finally {
     finish(true);

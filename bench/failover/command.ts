@@ -1,4 +1,5 @@
 // bench failover: how long a client is without service after a fault.
+
 import { Argument, type Command } from "commander";
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
@@ -7,15 +8,17 @@ import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
 import { spreadOf } from "../pairs.ts";
 import type { Answer } from "../report/answers.ts";
+import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
-import { showProgress } from "../report/progress.ts";
+import { runSteps, showProgress } from "../report/progress.ts";
 import { clustersTable } from "../report/summaryTables.ts";
 import { digits, htmlTable, integerText, type Table, wrap } from "../report/table.ts";
 import { type Setup, startedSetup } from "../targets/setup.ts";
+import { warnIfBusy } from "../warnings.ts";
 import { type Availability, normalLatencyMsMax } from "./availability.ts";
 import { Experiment, probeEveryMs } from "./experiment.ts";
-import { faults } from "./faults.ts";
+import { type Fault, faults } from "./faults.ts";
 import { buildSlowDisk } from "./slowDisk.ts";
 
 interface Options extends OutputOptions {
@@ -54,6 +57,7 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   const selected = [...faults].filter(([name]) => names.length === 0 || names.includes(name));
   const library = selected.some(([, { needs }]) => needs === "disks") ? buildSlowDisk() : undefined;
   const output = new Output({ name: "failover", commandLine }, options);
+  const wasBusy = await warnIfBusy();
   const trials: Trial[] = [];
   const failures: (readonly string[])[] = [];
   const servers = programs.map(({ name }) => name);
@@ -74,21 +78,26 @@ async function run(names: readonly string[], options: Options, commandLine: stri
         selected.map(([name]) => name),
       ),
     ];
+    const conclusions = conclusionOfTrials(trials, servers, [
+      failures.length > 0 && "some trials did not complete",
+      wasBusy && "the machine was busy",
+    ]);
     const html = htmlPage({
       title: `${servers.join(" compared with ")}: failover`,
       machine,
       commands: [commandLine],
+      conclusions,
       failures: first,
       answers: answersOf(trials, servers),
       body: tables.map(htmlTable),
     });
-    output.finish({ records: trials, tables: [...first, ...tables], html });
+    output.finish({ records: trials, tables: [...first, ...tables], conclusions, html });
   };
   const partialReport = onInterruptedExit(() => {
     failures.push(["all", "PARTIAL: the command ended before it had completed every trial"]);
     if (trials.length > 0) finish();
   });
-  for (const [fault, preset] of selected) {
+  const measure = async (fault: string, preset: Fault): Promise<void> => {
     const settings = { ...preset, windowMs: options.window ?? preset.windowMs };
     const all = programs.map((program) => new Experiment(program, settings));
     try {
@@ -120,7 +129,15 @@ async function run(names: readonly string[], options: Options, commandLine: stri
     } finally {
       await Promise.all(all.map((one) => one[Symbol.asyncDispose]()));
     }
-  }
+  };
+  await runSteps(
+    selected.map(([fault, preset]) => ({
+      title: fault,
+      plannedMs: (options.repetitions ?? preset.repetitions) * (options.window ?? preset.windowMs),
+      run: () => measure(fault, preset),
+    })),
+  );
+  if (interrupted.aborted) return;
   partialReport[Symbol.dispose]();
   finish();
   if (trials.length === 0) throw new Error("FAIL: no fault was measured");
@@ -149,6 +166,39 @@ async function runTrial(
 function setupOf({ kind, name }: Program): Setup {
   const version = kind === "etcd" ? name : `Quorlet ${ownVersion()}`;
   return startedSetup(version, { members: 3 }, "processes");
+}
+
+function conclusionOfTrials(
+  trials: readonly Trial[],
+  [first = "", second]: readonly string[],
+  doubts: readonly (string | false)[],
+): readonly string[] {
+  if (second === undefined) return [];
+  const ratios = (figure: "outageMs" | "recoveryMs"): readonly CaseRatio[] =>
+    [...new Set(trials.map(({ fault }) => fault))].flatMap((name) => {
+      const sides = [first, second].map((side) =>
+        trials.filter((one) => one.fault === name && one.name === side),
+      );
+      const [own, other] = sides.map((side) =>
+        spreadOf(side.map((one) => one[figure] ?? Infinity)),
+      );
+      if (own === undefined || other === undefined) return [];
+      const overlaps = own.min <= other.max && other.min <= own.max;
+      return {
+        name,
+        ratio: own.median / other.median,
+        isNoise: overlaps || Math.abs(own.median - other.median) <= 2 * probeEveryMs,
+        text: sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against "),
+      };
+    });
+  const measures = [
+    { name: "outage", better: "lower", ratios: ratios("outageMs") },
+    { name: "recovery time", better: "lower", ratios: ratios("recoveryMs") },
+  ] as const;
+  const failures = trials.flatMap(({ name, fault, lostWrites }) =>
+    lostWrites > 0 ? { side: name, name: `${fault} by losing writes` } : [],
+  );
+  return [conclusionOf({ first, second, measures, failures, doubts })];
 }
 
 /** The outage of each server after the first fault. */

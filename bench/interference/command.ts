@@ -9,6 +9,7 @@ import { countersOf } from "../measure/counters.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { positionOf } from "../measure/position.ts";
 import { count, type TargetOptions } from "../options.ts";
+import { CostComparison } from "../report/costComparison.ts";
 import { machineLine, wrap } from "../report/table.ts";
 import { pause } from "../scale/callers.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
@@ -90,6 +91,7 @@ export function addInterference(program: Command): void {
 async function run(names: readonly string[], options: Options): Promise<void> {
   const { endpoints, peer, peerOnly, members, processes, users: auth = false } = options;
   console.log(machineLine(machineFacts()));
+  const comparison = new CostComparison();
   const settings = { members, auth, transport: processes || peer ? "ws" : "port" } as const;
   const openers =
     endpoints.length > 0
@@ -99,11 +101,17 @@ async function run(names: readonly string[], options: Options): Promise<void> {
           .map((program) => () => startTarget(program, settings));
   for (const open of openers) {
     await using target = await open();
-    await measure(target, names, options);
+    await measure(target, names, options, comparison);
   }
+  comparison.printVerdict();
 }
 
-async function measure(target: Target, names: readonly string[], options: Options): Promise<void> {
+async function measure(
+  target: Target,
+  names: readonly string[],
+  options: Options,
+  comparison: CostComparison,
+): Promise<void> {
   const { name: cluster, endpoints, scope } = target;
   const access = await target.access();
   const requests = heavyRequests(scope.prefix);
@@ -145,6 +153,14 @@ async function measure(target: Target, names: readonly string[], options: Option
         );
         if (heavy.consumes) preparation.forget(heavy.needs);
         console.log(lineOf(name, heavy, found));
+        const { heavy: result, puts } = found;
+        const durationMs = typeof result === "string" || width ? 0 : result.ms;
+        comparison.add({
+          side: cluster,
+          name,
+          costs: { "duration of the request": durationMs, "delay of other puts": puts.slowestMs },
+          hasFailed: typeof result === "string" || puts.failed > 0,
+        });
       }
     }
   } finally {

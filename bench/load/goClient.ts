@@ -1,8 +1,10 @@
 // Runs an external load generator: etcdload, which uses etcd's Go client, or ZooLoad.
+
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
+import { usageOf } from "../measure/usage.ts";
 import type { BenchOptions, LoadKind } from "../options.ts";
 import { type BenchResult, rowName } from "../result.ts";
 import type { RunPlan } from "../run.ts";
@@ -77,6 +79,7 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
             cpuUs: of("server_cpu_per_100k") * 10,
             systemUs: of("server_sys_per_100k") * 10,
             rssMiB: of("server_rss_mb"),
+            anonMiB: usageOf(target.pids).anonMiB,
           },
     foreignCores:
       target.pids.length === 0 || !("other_cores" in figures)

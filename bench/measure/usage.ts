@@ -1,4 +1,4 @@
-// CPU time and memory from /proc. On systems without it, all figures are 0.
+// CPU time, memory and disk writes from /proc. On systems without it, all figures are 0.
 import { readFileSync } from "node:fs";
 import { anonymousBytes } from "../../src/base/system.ts";
 
@@ -6,6 +6,10 @@ export interface ServerUsage {
   readonly userMs: number;
   readonly systemMs: number;
   readonly rssMiB: number;
+  /** The part of it that is not mapped from files, such as the store. Undefined if unknown. */
+  readonly anonMiB?: number | undefined;
+  /** To storage, in whole pages. Undefined if unknown, as for the processes of another user. */
+  readonly writtenBytes?: number | undefined;
 }
 
 export interface MachineUsage {
@@ -56,8 +60,8 @@ export function sampleUsage(pids: readonly number[], related?: RelatedPids): Usa
     server: usageOf(pids),
     own: ownUsage(),
     machine: machineUsage(),
-    supportMs: cpuMsOf(usageOf(related?.support ?? [])),
-    waitingMs: cpuMsOf(usageOf(related?.waiting ?? [])),
+    supportMs: cpuMsOf(statOf(related?.support ?? [])),
+    waitingMs: cpuMsOf(statOf(related?.waiting ?? [])),
   };
 }
 
@@ -65,6 +69,27 @@ export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + s
 
 /** All threads of these processes. */
 export function usageOf(pids: readonly number[]): ServerUsage {
+  const anonymous = pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
+  const written = pids.reduce((sum, pid) => sum + writtenBytesOf(pid), 0);
+  return {
+    ...statOf(pids),
+    anonMiB: anonymous || undefined,
+    writtenBytes: Number.isNaN(written) ? undefined : written,
+  };
+}
+
+const writtenBytesOf = (pid: number): number =>
+  Number(/^write_bytes: (\d+)/m.exec(readText(`/proc/${pid}/io`))?.[1]);
+
+/** The CPU time and the writes between two readings, and the memory at the second. */
+export const usageBetween = (before: ServerUsage, after: ServerUsage): ServerUsage => ({
+  ...after,
+  userMs: after.userMs - before.userMs,
+  systemMs: after.systemMs - before.systemMs,
+  writtenBytes: after.writtenBytes && after.writtenBytes - (before.writtenBytes ?? 0),
+});
+
+function statOf(pids: readonly number[]): ServerUsage {
   let [userMs, systemMs, rssMiB] = [0, 0, 0];
   for (const pid of pids) {
     const stat = readText(`/proc/${pid}/stat`);
@@ -81,7 +106,7 @@ export function usageOf(pids: readonly number[]): ServerUsage {
 export function ownUsage(): ServerUsage {
   const { user, system } = process.cpuUsage();
   const rssMiB = process.memoryUsage.rss() / mebibyte;
-  return { userMs: user / 1000, systemMs: system / 1000, rssMiB };
+  return { ...usageOf([process.pid]), userMs: user / 1000, systemMs: system / 1000, rssMiB };
 }
 
 /** Memory of a process excluding mapped files; 0 for none. */

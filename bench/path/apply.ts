@@ -175,6 +175,7 @@ async function measured(
       cpuUs: (cpuMs * 1000) / done,
       systemUs: (systemMs * 1000) / done,
       rssMiB: after.own.rssMiB,
+      anonMiB: after.own.anonMiB,
       gcMs,
       opsPerEntry: options.batch,
     },

@@ -166,6 +166,7 @@ function summary(
       cpuUs: (cpuMs * 1000) / done,
       systemUs: (systemMs * 1000) / done,
       rssMiB: after.own.rssMiB,
+      anonMiB: after.own.anonMiB,
       opsPerEntry: done / found.entries,
     },
     // The callers are part of the leader.

@@ -47,7 +47,7 @@ export function thresholdAnswers(
 
 function memoryAnswers(cost: readonly BenchResult[]): readonly Answer[] {
   const [first = [], second = []] = sidesOf(cost);
-  const ratios = comparisons(first, second).flatMap(({ rss }) => rss?.median ?? []);
+  const ratios = comparisons(first, second).flatMap(({ memory }) => memory?.median ?? []);
   if (ratios.length === 0) return [];
   const value = `${digits(minOf(ratios))}× to ${digits(maxOf(ratios))}×`;
   const detail = `${first[0]?.name} relative to ${second[0]?.name}, in ${ratios.length} states`;

@@ -1,4 +1,5 @@
-// A self-contained HTML report: failures, the answer, the setup, and then tables and charts.
+// A self-contained HTML report: the verdict, failures, the main figures, and then the details.
+
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
 import { sidesOf } from "../pairs.ts";
@@ -8,6 +9,7 @@ import type { Limits } from "../thresholds.ts";
 import { type Answer, answersOf, thresholdAnswers } from "./answers.ts";
 import { latencyChart, latencyOverTimeChart, rateChart, summaryChart } from "./charts.ts";
 import { explanationSections } from "./explanationHtml.ts";
+import { conclusionOfRuns } from "./runConclusion.ts";
 import {
   failureTables,
   figureTables,
@@ -22,6 +24,7 @@ interface Page {
   readonly title: string;
   readonly machine: MachineFacts | undefined;
   readonly commands: readonly string[];
+  readonly conclusions: readonly string[];
   readonly failures: readonly Table[];
   readonly answers: readonly Answer[];
   readonly body: readonly string[];
@@ -39,12 +42,13 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
     title: rows.length === 1 ? `${names}: ${rows[0]}` : names,
     machine: results[0]?.machine,
     commands: unique(results.flatMap(({ command }) => command ?? [])),
+    conclusions: conclusionOfRuns(results),
     failures: failureTables(results),
     answers: [...answersOf(results), ...thresholdAnswers(results, limits)],
     body: [
+      hasChart ? `<figure>${summaryChart(results)}</figure>` : "",
       ...warningTables(results).map((table) => `<div class="warning">${htmlTable(table)}</div>`),
       ...setupTables(results).map(htmlTable),
-      hasChart ? `<figure>${summaryChart(results)}</figure>` : "",
       ...figureTables(results).map(htmlTable),
       ...explanationSections(results),
       ...unique(runs.map(({ row }) => row)).map((name) =>
@@ -57,7 +61,15 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   });
 }
 
-export function htmlPage({ title, machine, commands, failures, answers, body }: Page): string {
+export function htmlPage({
+  title,
+  machine,
+  commands,
+  conclusions,
+  failures,
+  answers,
+  body,
+}: Page): string {
   const answer = ({ label, value, detail }: Answer): string =>
     `<div><dt>${escapeHtml(label)}</dt><dd><b>${escapeHtml(value)}</b>${escapeHtml(detail)}</dd></div>`;
   return `<!doctype html>
@@ -68,6 +80,7 @@ export function htmlPage({ title, machine, commands, failures, answers, body }: 
 <style>${style}</style>
 <main>
 <h1>${escapeHtml(title)}</h1>
+${conclusions.map((text) => `<p class="verdict">${escapeHtml(text)}</p>`).join("")}
 ${failures.map((table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`).join("")}
 <dl>${answers.map(answer).join("\n")}</dl>
 <p class="lines">${machine ? escapeHtml(machineLine(machine)) : ""}</p>
@@ -119,6 +132,7 @@ main { max-width: 1120px; margin: 0 auto; padding: 24px; }
 h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
 h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
 p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
+.verdict { max-width: 90ch; font-size: 16px; color: var(--ink); }
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(240px, 1fr)); gap: 12px; }
 dl div { display: grid; grid-row: span 2; grid-template-rows: subgrid; gap: 0; padding: 14px 16px; border-radius: 8px; background: var(--card); color: var(--soft); }
 dd { margin: 0; } dd b { display: block; font-size: 22px; color: var(--ink); }

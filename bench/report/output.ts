@@ -1,4 +1,5 @@
 // Prints results as they arrive, writes the output files and sets the exit code.
+
 import {
   accessSync,
   constants,
@@ -16,12 +17,14 @@ import type { OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { type Limits, violations } from "../thresholds.ts";
 import { summaryChart } from "./charts.ts";
+import { conclusionLines } from "./conclusion.ts";
 import { explanationTables } from "./explanationTables.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
+import { conclusionOfRuns } from "./runConclusion.ts";
 import { briefLines, detailLines } from "./runText.ts";
 import { setupTables, summaryTables } from "./summaryTables.ts";
-import { machineLine, markdownTable, type Table, textTable } from "./table.ts";
+import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
 import { writeOutput } from "./writeOutput.ts";
 
 interface Invocation {
@@ -35,6 +38,8 @@ interface Invocation {
 interface Report {
   readonly records: readonly object[];
   readonly tables: readonly Table[];
+  /** One for each peer. */
+  readonly conclusions: readonly string[];
   readonly html: string;
   readonly chart?: string;
 }
@@ -62,16 +67,21 @@ export class Output {
     console.log(this.#options.json ? JSON.stringify(record) : lines.join("\n"));
   }
 
-  finish({ records, tables, html, chart }: Report, printed = tables): void {
+  finish({ records, tables, conclusions, html, chart }: Report, printed = tables): void {
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
-    if (!json && printed.length > 0) console.log(printed.flatMap(textTable).join("\n"));
+    if (!json && printed.length > 0)
+      console.log([...printed.flatMap(textTable), ...conclusionLines(conclusions)].join("\n"));
     if (report !== undefined) writeOutput(report, html);
     if (out === undefined) return;
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;
     const files = {
       jsonl: records.map((record) => `${JSON.stringify(record)}\n`).join(""),
-      md: [heading, ...tables.map(markdownTable)].join("\n"),
+      md: [
+        heading,
+        ...tables.map(markdownTable),
+        ...conclusions.map((text) => `**Verdict:** ${escapeMarkdown(text)}\n`),
+      ].join("\n"),
       html,
       ...(chart && { svg: standaloneSvg(chart) }),
     };
@@ -118,6 +128,7 @@ export async function reportResults(
     const report = {
       records,
       tables,
+      conclusions: conclusionOfRuns(records),
       html: htmlReport(records, options),
       chart: summaryChart(records),
     };
@@ -141,7 +152,7 @@ export async function reportResults(
     finish(true);
   }
   if (results.length === 0) throw new Error(`--only must match a row; received "${options.only}"`);
-  for (const violation of violations(results, options)) {
+  for (const violation of new Set(violations(results, options))) {
     console.error(`FAIL: ${violation}`);
     process.exitCode = 1;
   }

@@ -1,26 +1,72 @@
-// A live status line, shown only on a terminal.
+// Shows on standard error what a command is doing, and how long it will still take.
+import { remainingMsOf, roughText } from "../../src/base/time/remainingTime.ts";
 import { interrupted } from "../interrupt.ts";
+import { wrap } from "./table.ts";
 
-const everyMs = 500;
+/** A terminal has a live line. Other output gets a new line, and only during a long activity. */
+const intervalMs = { terminal: 500, other: 15_000 };
 const clearLine = "\r\x1b[K";
+/** The weight of the plan against the measured pace, so that one short step does not decide an estimate. */
+const planWeightMs = 20_000;
 
-/** @param completed returns the number of operations so far. */
-export function showProgress(activity: string, completed?: () => number): Disposable {
+export interface Step {
+  readonly title: string;
+  /** The expected duration on an idle machine. */
+  readonly plannedMs: number;
+  run(): Promise<void>;
+}
+
+/** Announces each step with the remaining time of all, corrected by the pace so far. */
+export async function runSteps(
+  steps: readonly Step[],
+  nowMs = (): number => performance.now(),
+): Promise<void> {
+  const startMs = nowMs();
+  const totalMs = steps.reduce((sum, { plannedMs }) => sum + plannedMs, 0);
+  let doneMs = 0;
+  for (const [at, { title, plannedMs, run }] of steps.entries()) {
+    interrupted.throwIfAborted();
+    const pace = (nowMs() - startMs + planWeightMs) / (doneMs + planWeightMs);
+    const left = roughText(pace * (totalMs - doneMs));
+    console.error(
+      wrap(`Step ${at + 1} of ${steps.length}, about ${left} left: ${title}`).join("\n"),
+    );
+    await run();
+    doneMs += plannedMs;
+  }
+}
+
+interface Load {
+  /** The number of operations so far. */
+  completed(): number;
+  /** One of these limits may be infinite. */
+  readonly total: number;
+  readonly durationMs: number;
+}
+
+export function showProgress(activity: string, load?: Load): Disposable {
   const { stderr } = process;
-  if (!stderr.isTTY) return { [Symbol.dispose]: () => {} };
+  const everyMs = stderr.isTTY ? intervalMs.terminal : intervalMs.other;
   const startedMs = performance.now();
   let before = 0;
   const timer = setInterval(() => {
-    const count = completed?.() ?? 0;
-    const rate = completed ? `${`${((count - before) * 1000) / everyMs}`.padStart(7)}/s` : "";
-    before = count;
-    const line = `${Math.round((performance.now() - startedMs) / 1000)} s ${rate}  ${activity}`;
-    stderr.write(clearLine + line.slice(0, (stderr.columns || 80) - 1));
+    const [done, elapsedMs] = [load?.completed() ?? 0, performance.now() - startedMs];
+    const { total = 0, durationMs = Infinity } = load ?? {};
+    const leftMs = Math.min(
+      durationMs - elapsedMs,
+      remainingMsOf({ done, total }, elapsedMs) ?? Infinity,
+    );
+    const left = leftMs > 0 && leftMs < Infinity ? `, ${roughText(leftMs)} left` : "";
+    const rate = load ? `${`${Math.round(((done - before) * 1000) / everyMs)}`.padStart(7)}/s` : "";
+    before = done;
+    const line = `${Math.round(elapsedMs / 1000)} s${left} ${rate}  ${activity}`;
+    const shown = line.slice(0, (stderr.columns || 80) - 1);
+    stderr.write(stderr.isTTY ? clearLine + shown : `${shown}\n`);
   }, everyMs);
   const stop = (): void => {
     clearInterval(timer);
     interrupted.removeEventListener("abort", stop);
-    stderr.write(clearLine);
+    if (stderr.isTTY) stderr.write(clearLine);
   };
   interrupted.addEventListener("abort", stop);
   return { [Symbol.dispose]: stop };

@@ -1,5 +1,7 @@
 // The lines that the terminal shows after each run.
+
 import { maxOf } from "../../src/base/collections/extremes.ts";
+import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
 import type { BenchResult } from "../result.ts";
@@ -54,7 +56,7 @@ export function briefLines(result: BenchResult): readonly string[] {
   const { name, row, step, section, perSec, latencyMs, server } = result;
   const figures =
     section === "cost"
-      ? `CPU ${cpuText(result)}, ${integerText(server?.rssMiB)} MiB`
+      ? `CPU ${cpuText(result)}, ${integerText(server?.anonMiB ?? server?.rssMiB)} MiB`
       : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
   const busy = wasDisturbed(result) ? "; the machine was busy" : "";
   const outcome = step ? ` (${step.outcome}${busy})` : "";
@@ -79,6 +81,8 @@ export function detailLines(result: BenchResult): readonly string[] {
       `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
       `latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
       costLine(result),
+      memoryLine(result),
+      writtenLine(result),
       counterLine(result),
       shares ? `server CPU profile: ${sharesText(shares)}` : "",
       ...warmUpLines(result),
@@ -104,9 +108,19 @@ function costLine({ server, load }: BenchResult): string {
   const servers = server
     ? `${digits(server.cpuUs)} µs (${digits(server.systemUs)} system)`
     : "unknown";
-  const rss = server ? `; RSS ${integerText(server.rssMiB)} MiB` : "";
-  return `CPU per operation: servers ${servers}, load ${digits(load.cpuUs)} µs${rss}`;
+  return `CPU per operation: servers ${servers}, load ${digits(load.cpuUs)} µs`;
 }
+
+function memoryLine({ server }: BenchResult): string {
+  if (server === undefined) return "";
+  const { rssMiB, anonMiB } = server;
+  if (anonMiB === undefined)
+    return `memory: ${integerText(rssMiB)} MiB resident, including the mapped store`;
+  return `memory: ${integerText(anonMiB)} MiB anonymous, and ${integerText(Math.max(0, rssMiB - anonMiB))} MiB of mapped files (store, program)`;
+}
+
+const writtenLine = ({ server }: BenchResult): string =>
+  server?.writtenBytes ? `written to disk per operation: ${sizeText(server.writtenBytes)}` : "";
 
 function counterLine({ server }: BenchResult): string {
   const counters = {

@@ -1,5 +1,6 @@
 // The tables that summarize results. The terminal, Markdown and HTML show the same ones.
 
+import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import {
   comparisons,
@@ -8,11 +9,17 @@ import {
   type Spread,
   sidesOf,
 } from "../pairs.ts";
-import { type BenchResult, capacityOf, capacityResolution } from "../result.ts";
+import {
+  type BenchResult,
+  capacityOf,
+  capacityResolution,
+  type MemoryFigure,
+  memoryFigureOf,
+} from "../result.ts";
 import { differencesOf } from "../settings.ts";
 import type { Setup } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
-import { disturbancesOf } from "../warnings.ts";
+import { disturbancesOf, groupWarnings } from "../warnings.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
 /** Failures come first, because they invalidate the figures. */
@@ -100,9 +107,9 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
   const compared = comparisons(first, second);
   const single = section(undefined).filter(({ row }) => !compared.some((one) => one.row === row));
   return withRows([
-    ...comparisonTables(compared),
+    ...comparisonTables(compared, memoryFigureOf([...first, ...second])),
     { ...runsTable(single), ...(second.length > 0 && { title: "Runs without a counterpart" }) },
-    costTable(section("cost")),
+    ...costTables(section("cost")),
     ...sidesOf(section("capacity")).map(capacityTable),
     warmUpTable(results),
   ]);
@@ -133,14 +140,20 @@ function warmUpTable(results: readonly BenchResult[]): Table {
   };
 }
 
+const namedRunsMax = 3;
+
 export function warningTables(results: readonly BenchResult[]): readonly Table[] {
   const reported = new Set(reportedRuns(results));
   // A disturbance can be the reason why a step of a capacity search failed.
   const warningsFor = (result: BenchResult): readonly string[] =>
     reported.has(result) ? otherWarnings(result) : disturbancesOf(result);
-  const rows = results
-    .map((result) => [runName(result, results), warningsFor(result).join("\n")])
-    .filter(([, text]) => text !== "");
+  const warnings = results.flatMap((result) =>
+    warningsFor(result).map((text) => ({ run: runName(result, results), text })),
+  );
+  const rows = groupWarnings(warnings).map(({ runs, text }) => [
+    runs.length > namedRunsMax ? `${runs.length} of ${results.length} runs` : runs.join("\n"),
+    text,
+  ]);
   const title = "Warnings: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "warning"], isText: true, rows }]);
 }
@@ -150,7 +163,7 @@ export function otherWarnings(result: BenchResult): readonly string[] {
   return result.warnings.filter((text) => !failures.includes(text));
 }
 
-type RatioName = "perSec" | "p99" | "cpu";
+type RatioName = "perSec" | "p99" | "cpu" | "memory" | "written";
 
 /** Why a ratio must not be taken at face value; empty if there is no reason. */
 export function caveatOf(row: RowComparison, ratio: RatioName): string {
@@ -160,15 +173,20 @@ export function caveatOf(row: RowComparison, ratio: RatioName): string {
   return row.hasWarnings ? "see warnings" : "";
 }
 
-function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
+function comparisonTables(rows: readonly RowComparison[], memory: MemoryFigure): readonly Table[] {
   const { first, second, pairs } = rows[0] ?? {};
-  const table = (title: string, ratio: RatioName, cell: (side: RowMedians) => string): Table => {
-    const caveats = rows.map((row) => caveatOf(row, ratio));
+  const table = (
+    title: string,
+    ratio: RatioName,
+    cell: (side: RowMedians) => string,
+    shown = rows,
+  ): Table => {
+    const caveats = shown.map((row) => caveatOf(row, ratio));
     const ratioHeading = ratio === "p99" ? "p99 ratio" : "ratio";
     return {
       title,
       head: ["load × clients", first?.name ?? "", second?.name ?? "", ratioHeading],
-      rows: rows.map((row, i) => [
+      rows: shown.map((row, i) => [
         row.row,
         cell(row.first),
         cell(row.second),
@@ -188,17 +206,38 @@ function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
     ...(rows.some(({ cpu }) => cpu)
       ? [table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs))]
       : []),
+    table(
+      `${memory === "anonMiB" ? "Anonymous" : "Resident"} memory after the run, MiB`,
+      "memory",
+      ({ memoryMiB }) => integerText(memoryMiB),
+      rows.filter((row) => row.memory),
+    ),
+    table(
+      "Bytes written to disk per operation",
+      "written",
+      ({ writtenBytes }) => integerText(writtenBytes),
+      rows.filter(({ written }) => written),
+    ),
   ];
 }
 
 export function runsTable(results: readonly BenchResult[]): Table {
+  const memory = memoryFigureOf(results);
   return {
     title: "Runs",
-    head: ["load × clients", "seconds", "ops/s", "p50 ms", "p99 ms", "CPU µs/op", "RSS MiB"],
+    head: [
+      "load × clients",
+      "seconds",
+      "ops/s",
+      "p50 ms",
+      "p99 ms",
+      "CPU µs/op",
+      memory === "anonMiB" ? "anon. MiB" : "RSS MiB",
+    ],
     rows: results.map(({ name, row, elapsedSec, perSec, latencyMs: { p50, p99 }, server }) => [
       `${name}: ${row}`,
       ...[elapsedSec, perSec, p50, p99, server?.cpuUs].map(digits),
-      integerText(server?.rssMiB),
+      integerText(server?.[memory]),
     ]),
   };
 }
@@ -222,23 +261,36 @@ export function cpuText({ verb, server, perSec }: BenchResult): string {
     : `${((server.cpuUs * perSec) / 1e4).toFixed(1)}%`;
 }
 
-function costTable(results: readonly BenchResult[]): Table {
+function writtenText({ verb, server, perSec }: BenchResult): string {
+  if (server?.writtenBytes === undefined) return "-";
+  return verb === "start"
+    ? sizeText(server.writtenBytes)
+    : `${sizeText(server.writtenBytes * perSec)}/s`;
+}
+
+function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
-  return {
-    title: "Cost with separate processes, TLS and authentication",
-    head: ["state", ...["CPU", "MiB"].flatMap((unit) => names.map((name) => `${name} ${unit}`))],
-    rows: [...new Set(results.map(({ row }) => row))].map((row) => {
+  const memory = memoryFigureOf(results);
+  const rowsOf = (...figures: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
+    [...new Set(results.map(({ row }) => row))].map((row) => {
       const sides = names.map((name) =>
         results.find((one) => one.row === row && one.name === name),
       );
-      return [
-        row,
-        ...sides.map((one) => (one ? cpuText(one) : "-")),
-        ...sides.map((one) => integerText(one?.server?.rssMiB)),
-      ];
-    }),
-    note: "Totals of all members. 100% is one core. Memory is the resident set size.",
-  };
+      return [row, ...figures.flatMap((text) => sides.map((one) => (one ? text(one) : "-")))];
+    });
+  return [
+    {
+      title: "Cost with separate processes, TLS and authentication",
+      head: ["state", ...["CPU", "MiB"].flatMap((unit) => names.map((name) => `${name} ${unit}`))],
+      rows: rowsOf(cpuText, ({ server }) => integerText(server?.[memory])),
+      note: `Totals of all members. 100% is one core. Memory is ${memory === "anonMiB" ? "anonymous, without the mapped store and program" : "the resident set size"}.`,
+    },
+    {
+      title: "Bytes written to disk in the same states",
+      head: ["state", ...names],
+      rows: results.some(({ server }) => server?.writtenBytes) ? rowsOf(writtenText) : [],
+    },
+  ];
 }
 
 export const byRate = (steps: readonly BenchResult[]): readonly BenchResult[] =>

@@ -88,16 +88,17 @@ export function wrap(text: string, width = columnsMax): readonly string[] {
   return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];
 }
 
+export const escapeMarkdown = (text: string): string =>
+  text
+    .replace(/[\\|<&*_`[]/g, "\\$&")
+    .replaceAll("\n", ", ")
+    .replace(/\p{Cc}+/gu, " ");
+
 export function markdownTable(table: Table): string {
   const { title, head, rows, note } = table;
-  const plain = (text: string) =>
-    text
-      .replace(/[\\|<&*_`[]/g, "\\$&")
-      .replaceAll("\n", ", ")
-      .replace(/\p{Cc}+/gu, " ");
   const rule = head.map((_, at) => (at < textColumnsOf(table) ? "---" : "---:"));
-  const lines = [head, rule, ...rows].map((row) => `| ${row.map(plain).join(" | ")} |`);
-  return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
+  const lines = [head, rule, ...rows].map((row) => `| ${row.map(escapeMarkdown).join(" | ")} |`);
+  return `### ${escapeMarkdown(title)}\n\n${lines.join("\n")}\n${note ? `\n${escapeMarkdown(note)}\n` : ""}`;
 }
 
 export const htmlTable = (table: Table): string => styledHtmlTable(table, () => "");

@@ -24,6 +24,7 @@ interface Plan {
   readonly title: string;
   readonly keys: number;
   readonly settleMs: number;
+  readonly onStep: (name: string, costs: Record<string, number>, hasFailed: boolean) => void;
   /** Writes the first `count` keys. */
   readonly write: (count: number) => Promise<void>;
   /** Resolves when a member serves a linearizable read of the last key. */
@@ -32,7 +33,7 @@ interface Plan {
 
 export async function measureMaintenance(
   members: ProcessCluster,
-  { title, keys, settleMs, write, untilServing }: Plan,
+  { title, keys, settleMs, onStep, write, untilServing }: Plan,
 ): Promise<readonly string[]> {
   const rows: string[][] = [];
   /** Reports the size and memory of the member `at`, which also receives the puts. */
@@ -46,7 +47,13 @@ export async function measureMaintenance(
     const { p99Ms, failed } = await puts.end();
     connection.close();
     if (outcome.status === "rejected") throw outcome.reason;
-    const sizes = [diskMiB(members.dataDir(at)), anonMiB(members.pid(at))].map(integerText);
+    const [disk, memory] = [diskMiB(members.dataDir(at)), anonMiB(members.pid(at))];
+    onStep(
+      name,
+      { duration: seconds, "p99 of puts": p99Ms, "disk space": disk, memory },
+      failed > 0,
+    );
+    const sizes = [disk, memory].map(integerText);
     rows.push([name, digits(seconds), digits(p99Ms), `${failed}`, ...sizes]);
     await pause(settleMs);
   };

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
@@ -11,6 +12,7 @@ import { readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { anonMiB, usageOf } from "../measure/usage.ts";
 import { count } from "../options.ts";
+import { CostComparison } from "../report/costComparison.ts";
 import { machineLine } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
 import { usageResult } from "../result.ts";
@@ -61,24 +63,36 @@ export function addRestart(program: Command): void {
 
 async function run(options: Options): Promise<void> {
   console.log(machineLine(machineFacts()));
+  const comparison = new CostComparison();
   const measure = options.maintenance ? maintenance : restarts;
-  for (const program of programsOf(options.peer)) await measure(program, options);
+  for (const program of programsOf(options.peer)) await measure(program, options, comparison);
+  comparison.printVerdict();
 }
 
-async function maintenance(program: Program, options: Options): Promise<void> {
+async function maintenance(
+  program: Program,
+  options: Options,
+  comparison: CostComparison,
+): Promise<void> {
   const { keys, shuffled, valueBytes, settle } = options;
   await using members = await ProcessCluster.start({ program, flags: quotaFlags(program) });
   const lines = await measureMaintenance(members, {
     title: `${program.name}, 3 processes, ${keys} keys with ${valueBytes}-byte values`,
     keys,
     settleMs: settle,
+    onStep: (name, costs, hasFailed) =>
+      comparison.add({ side: program.name, name, costs, hasFailed }),
     write: (count) => fill(members, count, shuffled, valueBytes),
     untilServing: (at) => firstRead(members.member(at).endpoint, keys, performance.now()),
   });
   for (const line of lines) console.log(line);
 }
 
-async function restarts(program: Program, options: Options): Promise<void> {
+async function restarts(
+  program: Program,
+  options: Options,
+  comparison: CostComparison,
+): Promise<void> {
   const { keys, rounds, orderly, settle } = options;
   const shape = options.threads && program.kind === "quorlet" ? "threads" : "processes";
   await using members = await ProcessCluster.start({
@@ -91,7 +105,9 @@ async function restarts(program: Program, options: Options): Promise<void> {
     await pause(settle);
     const before = memoryText(members);
     const served = await restart(members, keys, orderly ? "SIGTERM" : "SIGKILL");
-    const { userMs, systemMs } = usageOf(members.pids);
+    const { userMs, systemMs, anonMiB: memory = 0 } = usageOf(members.pids);
+    const costs = { "restart time": maxOf(served), "CPU time": userMs + systemMs, memory };
+    comparison.add({ side: program.name, name: "restart", costs });
     const first = memoryText(members);
     await pause(settle);
     console.log(

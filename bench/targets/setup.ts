@@ -35,7 +35,7 @@ export function startedSetup(
   }[form];
   const settings = [
     memory ? "in memory" : "on disk with fsync",
-    ...securityOf(tls, auth),
+    ...securityOf(tls, auth ? "authentication" : undefined),
     ...(rtt ? [`${rtt} ms between members`] : []),
     ...(syncDelay ? [`${syncDelay} ms added to each sync`] : []),
     ...(cpuLimit ? [`${counted(cpuLimit, "core")} per member`] : []),
@@ -71,7 +71,7 @@ export async function existingSetup(
   return {
     version: versionIn(page) ?? fallback,
     topology: `existing cluster of ${members}, ${counted(endpoints.length, "endpoint")}`,
-    settings: securityOf(usesTls, !!access.token).join(", "),
+    settings: securityOf(usesTls, await authenticationOf(connection, access)).join(", "),
     ...(clusterId && { clusterId }),
     ...(/^quorlet_in_memory_info /m.test(page) && { isInMemory: true }),
   };
@@ -89,7 +89,21 @@ function versionIn(page: string): string | undefined {
   return etcd && `etcd ${etcd}`;
 }
 
-const securityOf = (tls = false, auth = false): readonly string[] => [
+/** A client certificate names a user only while the cluster has authentication enabled. */
+async function authenticationOf(
+  connection: GrpcConnection,
+  { token, tls }: Access,
+): Promise<string | undefined> {
+  if (token) return "authentication";
+  if (tls?.cert === undefined) return undefined;
+  const hasUsers = await callMethod(connection, "/etcdserverpb.Auth/AuthStatus").then(
+    (status) => status.flag("enabled"),
+    ({ message }: Error) => message.includes("permission denied"),
+  );
+  return hasUsers ? "authentication by certificate" : "client certificate";
+}
+
+const securityOf = (tls = false, authentication = "no authentication"): readonly string[] => [
   tls ? "TLS" : "no TLS",
-  auth ? "authentication" : "no authentication",
+  authentication,
 ];

@@ -21,7 +21,7 @@ export function percentText({ done, total }: Progress, remainingMs: number | und
   return remainingMs === undefined ? percent : `${percent}, about ${roughText(remainingMs)} left`;
 }
 
-function roughText(ms: number): string {
+export function roughText(ms: number): string {
   const seconds = Math.ceil(ms / 1_000);
   if (seconds < 120) return `${seconds} s`;
   return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;

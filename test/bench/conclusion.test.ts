@@ -1,0 +1,105 @@
+// The verdict of a comparison, grouped warnings, progress, and the figures of memory and disk writes.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";
+import { CostComparison } from "../../bench/report/costComparison.ts";
+import { htmlReport } from "../../bench/report/html.ts";
+import { runSteps } from "../../bench/report/progress.ts";
+import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
+import { detailLines } from "../../bench/report/runText.ts";
+import { figureTables, warningTables } from "../../bench/report/summaryTables.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { resultOf } from "./support.ts";
+
+const runs = (row: string, a: readonly number[], b: readonly number[]): readonly BenchResult[] =>
+  Object.entries({ a, b }).flatMap(([name, rates]) =>
+    rates.map((perSec, round) => resultOf({ name, row, round, perSec })),
+  );
+const server = { cpuUs: 10, systemUs: 2, rssMiB: 2_000, anonMiB: 300, writtenBytes: 2_048 };
+
+test("the verdict names the losses, ignores noise, and begins the HTML report", () => {
+  const results = [
+    ...runs("many", [200, 200], [100, 100]),
+    ...runs("one", [80, 80], [100, 100]),
+    ...runs("noisy", [40, 120], [100, 100]),
+  ];
+  assert.deepEqual(conclusionOfRuns(results), [
+    "Against b, a won in throughput (1 of 3 cases, 2.00×). It lost in throughput (0.80× for one).",
+  ]);
+  assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Against b/);
+  assert.deepEqual(conclusionOfRuns(runs("one", [80, 80], [])), []);
+});
+
+test("a failed run is not a win", () => {
+  const [text = ""] = conclusionOfRuns([
+    resultOf({ perSec: 1e6, errors: { timeout: 1 } }),
+    resultOf({ name: "b" }),
+  ]);
+  assert.match(text, /^No figure .* a failed in put × 1/);
+});
+
+test("the verdict names a condition that could not be applied", () => {
+  const sides = ["a", "b"].map((name) => ({
+    name,
+    isBaseline: false,
+    runs: [],
+    unavailable: "no root",
+  }));
+  const cell = { condition: "disk-40mbps", load: "burst", isFixedRate: false, sides };
+  assert.match(conclusionOfCells([cell], false).join(), /disk-40mbps could not be applied/);
+});
+
+test("in the verdict of a specialized command, the lower cost wins", (t) => {
+  const { mock } = t.mock.method(console, "log", () => {});
+  const comparison = new CostComparison();
+  comparison.add({ side: "a", name: "restart", costs: { time: 1, memory: 3 } });
+  comparison.add({ side: "b", name: "restart", costs: { time: 2, memory: 1 } });
+  comparison.printVerdict();
+  assert.match(`${mock.calls[0]?.arguments}`, /won in time \(0.50×\). It lost in memory \(3.00×\)/);
+});
+
+test("warnings that differ only in their numbers share a row", () => {
+  const results = [9.5, 10.5, 0.5, 2].map((n) =>
+    resultOf({ warnings: [`${n} of 16 cores were busy`] }),
+  );
+  assert.deepEqual(warningTables([...results, resultOf({ warnings: ["other"] })])[0]?.rows, [
+    ["4 of 5 runs", "0.5 to 10.5 of 16 cores were busy"],
+    ["a: put × 1", "other"],
+  ]);
+});
+
+test("the remaining time follows the pace of the completed steps", async (t) => {
+  const { mock } = t.mock.method(console, "error", () => {});
+  let nowMs = 0;
+  const run = (): Promise<void> => {
+    nowMs += 100_000;
+    return Promise.resolve();
+  };
+  await runSteps(
+    ["x", "y"].map((title) => ({ title, plannedMs: 20_000, run })),
+    () => nowMs,
+  );
+  assert.deepEqual(
+    mock.calls.flatMap((call) => call.arguments),
+    ["Step 1 of 2, about 40 s left: x", "Step 2 of 2, about 60 s left: y"],
+  );
+});
+
+test("anonymous memory is shown separately, and is never compared with resident memory", () => {
+  assert.match(
+    detailLines(resultOf({ server })).join(),
+    /300 MiB anonymous, and 1700 MiB of mapped/,
+  );
+  assert.match(
+    conclusionOfRuns([resultOf({ server }), resultOf({ name: "old" })]).join(),
+    /lost in memory \(25.0×\)/,
+  );
+});
+
+test("the costs include the bytes written", () => {
+  const tables = figureTables([resultOf({ section: "cost", row: "light", perSec: 100, server })]);
+  assert.deepEqual(
+    tables.map(({ rows }) => rows),
+    [[["light", "0.1%", "300"]], [["light", "200 KiB/s"]]],
+  );
+});
