@@ -1,19 +1,30 @@
 // What a run has to write before it starts, and how much it writes in all.
-import { storedBytes } from "../src/cli/commands/check/storeQuota.ts";
+
+import { minOf } from "../src/base/collections/extremes.ts";
+import { spentOf } from "../src/cli/commands/check/allowance.ts";
+import {
+  type Footprint,
+  leaseFootprint,
+  noFootprint,
+  plus,
+  putFootprint,
+  resources,
+  times,
+} from "../src/cli/commands/check/footprint.ts";
+import type { Scope } from "./load/scope.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { warmUpMsMax } from "./warmUp.ts";
 import type { OperationType, Workload } from "./workloads/workload.ts";
 
 export interface PlannedWrites {
-  /** Estimated growth of the store. */
-  readonly bytes: number;
+  readonly footprint: Footprint;
   /** Whether the run writes more than that, in an amount that depends on its speed. */
   readonly isOpenEnded: boolean;
   /** The most that the default warm-up adds. */
   readonly warmUpBytes?: number;
 }
 
-/** What the default warm-up may write, and its share of the quota that the runs leave free. */
+/** What the default warm-up may write, and its share of each limit that the runs leave free. */
 const warmUpWritesMax = { newBytes: 512 * 2 ** 20, existingBytes: 64 * 2 ** 20, freeShare: 0.1 };
 
 /** Typical length of a workload's key, with its prefix. */
@@ -50,74 +61,112 @@ export function fitDefaults(
   return { ...options, warmup, keySpace: fits ? Math.min(keySpace, used) : keySpace };
 }
 
+type Keys = Pick<Scope, "prefix" | "meter">;
+
 export function plannedWrites(
   verb: LoadKind,
   options: BenchOptions,
-  cluster: { readonly isFilled: boolean; readonly prefix: string; readonly mayCompact: boolean },
+  cluster: Keys & { readonly isFilled: boolean; readonly mayCompact: boolean },
 ): PlannedWrites {
-  const { fill, each } = bytesOf(verb, options, cluster.prefix);
+  const { fill, each, creating, creatingMax } = footprintsOf(verb, options, cluster);
   const compacts = cluster.mayCompact && (options.workload?.compactEvery ?? 0) > 0;
-  const run = each && each * operationsOf(options);
-  const isOpenEnded = run === Infinity || compacts;
-  return { bytes: (cluster.isFilled ? 0 : fill) + (isOpenEnded ? 0 : run), isOpenEnded };
+  const isOpenEnded = (each.storeBytes > 0 && operationsOf(options) === Infinity) || compacts;
+  const count = isOpenEnded ? 0 : operationsOf(options);
+  const created = Math.min(count, creatingMax);
+  const parts = [
+    cluster.isFilled ? noFootprint : fill,
+    times(created, creating),
+    times(count - created, each),
+    times(verb === "lease-keepalive" ? options.clients : 0, leaseFootprint),
+  ];
+  return { footprint: parts.reduce(plus), isOpenEnded };
 }
 
 /**
  * The limit of the default warm-up.
- * @param freeBytes of the fullest existing cluster; undefined if all clusters are new.
+ * @param cluster `free` has an entry for each existing cluster.
  */
 export function warmUpWrites(
   verb: LoadKind,
   options: BenchOptions,
-  { prefix, freeBytes }: { readonly prefix: string; readonly freeBytes: number | undefined },
+  cluster: Keys & { readonly free: readonly Footprint[] },
 ): { readonly operations: number; readonly bytes: number } {
-  const { fill, each } = bytesOf(verb, options, prefix);
-  if (each === 0) return { operations: Infinity, bytes: 0 };
+  const { each, creating, creatingMax } = footprintsOf(verb, options, cluster);
+  if (each.storeBytes === 0) return { operations: Infinity, bytes: 0 };
   const { newBytes, existingBytes, freeShare } = warmUpWritesMax;
-  let limit = newBytes / each;
-  if (freeBytes !== undefined) {
-    const { rounds, rate, workload, autoWarmup } = options;
-    const runs = rounds * each * operationsOf(options);
-    const needed = (workload || needsKeys(verb, options) ? fill : 0) + (runs < Infinity ? runs : 0);
+  let limit = newBytes / each.storeBytes;
+  if (cluster.free.length > 0) {
+    const { rounds, rate, total, duration, workload, autoWarmup } = options;
+    const allRounds = {
+      ...options,
+      total: rounds * total,
+      duration: duration && rounds * duration,
+    };
+    const isFilled = !workload && !needsKeys(verb, options);
+    const needed = plannedWrites(verb, allRounds, {
+      ...cluster,
+      isFilled,
+      mayCompact: false,
+    }).footprint;
+    const fitting = cluster.free.flatMap((free) =>
+      resources.map((name) => {
+        const spare = Math.max(0, freeShare * (free[name] - needed[name]));
+        const afterCreating = spare - creatingMax * creating[name];
+        if (afterCreating < 0) return spare / creating[name];
+        return each[name] > 0 ? creatingMax + afterCreating / each[name] : Infinity;
+      }),
+    );
     limit = Math.min(
-      Math.min(existingBytes, freeShare * (freeBytes - needed)) / each,
+      minOf(fitting),
+      existingBytes / each.storeBytes,
       autoWarmup?.givenTotal ?? Infinity,
       ((rate || Infinity) * warmUpMsMax) / 1000,
     );
   }
   const operations = Math.max(1, Math.floor(limit));
-  return { operations, bytes: operations * each };
+  return { operations, bytes: operations * each.storeBytes };
 }
 
-/** The size of the initial keys, and of the average operation. */
-function bytesOf(
-  verb: LoadKind,
-  { workload, keySize, valSize, keySpace, txnOps, reads }: BenchOptions,
-  prefix: string,
-): { fill: number; each: number } {
-  const put = storedBytes(prefix.length + keySize + valSize);
-  const putsPerOperation: Partial<Record<LoadKind, number>> = {
-    range: 0,
-    "lease-keepalive": 0,
-    "txn-put": txnOps,
-    stm: txnOps,
-    mixed: 1 / (reads + 1),
-    "txn-mixed": txnOps / (reads + 1),
+interface Footprints {
+  /** Of the initial keys. */
+  readonly fill: Footprint;
+  /** Of the average operation. */
+  readonly each: Footprint;
+  /** The same while the key space is incomplete, which lasts for `creatingMax` operations. */
+  readonly creating: Footprint;
+  readonly creatingMax: number;
+}
+
+function footprintsOf(verb: LoadKind, options: BenchOptions, { prefix, meter }: Keys): Footprints {
+  const { workload, keySize, valSize, keySpace, txnOps, reads } = options;
+  if (workload) return workloadFootprints(workload);
+  const put = (isNew: boolean): Footprint =>
+    putFootprint(Buffer.byteLength(prefix) + keySize, valSize, isNew);
+  const isReadOnly = verb === "range" || verb === "lease-keepalive";
+  const revisions = isReadOnly ? 0 : readsKeys(verb) ? 1 / (reads + 1) : 1;
+  const puts = revisions * (verb.startsWith("txn") || verb === "stm" ? txnOps : 1);
+  // Earlier rounds have written some of the keys.
+  const missing = Math.max(0, keySpace - (meter ? spentOf(meter.allowance).keys : 0));
+  const createsKeys = !isReadOnly && !verb.startsWith("watch") && !needsKeys(verb, options);
+  return {
+    fill: plus(times(missing, put(true)), times(keySpace - missing, put(false))),
+    each: { ...times(puts, put(false)), revisions },
+    creating: { ...times(puts, put(true)), revisions },
+    creatingMax: createsKeys ? missing / puts : 0,
   };
-  return workload
-    ? workloadBytes(workload)
-    : { fill: keySpace * put, each: (putsPerOperation[verb] ?? 1) * put };
 }
 
-function workloadBytes({ keys, operations }: Workload): { fill: number; each: number } {
-  let [fill, weighted, weights] = [0, 0, 0];
+function workloadFootprints({ keys, operations }: Workload): Footprints {
+  let [fill, weighted, weights] = [noFootprint, noFootprint, 0];
   for (const { name, count, valueSize } of keys) {
-    const put = storedBytes(workloadKeyBytes + (valueSize[0] + valueSize[1]) / 2);
-    fill += count * put;
+    const put = (isNew: boolean): Footprint =>
+      putFootprint(workloadKeyBytes, (valueSize[0] + valueSize[1]) / 2, isNew);
+    fill = plus(fill, times(count, put(true)));
     for (const { type, weight } of operations.filter((operation) => operation.keys === name)) {
       weights += weight;
-      if (!readOnlyTypes.includes(type)) weighted += weight * put;
+      if (!readOnlyTypes.includes(type))
+        weighted = plus(weighted, times(weight, put(type === "insert")));
     }
   }
-  return { fill, each: weighted / weights };
+  return { fill, each: times(1 / weights, weighted), creating: noFootprint, creatingMax: 0 };
 }

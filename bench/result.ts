@@ -100,7 +100,7 @@ export interface ServerFigures {
   readonly rssMiB: number;
   /** The part of it that is not mapped from files. */
   readonly anonMiB?: number | undefined;
-  /** To storage, for one operation. */
+  /** To the members' block device by any process, for one operation. */
   readonly writtenBytes?: number | undefined;
   /** Syncs of the log, operations in a raft entry, collector time, event loop: where servers count them. */
   readonly syncs?: number;
@@ -154,7 +154,7 @@ export function rowName(verb: LoadKind, options: BenchOptions): string {
 /** The result of a period without requests. CPU time is divided by `done`. */
 export function usageResult(
   identity: Pick<BenchResult, "name" | "row" | "verb" | "options" | "setup">,
-  { ms, userMs, systemMs, rssMiB, anonMiB, writtenBytes }: ServerUsage & { readonly ms: number },
+  { ms, userMs, systemMs, rssMiB, anonMiB }: ServerUsage & { readonly ms: number },
   done = 1,
 ): BenchResult {
   const server = {
@@ -162,7 +162,6 @@ export function usageResult(
     systemUs: (1000 * systemMs) / done,
     rssMiB,
     anonMiB,
-    writtenBytes: writtenBytes && writtenBytes / done,
   };
   return {
     ...identity,

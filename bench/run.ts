@@ -212,6 +212,7 @@ async function runPhase(
       ...phase,
       scope,
       pids,
+      device: target.device,
       progress,
       client,
       generators,

@@ -1,7 +1,6 @@
 // The targets and generator threads of one command. Two targets are measured alternately, so that
 // changes in the machine's speed affect both.
 import { setTimeout as delay } from "node:timers/promises";
-import { minOf } from "../src/base/collections/extremes.ts";
 import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
@@ -84,9 +83,8 @@ export class Session implements AsyncDisposable {
 
   async #warmUp({ verb, options, target: { scope } }: RunRequest): Promise<readonly WarmUp[]> {
     const targets = await this.targets();
-    const free = await Promise.all(targets.flatMap((target) => target.freeBytes?.() ?? []));
-    const freeBytes = free.length > 0 ? minOf(free) : undefined;
-    const writes = warmUpWrites(verb, options, { ...scope, freeBytes });
+    const free = await Promise.all(targets.flatMap((target) => target.free?.() ?? []));
+    const writes = warmUpWrites(verb, options, { ...scope, free });
     // A low rate would take minutes to warm up a server, but it protects the users of an existing one.
     const rate = usesExisting(options) ? options.rate : 0;
     const donePerOperation = verb.startsWith("watch") ? options.watchers : 1;
@@ -120,7 +118,7 @@ export class Session implements AsyncDisposable {
     return warmUps;
   }
 
-  /** Checks the quota. The caller must run the plan, because its keys count as written. */
+  /** Checks the limits. The caller must run the plan, because its keys count as written. */
   async #admit(request: RunRequest, warmUpBytes = 0): Promise<RunPlan> {
     const { verb, options, target } = request;
     const { workload, keySize, valSize, keySpace } = options;

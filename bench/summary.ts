@@ -6,13 +6,7 @@ import type { LoadResult } from "./load/loadTask.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { Counters } from "./measure/counters.ts";
 import { machineFacts } from "./measure/machine.ts";
-import {
-  cpuMsOf,
-  type UsageSample,
-  type UsageWindow,
-  usageBetween,
-  usageOf,
-} from "./measure/usage.ts";
+import { cpuMsOf, type UsageSample, type UsageWindow, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { type BenchResult, type OperationResult, rowName, type ServerFigures } from "./result.ts";
 import type { Target } from "./targets/target.ts";
@@ -68,7 +62,7 @@ export function summarize(
     ownMs -
     relatedMs -
     (target.sharesProcess ? 0 : serverMs);
-  const { rssMiB, anonMiB, writtenBytes } = usageBetween(before[server], after[server]);
+  const { rssMiB, anonMiB } = after[server];
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline);
   const stopped = results.find((result) => result.stopped)?.stopped;
@@ -98,7 +92,9 @@ export function summarize(
             systemUs: (change((sample) => sample[server].systemMs) * 1000) / done,
             rssMiB,
             anonMiB,
-            writtenBytes: writtenBytes && writtenBytes / done,
+            ...(target.device && {
+              writtenBytes: change(({ writtenBytes }) => writtenBytes) / done,
+            }),
             // A workload writes its keys between the two readings.
             ...(verb !== "run" && counterFigures(counters, done, target.setup.isInMemory)),
           }

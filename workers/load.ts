@@ -43,7 +43,10 @@ function openSockets(endpoints: readonly string[], access: Access): Promise<Call
     return url.origin.replace("http", "ws");
   });
   return Promise.resolve(
-    new EmbeddedCaller(new SocketChannel(urls.map(webSocketUrl), dialNode(access.tls))),
+    new EmbeddedCaller(
+      new SocketChannel(urls.map(webSocketUrl), dialNode(access.tls)),
+      access.scope,
+    ),
   );
 }
 

@@ -1,11 +1,13 @@
 // Makes the members of a new cluster run as if on other hardware, as the condition flags request.
-import { existsSync, readFileSync, realpathSync, statfsSync, statSync } from "node:fs";
+
+import { existsSync, readFileSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { buildSlowDisk, SlowDisks } from "../failover/slowDisk.ts";
 import { PeerNetwork } from "../harness/peerNetwork.ts";
 import type { ProcessCluster, ProcessClusterOptions } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
+import { blockDeviceOf } from "../measure/disk.ts";
 import type { ClusterOptions } from "../options.ts";
 import { type ControlGroup, ownControlGroups } from "./controlGroups.ts";
 import { keepEvicting } from "./pageCache.ts";
@@ -96,11 +98,8 @@ const notOnDisk = (path: string): Unavailable =>
 
 /** MAJOR:MINOR of the disk that holds a path. The kernel does not limit single partitions. */
 function diskOf(path: string): string {
-  const { dev } = statSync(path, { bigint: true });
-  const [major, minor] = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)];
-  const link = `/sys/dev/block/${major}:${minor}`;
-  if (!existsSync(link)) throw notOnDisk(path);
-  const device = realpathSync(link);
+  const device = blockDeviceOf(path);
+  if (device === undefined) throw notOnDisk(path);
   const disk = existsSync(join(device, "partition")) ? dirname(device) : device;
   return readFileSync(join(disk, "dev"), "utf8").trim();
 }

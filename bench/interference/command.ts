@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { Piscina } from "piscina";
+import { type Footprint, noFootprint, plus } from "../../src/cli/commands/check/footprint.ts";
 import { programsOf } from "../harness/programs.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { paths } from "../load/requests.ts";
@@ -19,7 +20,7 @@ import { startTarget } from "../targets/started.ts";
 import type { Target } from "../targets/target.ts";
 import type { HeavyCall, HeavyResult } from "./heavyCall.ts";
 import { callOf, type HeavyRequest, heavyRequests, type Needs } from "./heavyRequests.ts";
-import { type Amounts, bytesOfNeeds, Preparation, steadyPut } from "./preparation.ts";
+import { type Amounts, footprintOfNeeds, Preparation, steadyPut } from "./preparation.ts";
 import { SteadyPuts } from "./steadyPuts.ts";
 
 /** Few: more transactions in flight than a slow machine does in seconds would time out. */
@@ -115,7 +116,7 @@ async function measure(
   const { name: cluster, endpoints, scope } = target;
   const access = await target.access();
   const requests = heavyRequests(scope.prefix);
-  await target.admit?.({ bytes: plannedBytes(names, options, scope), isOpenEnded: false });
+  await target.admit?.({ footprint: plannedFootprint(names, options, scope), isOpenEnded: false });
   const endpoint = await memberAt(endpoints, access, options.at);
   const callers = await Promise.all(
     Array.from({ length: connections }, () => GrpcConnection.open(endpoint, access)),
@@ -169,19 +170,24 @@ async function measure(
   }
 }
 
-function plannedBytes(names: readonly string[], options: Options, scope: Target["scope"]): number {
+function plannedFootprint(
+  names: readonly string[],
+  options: Options,
+  scope: Target["scope"],
+): Footprint {
   const requests = heavyRequests(scope.prefix);
   const present = new Set<Needs>();
-  let bytes = 0;
+  let sum = noFootprint;
   for (const heavy of names.map((name) => requests[name])) {
     if (heavy === undefined || (heavy.path === paths.compact && !scope.mayCompact)) continue;
     for (let time = 0; time < options.times; time++) {
-      if (!present.has(heavy.needs)) bytes += bytesOfNeeds(heavy.needs, options, scope.prefix);
+      if (!present.has(heavy.needs))
+        sum = plus(sum, footprintOfNeeds(heavy.needs, options, scope.prefix));
       if (heavy.consumes) present.delete(heavy.needs);
       else present.add(heavy.needs);
     }
   }
-  return bytes;
+  return sum;
 }
 
 async function memberAt(

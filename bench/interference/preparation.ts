@@ -1,12 +1,17 @@
 // Writes the keys and leases that the expensive requests need.
 
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
-import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
+import {
+  type Footprint,
+  leaseFootprint,
+  putFootprint,
+  times,
+} from "../../src/cli/commands/check/footprint.ts";
 import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";
 import { grantLease } from "../load/lease.ts";
-import { bytesOfPuts } from "../load/manyKeys.ts";
+import { footprintOfPuts } from "../load/manyKeys.ts";
 import { callOnce, inParallel, paths, putRequest, wellFormed, writer } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { callAll } from "../scale/callers.ts";
@@ -26,17 +31,17 @@ export interface Amounts {
   readonly large: number;
 }
 
-/** The space that the data for a request takes in the store. */
-export function bytesOfNeeds(
+/** Of the data for a request. */
+export function footprintOfNeeds(
   needs: Needs,
   { keys, leased, large }: Amounts,
   prefix: string,
-): number {
+): Footprint {
   return {
-    keys: bytesOfPuts(keys + keys / rewrittenShare, prefix),
-    leasedKeys: bytesOfPuts(leased, prefix),
-    largeValues: large * storedBytes(1 << 20),
-    leases: leased * storedBytes(0),
+    keys: footprintOfPuts(keys + keys / rewrittenShare, keys, prefix),
+    leasedKeys: footprintOfPuts(leased, leased, prefix),
+    largeValues: times(large, putFootprint(largeKeyOf(0, prefix).length, 1 << 20, true)),
+    leases: times(leased, leaseFootprint),
   }[needs];
 }
 

@@ -3,7 +3,7 @@
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
-import { failingMsMax, isPersistent } from "../../src/cli/commands/check/storeQuota.ts";
+import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
 import { interruptedReason, unsentReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";
@@ -94,12 +94,21 @@ class Generator implements Recorder {
   }
 
   async run(): Promise<LoadResult> {
-    const { ratePerSec, durationMs, pids, related, scope, gate, startAtMs = 0 } = this.#task;
+    const {
+      ratePerSec,
+      durationMs,
+      pids,
+      related,
+      device,
+      scope,
+      gate,
+      startAtMs = 0,
+    } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
     if (gate !== undefined) await passGate(gate);
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
-    const before = sampleUsage(pids, related);
+    const before = sampleUsage(pids, related, device);
     const usage = new UsageMonitor();
     const startedAtMs = Date.now();
     this.#startedMs = performance.now();
@@ -129,7 +138,7 @@ class Generator implements Recorder {
       errors: this.#errors,
       elapsedMs,
       usage: usage.end(),
-      window: { before, after: sampleUsage(pids, related) },
+      window: { before, after: sampleUsage(pids, related, device) },
       sendDelays: this.#sendDelays,
       sampled: this.#sampler?.operations,
     };

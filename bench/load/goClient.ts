@@ -2,10 +2,12 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { spend } from "../../src/cli/commands/check/allowance.ts";
 import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { usageOf } from "../measure/usage.ts";
 import type { BenchOptions, LoadKind } from "../options.ts";
+import { plannedWrites } from "../plannedWrites.ts";
 import { type BenchResult, rowName } from "../result.ts";
 import type { RunPlan } from "../run.ts";
 import { warningsOf } from "../warnings.ts";
@@ -29,6 +31,10 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
     );
   if (options.startAt !== undefined) throw new Error("--start-at requires the built-in generator");
   const { scope } = target;
+  // The requests of another process can only be charged in advance.
+  const { footprint } = plannedWrites(verb, options, { ...scope, isFilled: plan.isFilled });
+  const rejection = scope.meter && spend(scope.meter.allowance, footprint);
+  if (rejection !== undefined) throw new Error(`${target.name}: ${rejection}`);
   const limits = { timeout: runMsMax, signal: interrupted };
   const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
   if (scope.prefix !== "")

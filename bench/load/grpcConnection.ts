@@ -2,7 +2,6 @@
 // caches request headers, decodes response headers only after an error, and never retries.
 import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
-import { quotaReached, spend } from "../../src/cli/commands/check/storeQuota.ts";
 import { parseEndpoint } from "../../src/cli/connection/endpoints.ts";
 import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
@@ -24,8 +23,8 @@ import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 import { dial } from "../../src/protocol/net/dial.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
-import { paths } from "./requests.ts";
 import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
+import { chargeRequest } from "./writeMeter.ts";
 
 /** How to connect to a cluster. It is plain data, so that threads can receive it. */
 export interface Access {
@@ -134,9 +133,9 @@ export class GrpcConnection implements Caller {
   }
 
   call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void {
-    const isWrite = path === paths.put || path === paths.txn;
-    if (isWrite && this.#scope && !spend(this.#scope.allowance, message.length)) {
-      setImmediate(onReply, undefined, quotaReached);
+    const rejection = this.#scope?.meter && chargeRequest(this.#scope.meter, path, message);
+    if (rejection !== undefined) {
+      setImmediate(onReply, undefined, rejection);
       return;
     }
     const stream = this.#open(path, undefined, onReply, mark);

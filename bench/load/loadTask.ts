@@ -17,6 +17,8 @@ export interface LoadTask {
   readonly scope: Scope;
   /** Server processes whose CPU time is measured. */
   readonly pids: readonly number[];
+  /** The block device whose writes are measured. */
+  readonly device?: string | undefined;
   readonly related?: RelatedPids;
   readonly conns: number;
   /** "ws": WebSockets, otherwise gRPC. */

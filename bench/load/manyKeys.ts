@@ -1,6 +1,12 @@
 // The keys that the scale benchmarks write, and requests that read them.
+
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
-import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
+import {
+  type Footprint,
+  plus,
+  putFootprint,
+  times,
+} from "../../src/cli/commands/check/footprint.ts";
 import type { PutRequest, RangeRequest } from "../../src/protocol/proto/kv.ts";
 import { keysUnder, putRequest, rangeRequest } from "./requests.ts";
 
@@ -18,9 +24,17 @@ export function putOf(i: number, prefix = "", lease: LeaseId = noLease): PutRequ
   return putRequest(key, value, lease);
 }
 
-/** The space that `count` puts from `putOf` take in the store. */
-export const bytesOfPuts = (count: number, prefix: string): number =>
-  count * storedBytes(putOf(0, prefix).key.length + valueBytes);
+export const putsPerTxn = 100;
+
+/** Of `puts` from `putOf` to so many keys, in transactions. */
+export function footprintOfPuts(puts: number, keys: number, prefix: string): Footprint {
+  const put = (isNew: boolean): Footprint =>
+    putFootprint(putOf(0, prefix).key.length, valueBytes, isNew);
+  return {
+    ...plus(times(keys, put(true)), times(puts - keys, put(false))),
+    revisions: Math.ceil(puts / putsPerTxn),
+  };
+}
 
 export const allKeys = (prefix = ""): RangeRequest => rangeRequest(keysUnder(`${prefix}scale/`));
 

@@ -1,8 +1,9 @@
 // The keys and lease IDs that belong to one benchmark. It is plain data that all threads share.
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { LeaseId } from "../../src/base/brand.ts";
-import { newAllowance } from "../../src/cli/commands/check/storeQuota.ts";
+import type { WriteMeter } from "./writeMeter.ts";
 
 export interface Scope {
   /** Starts every key. Empty only in a cluster that the benchmark started. */
@@ -12,8 +13,8 @@ export interface Scope {
   /** Lease IDs are consecutive, so that cleanup also finds a lease whose response was lost. */
   readonly firstLease: bigint;
   readonly counters: Int32Array;
-  /** The space left within the quota of an existing cluster. */
-  readonly allowance: Int32Array;
+  /** Only for an existing cluster. */
+  readonly meter?: WriteMeter;
 }
 
 /** Indexes of `Scope.counters`. No request is sent once `closed` is 1. */
@@ -29,7 +30,6 @@ export function newScope(prefix = "", mayCompact = true): Scope {
     mayCompact,
     firstLease,
     counters: new Int32Array(new SharedArrayBuffer(12)),
-    allowance: newAllowance(),
   };
 }
 

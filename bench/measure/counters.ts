@@ -53,7 +53,7 @@ export function metricsPage(endpoint: string, access: Access): Promise<string | 
     }).end();
     request.on("response", (response) => {
       let page = "";
-      response.setEncoding("latin1");
+      response.setEncoding("utf8");
       response.on("data", (text: string) => {
         page += text;
         if (page.length > pageBytesMax) request.destroy();

@@ -1,6 +1,8 @@
-// CPU time, memory and disk writes from /proc. On systems without it, all figures are 0.
+// CPU time, memory and disk writes from /proc and /sys. On systems without them, all figures are 0.
+
 import { readFileSync } from "node:fs";
 import { anonymousBytes } from "../../src/base/system.ts";
+import { bytesWrittenTo } from "./disk.ts";
 
 export interface ServerUsage {
   readonly userMs: number;
@@ -8,8 +10,6 @@ export interface ServerUsage {
   readonly rssMiB: number;
   /** The part of it that is not mapped from files, such as the store. Undefined if unknown. */
   readonly anonMiB?: number | undefined;
-  /** To storage, in whole pages. Undefined if unknown, as for the processes of another user. */
-  readonly writtenBytes?: number | undefined;
 }
 
 export interface MachineUsage {
@@ -32,6 +32,8 @@ export interface UsageSample {
   /** CPU time of the processes of `RelatedPids`. */
   readonly supportMs: number;
   readonly waitingMs: number;
+  /** To the members' block device; 0 if it is unknown. */
+  readonly writtenBytes: number;
 }
 
 /** Processes that are neither measured nor other people's work. */
@@ -53,13 +55,18 @@ export interface UsageWindow {
   readonly after: UsageSample;
 }
 
-export function sampleUsage(pids: readonly number[], related?: RelatedPids): UsageSample {
+export function sampleUsage(
+  pids: readonly number[],
+  related?: RelatedPids,
+  device?: string,
+): UsageSample {
   const atMs = performance.timeOrigin + performance.now();
   return {
     atMs,
     server: usageOf(pids),
     own: ownUsage(),
     machine: machineUsage(),
+    writtenBytes: device === undefined ? 0 : bytesWrittenTo(device),
     supportMs: cpuMsOf(statOf(related?.support ?? [])),
     waitingMs: cpuMsOf(statOf(related?.waiting ?? [])),
   };
@@ -70,23 +77,14 @@ export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + s
 /** All threads of these processes. */
 export function usageOf(pids: readonly number[]): ServerUsage {
   const anonymous = pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
-  const written = pids.reduce((sum, pid) => sum + writtenBytesOf(pid), 0);
-  return {
-    ...statOf(pids),
-    anonMiB: anonymous || undefined,
-    writtenBytes: Number.isNaN(written) ? undefined : written,
-  };
+  return { ...statOf(pids), anonMiB: anonymous || undefined };
 }
 
-const writtenBytesOf = (pid: number): number =>
-  Number(/^write_bytes: (\d+)/m.exec(readText(`/proc/${pid}/io`))?.[1]);
-
-/** The CPU time and the writes between two readings, and the memory at the second. */
+/** The CPU time between two readings, and the memory at the second. */
 export const usageBetween = (before: ServerUsage, after: ServerUsage): ServerUsage => ({
   ...after,
   userMs: after.userMs - before.userMs,
   systemMs: after.systemMs - before.systemMs,
-  writtenBytes: after.writtenBytes && after.writtenBytes - (before.writtenBytes ?? 0),
 });
 
 function statOf(pids: readonly number[]): ServerUsage {

@@ -133,7 +133,7 @@ function ratioChart(results: Side): string {
   const groups = [
     ["Throughput (higher is better)", speed, "perSec"],
     ["CPU with TLS and authentication (lower is better)", cost, "cpu"],
-    ["Memory with TLS and authentication (lower is better)", cost, "rss"],
+    ["Memory with TLS and authentication (lower is better)", cost, "memory"],
   ] as const;
   const top = maxOf([
     1.2,
@@ -166,7 +166,7 @@ ${text(`${digits(median)}× ${caveat}`.trim(), x(Math.max(1, max)) + 6, y)}`;
           row,
           ratio,
           of === "perSec" ? ratio.median >= 1 : ratio.median <= 1,
-          caveatOf(one, of === "rss" ? "cpu" : of),
+          caveatOf(one, of === "memory" ? "cpu" : of),
         ),
       );
     }

@@ -120,7 +120,9 @@ function memoryLine({ server }: BenchResult): string {
 }
 
 const writtenLine = ({ server }: BenchResult): string =>
-  server?.writtenBytes ? `written to disk per operation: ${sizeText(server.writtenBytes)}` : "";
+  server?.writtenBytes
+    ? `written to the disk per operation, by all processes: ${sizeText(server.writtenBytes)}`
+    : "";
 
 function counterLine({ server }: BenchResult): string {
   const counters = {

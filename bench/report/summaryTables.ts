@@ -213,7 +213,7 @@ function comparisonTables(rows: readonly RowComparison[], memory: MemoryFigure):
       rows.filter((row) => row.memory),
     ),
     table(
-      "Bytes written to disk per operation",
+      "Bytes written to the disk per operation, by all processes",
       "written",
       ({ writtenBytes }) => integerText(writtenBytes),
       rows.filter(({ written }) => written),
@@ -261,12 +261,8 @@ export function cpuText({ verb, server, perSec }: BenchResult): string {
     : `${((server.cpuUs * perSec) / 1e4).toFixed(1)}%`;
 }
 
-function writtenText({ verb, server, perSec }: BenchResult): string {
-  if (server?.writtenBytes === undefined) return "-";
-  return verb === "start"
-    ? sizeText(server.writtenBytes)
-    : `${sizeText(server.writtenBytes * perSec)}/s`;
-}
+const writtenText = ({ server, perSec }: BenchResult): string =>
+  server?.writtenBytes === undefined ? "-" : `${sizeText(server.writtenBytes * perSec)}/s`;
 
 function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
@@ -286,9 +282,9 @@ function costTables(results: readonly BenchResult[]): readonly Table[] {
       note: `Totals of all members. 100% is one core. Memory is ${memory === "anonMiB" ? "anonymous, without the mapped store and program" : "the resident set size"}.`,
     },
     {
-      title: "Bytes written to disk in the same states",
+      title: "Bytes written to the disk, by all processes",
       head: ["state", ...names],
-      rows: results.some(({ server }) => server?.writtenBytes) ? rowsOf(writtenText) : [],
+      rows: rowsOf(writtenText).filter(([, ...cells]) => cells.some((cell) => cell !== "-")),
     },
   ];
 }

@@ -1,6 +1,6 @@
 // Helpers of the scale benchmarks: bulk requests, background puts and memory readings.
 
-import { isPersistent } from "../../src/cli/commands/check/storeQuota.ts";
+import { isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import type { Caller } from "../load/caller.ts";
 import { serverUsage, type Target } from "../targets/target.ts";
 

@@ -5,12 +5,11 @@ import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { RequestOp } from "../../src/protocol/proto/kv.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import type { Caller } from "../load/caller.ts";
-import { putOf } from "../load/manyKeys.ts";
+import { putOf, putsPerTxn } from "../load/manyKeys.ts";
 import { callAll } from "./callers.ts";
 
 /** A prime, so that every key has its turn. */
 const shuffleStride = 86_028_121;
-const putsPerTxn = 100;
 /** On one connection: more than a slow machine does in seconds would time out. */
 const openTxnsMax = 32;
 const openLargeTxnsMax = 2;

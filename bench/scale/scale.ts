@@ -1,9 +1,10 @@
 // The scale-* commands, which measure large numbers of keys, leases and watchers.
+
 import type { Command } from "commander";
-import { storedBytes } from "../../src/cli/commands/check/storeQuota.ts";
+import { leaseFootprint, noFootprint, times } from "../../src/cli/commands/check/footprint.ts";
 import { interrupted } from "../interrupt.ts";
 import type { Caller } from "../load/caller.ts";
-import { bytesOfPuts } from "../load/manyKeys.ts";
+import { footprintOfPuts } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
 import { machineLine, wrap } from "../report/table.ts";
@@ -31,8 +32,8 @@ interface ScaleCommand {
   readonly measure: Measure;
   readonly preset: number;
   readonly text: string;
-  /** What `--count` counts, if not puts. */
-  readonly counts?: "leases" | "watchers";
+  /** What `--count` counts, if not keys. */
+  readonly counts?: "leases" | "watchers" | "revisions";
   /** Whether it puts for a fixed time. */
   readonly isTimed?: true;
 }
@@ -59,6 +60,7 @@ const commands: Readonly<Record<string, ScaleCommand>> = {
   },
   "scale-compaction": {
     measure: compaction,
+    counts: "revisions",
     isTimed: true,
     preset: 1_000_000,
     text: "measure puts during a large compaction",
@@ -105,12 +107,13 @@ async function run(
   console.log(machineLine(machineFacts()));
   await using target = await openTarget(options);
   console.log(wrap(setupText(target.setup)).join("\n"));
-  const bytes = {
-    puts: bytesOfPuts(options.count, target.scope.prefix),
-    leases: (options.count + options.warmup) * storedBytes(0),
-    watchers: 0,
-  }[counts ?? "puts"];
-  await target.admit?.({ bytes, isOpenEnded: isTimed ?? false });
+  const footprint = {
+    keys: footprintOfPuts(options.count, options.count, target.scope.prefix),
+    revisions: footprintOfPuts(options.count, 0, target.scope.prefix),
+    leases: times(options.count + options.warmup, leaseFootprint),
+    watchers: noFootprint,
+  }[counts ?? "keys"];
+  await target.admit?.({ footprint, isOpenEnded: isTimed ?? false });
   const callers = await connectTo(target, options.conns);
   try {
     const lines = await measure(callers, target, options);

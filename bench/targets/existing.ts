@@ -6,15 +6,17 @@ import { LeaseId } from "../../src/base/brand.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { shellWord } from "../../src/base/text/shellWord.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
-import { StoreQuota } from "../../src/cli/commands/check/storeQuota.ts";
+import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { revokeIfPresent } from "../load/lease.ts";
 import { callMethod, inParallel, keysUnder, paths, range } from "../load/requests.ts";
 import { closeScope, type Scope, ScopeCounter, untilDrained } from "../load/scope.ts";
+import { newWriteMeter } from "../load/writeMeter.ts";
 import { metricsPage } from "../measure/counters.ts";
 import type { ConnectionSettings } from "../options.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
+import { wrap } from "../report/table.ts";
 import { logIn } from "./auth.ts";
 import { existingSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
@@ -42,33 +44,36 @@ export async function existingTarget(
   const monitors = await Promise.all(endpoints.map(connect));
   const [monitor = unreachable("there is an endpoint")] = monitors;
   const setup = await existingSetup(monitor, endpoints, await logInAt(endpoints[0] ?? ""));
-  const quota = new StoreQuota(
-    monitors.map((connection, i) => ({
-      status: () => callMethod(connection, paths.status),
-      metrics: () => metricsPage(endpoints[i] ?? "", access),
-    })),
-    scope.allowance,
+  const guard = new LoadGuard(
+    {
+      endpoints,
+      call: (endpoint, path) => callMethod(monitors[endpoints.indexOf(endpoint)] ?? monitor, path),
+      metrics: (url) => metricsPage(url, access),
+    },
+    { prefix: Buffer.from(scope.prefix), mayCompact: scope.mayCompact },
+    "--compact",
   );
+  const metered = { ...scope, meter: newWriteMeter(guard.allowance) };
+  for (const note of await guard.start()) console.error(wrap(note).join("\n"));
   let announced = "";
-  const admit = async ({ bytes, isOpenEnded, warmUpBytes }: PlannedWrites): Promise<void> => {
-    const { fits, available } = await quota.admit(bytes);
+  const admit = async ({ footprint, isOpenEnded, warmUpBytes }: PlannedWrites): Promise<void> => {
+    const { rejection, available } = await guard.admit(footprint);
+    if (rejection !== undefined) throw new Error(`${name}: the run ${rejection}`);
+    const bytes = footprint.storeBytes;
     const amount = `about ${sizeText(bytes)}`;
-    if (!fits)
-      throw new Error(
-        `${name}: the run would write ${amount}, but only ${available}; use fewer or smaller values, or compact the history`,
-      );
     const planned = isOpenEnded
       ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
       : amount;
-    if (planned !== announced) console.error(`The run writes ${planned}; ${available}.`);
+    if (planned !== announced)
+      console.error(wrap(`The run writes ${planned}; ${available}.`).join("\n"));
     if (warmUpBytes) console.error(`Its warm-up writes up to ${sizeText(warmUpBytes)} more.`);
     announced = planned;
   };
   const cleanUp = async (): Promise<void> => {
-    quota[Symbol.dispose]();
+    guard[Symbol.dispose]();
     for (const connection of monitors) connection.close();
     closeScope(scope);
-    // The requests of external and WebSocket clients are not counted.
+    // The requests of external clients are not counted.
     if (interrupted.aborted) await delay(500);
     await untilDrained(scope);
     let failure: unknown;
@@ -96,13 +101,14 @@ export async function existingTarget(
     ...cluster,
     setup,
     admit,
-    freeBytes: () => quota.freeBytes(),
+    scope: metered,
+    free: () => guard.free(),
     access: async () => {
       // The first member may be restarting.
       const { token, credentials } = await endpoints
         .slice(1)
         .reduce((login, next) => login.catch(() => logInAt(next)), logInAt(endpoints[0] ?? ""));
-      return { ...access, scope, token, credentials };
+      return { ...access, scope: metered, token, credentials };
     },
     [Symbol.asyncDispose]: dispose,
   };

@@ -1,4 +1,5 @@
 // A cluster that the benchmark starts. Quorlet and etcd receive the same settings.
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
@@ -10,6 +11,7 @@ import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { newScope, type Scope } from "../load/scope.ts";
+import { blockDeviceOf } from "../measure/disk.ts";
 import { positionOf } from "../measure/position.ts";
 import { usageOf } from "../measure/usage.ts";
 import type { ClusterOptions } from "../options.ts";
@@ -59,6 +61,7 @@ export async function startTarget(
       endpoints,
       pids,
       startup,
+      device: memory ? undefined : blockDeviceOf(folder),
       setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
       // Compaction requires the root role.
       scope: { ...scope, mayCompact: scope.mayCompact && !options.auth },

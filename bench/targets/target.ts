@@ -1,4 +1,5 @@
 // The cluster that a benchmark measures.
+import type { Footprint } from "../../src/cli/commands/check/footprint.ts";
 import type { Profiler } from "../explain/threadProfiler.ts";
 import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
@@ -15,16 +16,18 @@ export interface Target extends AsyncDisposable {
   readonly scope: Scope;
   /** Server processes; empty if unknown. */
   readonly pids: readonly number[];
+  /** The block device of the data, if the benchmark started the members; see measure/disk.ts. */
+  readonly device?: string | undefined;
   /** True if the servers are threads of this process. The generator's CPU time is then subtracted. */
   readonly sharesProcess?: boolean;
   /** Time and usage until all members were ready, if the benchmark started them. */
   readonly startup?: ServerUsage & { readonly ms: number };
   /** The command that loads a target without etcd's API; see load/goClient.ts. */
   readonly generator?: readonly string[];
-  /** For an existing cluster: announces the writes, and throws if they exceed its quota. */
+  /** For an existing cluster: announces the writes, and throws if they exceed its limits. */
   admit?(writes: PlannedWrites): Promise<void>;
   /** For an existing cluster: how much the benchmark may still write. */
-  freeBytes?(): Promise<number>;
+  free?(): Promise<Footprint>;
   /** With --uncached: keeps the stores out of the page cache until disposal. */
   evict?(): Promise<AsyncDisposable & { readonly pid: number }>;
   /** With --cpu-limit: removes the limit until disposal. */

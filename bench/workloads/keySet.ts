@@ -1,4 +1,5 @@
 // One generator's share of a key set, with the acknowledged state that responses are checked against.
+
 import { randomBytes } from "node:crypto";
 import type { LeaseId } from "../../src/base/brand.ts";
 import { asBuffer, equalBytes } from "../../src/base/bytes.ts";
@@ -26,6 +27,7 @@ import {
 } from "../load/requests.ts";
 import type { ScenarioParts } from "../load/scenarios/scenario.ts";
 import { Watchers } from "../load/watchers.ts";
+import { chargeDeletion, type WriteMeter } from "../load/writeMeter.ts";
 import type { KeySetSpec } from "./workload.ts";
 import { latest, scrambledZipfian } from "./zipfian.ts";
 
@@ -47,6 +49,7 @@ export class KeySet {
   /** The latest revision that this set has seen. */
   revision = 0;
   readonly #spec: KeySetSpec;
+  readonly #meter: WriteMeter | undefined;
   readonly #initialCount: number;
   readonly #random: Prng;
   readonly #latest = latest();
@@ -65,6 +68,7 @@ export class KeySet {
     { task, recorder }: ScenarioParts,
   ) {
     this.#spec = spec;
+    this.#meter = task.scope.meter;
     this.#random = random;
     this.directory = directory;
     this.count = Math.ceil(spec.count / task.generators);
@@ -84,6 +88,16 @@ export class KeySet {
   async prepare(caller: Caller, watchCallers: readonly Caller[]): Promise<void> {
     const all = keysUnder(this.directory);
     const added = { ...all, key: this.key(this.count), prevKv: false };
+    for (let from: Uint8Array | undefined = added.key; this.#meter && from; ) {
+      const { kvs, more } = await range(caller, {
+        ...all,
+        key: from,
+        keysOnly: true,
+        limit: loadPageKeys,
+      });
+      for (const { key } of kvs) chargeDeletion(this.#meter, key, 0);
+      from = more ? kvs.at(-1)?.key : undefined;
+    }
     await callOnce(caller, paths.delete, encodeDeleteRangeRequest(writer, added));
     for (let from = 0; from < this.count; from += loadPageKeys) {
       const page = { key: this.key(from), rangeEnd: this.key(from + loadPageKeys), keysOnly: true };

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { LeaseId } from "../../src/base/brand.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { failingMsMax, isPersistent } from "../../src/cli/commands/check/storeQuota.ts";
+import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import { decodeTxnResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";

@@ -27,6 +27,7 @@ test("the directory of a member from init selects its cluster", () => {
   assert.equal(status, 0, stderr);
   const { setup, done }: BenchResult = JSON.parse(stdout);
   assert.deepEqual([setup?.topology, done], ["existing cluster of 1 member, 1 endpoint", 20]);
+  assert.match(setup?.settings ?? "", /^TLS, .*certificate$/);
   assert.doesNotMatch(stdout, /PRIVATE KEY/);
 });
 

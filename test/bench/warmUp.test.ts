@@ -1,4 +1,5 @@
 // When the default warm-up ends, how much it may write, and how it is reported.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BenchOptions } from "../../bench/options.ts";
@@ -6,6 +7,7 @@ import { warmUpWrites } from "../../bench/plannedWrites.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { type RunInterval, type WarmUpLimits, warmUpEqually } from "../../bench/warmUp.ts";
+import { footprintOf, putFootprint } from "../../src/cli/commands/check/footprint.ts";
 import { resultOf } from "./support.ts";
 
 const unlimited: WarmUpLimits = {
@@ -63,17 +65,22 @@ test("a fixed rate is not steady while its latency falls", async () => {
 });
 
 test("the warm-up writes a tenth of the quota that all rounds leave free", () => {
-  // Each put takes 1,000 bytes.
   const options = {
     keySize: 8,
     valSize: 744,
+    keySpace: 1,
     total: 100,
     rounds: 3,
     warmup: 0,
     rate: 0,
   } as BenchOptions;
-  const cluster = { prefix: "", freeBytes: 1_000_000 };
-  assert.deepEqual(warmUpWrites("put", options, cluster), { operations: 70, bytes: 70_000 });
+  const { storeBytes } = putFootprint(options.keySize, options.valSize, false);
+  const free = footprintOf((name) => (name === "storeBytes" ? 1_005 * storeBytes : Infinity));
+  const cluster = { prefix: "", free: [free] };
+  assert.deepEqual(warmUpWrites("put", options, cluster), {
+    operations: 70,
+    bytes: 70 * storeBytes,
+  });
   assert.deepEqual(warmUpWrites("range", options, cluster), { operations: Infinity, bytes: 0 });
 });
 

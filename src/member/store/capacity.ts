@@ -23,7 +23,7 @@ const leaseShare = 0.25;
 /** Leases leave this share of a limit free. While they take less than that, they are no flood. */
 const reservedShare = 0.01;
 /** The row of a lease, in a page that is half full. */
-const storedLeaseBytes = 96;
+export const storedLeaseBytes = 96;
 /** From `countMin` leases on, a client may hold so many for each one that still fits. */
 const defaultLeaseBounds = { countMin: 1_000, heldPerFreeMax: 16 };
 /** From this number on, `doctor` reports the client. */

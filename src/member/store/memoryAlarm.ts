@@ -12,7 +12,7 @@ import type { Store } from "../../state/mvcc/store.ts";
 
 /** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
 export const leaseBytes = 256;
-const attachmentBytes = 24;
+export const attachmentBytes = 24;
 /** Free records in the index count towards the alarm only beyond this share of the limit. */
 const reusableShareMax = 0.25;
 /** A warning is logged from this share of the limit on. */

@@ -1,4 +1,5 @@
 // Decides whether history takes space that is needed. Only then may its removal interrupt clients.
+// Load tests stay below the same limits (cli/commands/check/thresholds.ts).
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import type { MemberContext } from "../context.ts";
@@ -19,6 +20,14 @@ export const isPrefixShort = ({
 }: PrefixQuota): boolean =>
   rows > keys && (usedBytes >= shortShare * bytesMax || usedBytes + rejectedBytes > bytesMax);
 
+/** The size that a store can reach. Without a disk, it competes with the index for memory. */
+export const storeCapacityBytes = (
+  allocatedBytes: number,
+  freeDiskBytes: number | undefined,
+  indexBytesMax: number,
+): number =>
+  freeDiskBytes === undefined ? indexBytesMax : allocatedBytes + freeDiskBytes - diskReserveBytes;
+
 /** Considers the quotas, the memory for the index, and the disk. */
 export function isSpaceShort(context: MemberContext, memory: MemoryAlarm): boolean {
   const { effective, limits, ports, state } = context;
@@ -28,8 +37,6 @@ export function isSpaceShort(context: MemberContext, memory: MemoryAlarm): boole
   if (memory.chargedBytes >= shortShare * limits.indexBytes) return true;
   const { inUseBytes, allocatedBytes } = ports.backend.engine.size();
   const freeBytes = ports.backend.freeBytes?.();
-  // A store without a disk competes with the index for memory.
-  const capacityBytes =
-    freeBytes === undefined ? limits.indexBytes : allocatedBytes + freeBytes - diskReserveBytes;
+  const capacityBytes = storeCapacityBytes(allocatedBytes, freeBytes, limits.indexBytes);
   return inUseBytes + unflushedBytes >= shortShare * Math.min(effective.quotaBytes, capacityBytes);
 }

@@ -14,6 +14,9 @@ import { bytesOf } from "../../input/byteStrings.ts";
 import { metricValues } from "../../metrics/metricValues.ts";
 import { quoted } from "../../output/goText.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
+import { spend } from "./allowance.ts";
+import { putFootprint, times } from "./footprint.ts";
+import { type GuardedCluster, LoadGuard } from "./loadGuard.ts";
 import {
   errorLines,
   type LoadName,
@@ -23,7 +26,6 @@ import {
   perfLoads,
 } from "./perfVerdict.ts";
 import { type PutLoad, putAll } from "./putLoad.ts";
-import { newAllowance, StoreQuota, storedBytes } from "./storeQuota.ts";
 
 const commonFlags = {
   "auto-compact": { kind: "bool", help: "compact the history after the check" },
@@ -67,7 +69,7 @@ export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   const { rate, clients } = perfLoads[loadOf(flags.load)];
   const opened = await open(call, flags.prefix);
   const total = rate * Math.max(1, flags.seconds);
-  const measured = await runLoad(opened, io, {
+  const measured = await runLoad(opened, io, flags["auto-compact"], {
     rate,
     clients,
     total,
@@ -89,7 +91,7 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   io.write(
     `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
   );
-  const { errors } = await runLoad(opened, io, {
+  const { errors } = await runLoad(opened, io, flags["auto-compact"], {
     clients,
     total,
     keyBytes: scaleBytes.key - runIdBytes,
@@ -143,35 +145,40 @@ async function open(
   );
 }
 
-/** @throws {Failure} before the first write if the load does not fit the cluster's quota. */
+/** @throws {Failure} before the first write if the load does not fit the cluster's limits. */
 async function runLoad(
   { cluster, client, prefix }: Opened,
   io: CommandIo,
-  load: Omit<PutLoad, "prefix" | "signal" | "allowance" | "onPut">,
+  mayCompact: boolean,
+  load: Omit<PutLoad, "prefix" | "signal" | "admitPut" | "onPut">,
 ): Promise<Measured> {
   const { total, keyBytes, value } = load;
-  const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
-  const sources = members.map((member) => ({
-    status: async () => (await callMethod(member, "/etcdserverpb.Maintenance/Status")).message,
-    metrics: async () => (await member.page("/metrics"))?.text,
-  }));
-  const allowance = newAllowance();
-  const quota = new StoreQuota(sources, allowance);
+  const members = new Map<string, ClusterConnection>();
+  const memberAt = (url: string): ClusterConnection => {
+    const member = members.get(url) ?? cluster.at(url);
+    members.set(url, member);
+    return member;
+  };
+  const guarded: GuardedCluster = {
+    endpoints: cluster.endpoints,
+    call: async (endpoint, path) => (await callMethod(memberAt(endpoint), path)).message,
+    metrics: async (url) => (await memberAt(url).page("/metrics"))?.text,
+  };
+  const guard = new LoadGuard(guarded, { prefix: bytesOf(prefix), mayCompact }, "--auto-compact");
   const progress = new ProgressLine(io, "check");
   try {
-    const bytes = total * storedBytes(prefix.length + keyBytes + value.length);
-    const { fits, available } = await quota.admit(bytes);
-    if (!fits)
-      throw new Failure(
-        `the check would write about ${sizeText(bytes)}, but only ${available}; use a smaller --load, or compact the history`,
-      );
-    io.writeError(`The check writes about ${sizeText(bytes)}; ${available}.`);
+    for (const note of await guard.start()) io.writeError(note);
+    const put = putFootprint(bytesOf(prefix).length + keyBytes, value.length, true);
+    const { rejection, available } = await guard.admit(times(total, put));
+    if (rejection !== undefined) throw new Failure(`the check ${rejection}`);
+    io.writeError(`The check writes about ${sizeText(total * put.storeBytes)}; ${available}.`);
+    const admitPut = (): string | undefined => spend(guard.allowance, put);
     const onPut = (done: number): void => progress.show(`${done} of ${total} puts`);
-    return await putAll(client, { ...load, prefix, signal: io.interrupted(), allowance, onPut });
+    return await putAll(client, { ...load, prefix, signal: io.interrupted(), admitPut, onPut });
   } finally {
     progress.end();
-    quota[Symbol.dispose]();
-    for (const member of members) member.close();
+    guard[Symbol.dispose]();
+    for (const member of members.values()) member.close();
   }
 }
 

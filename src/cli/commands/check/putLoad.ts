@@ -4,8 +4,8 @@ import { EtcdError } from "../../../base/errors.ts";
 import type { Client } from "../../../client/client.ts";
 import { pause } from "../../../client/connection/retry.ts";
 import { bytesOf } from "../../input/byteStrings.ts";
+import { failingMsMax, isPersistent } from "./loadErrors.ts";
 import type { Measured } from "./perfVerdict.ts";
-import { failingMsMax, isPersistent, quotaReached, spend } from "./storeQuota.ts";
 
 export interface PutLoad {
   readonly clients: number;
@@ -18,14 +18,14 @@ export interface PutLoad {
   /** Stops the load after the pending puts. */
   readonly signal: AbortSignal;
   readonly value: Uint8Array;
-  /** See storeQuota.ts. */
-  readonly allowance: Int32Array;
+  /** Counts a put. @returns the reason if it must not be sent. */
+  admitPut(): string | undefined;
   onPut(done: number): void;
 }
 
 /** Stops at the first persistent error. */
 export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
-  const { clients, total, rate, prefix, keyBytes, signal, value, allowance, onPut } = load;
+  const { clients, total, rate, prefix, keyBytes, signal, value, admitPut, onPut } = load;
   const startMs = performance.now();
   const errors: Record<string, number> = {};
   let next = 0;
@@ -45,7 +45,8 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
       const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
       const earlyMs = dueMs - performance.now();
       if (earlyMs > 1) await pause(earlyMs, undefined);
-      if (!spend(allowance, prefix.length + keyBytes + value.length)) return fail(quotaReached);
+      const rejection = admitPut();
+      if (rejection !== undefined) return fail(rejection);
       const sentMs = performance.now();
       try {
         await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);

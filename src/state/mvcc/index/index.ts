@@ -30,7 +30,7 @@ const noSeed: HashSeed = { low: 0, high: 0 };
 const visitsPerSearch = 2_048;
 
 /** The record of a key, its bucket, and its place in a chunk. */
-const slotBytes = 64;
+export const slotBytes = 64;
 /** Free space in the newest page of each kind. Like the code, it is part of a member's fixed memory. */
 const openPagesBytes = 512 << 10;
 

@@ -1,0 +1,105 @@
+// Charges each request to the allowance of an existing cluster before it is sent.
+import { type Allowance, record, spend } from "../../src/cli/commands/check/allowance.ts";
+import {
+  deletionFootprint,
+  type Footprint,
+  leaseFootprint,
+  plus,
+  putFootprint,
+} from "../../src/cli/commands/check/footprint.ts";
+import { Message } from "../../src/cli/message.ts";
+import {
+  decodeDeleteRangeRequest,
+  decodePutRequest,
+  decodeTxnRequest,
+} from "../../src/protocol/proto/decodeRequests.ts";
+import type { PutRequest } from "../../src/protocol/proto/kv.ts";
+import { paths, wellFormed } from "./requests.ts";
+
+/** Plain data that all threads share. */
+export interface WriteMeter {
+  readonly allowance: Allowance;
+  /** One bit for the hash of each existing key. The members' own numbers correct the rare collisions. */
+  readonly knownKeys: Int32Array;
+}
+
+const hashBits = 26;
+
+export const newWriteMeter = (allowance: Allowance): WriteMeter => ({
+  allowance,
+  knownKeys: new Int32Array(new SharedArrayBuffer(2 ** hashBits / 8)),
+});
+
+/** @returns the reason if the request must not be sent. A deletion is always sent. */
+export function chargeRequest(
+  meter: WriteMeter,
+  path: string,
+  message: Uint8Array,
+): string | undefined {
+  switch (path) {
+    case paths.put:
+      return chargePuts(meter, [wellFormed(decodePutRequest(message))]);
+    case paths.txn: {
+      const { success } = wellFormed(decodeTxnRequest(message));
+      return chargePuts(
+        meter,
+        success.filter((op) => op.kind === "put").map((op) => op.request),
+      );
+    }
+    case paths.lock: {
+      const request = Message.decode("v3lockpb.LockRequest", message);
+      const key = Buffer.concat([
+        request.bytes("name"),
+        Buffer.from(`/${request.id("lease").toString(16)}`),
+      ]);
+      return chargePuts(meter, [{ key, value: new Uint8Array() }]);
+    }
+    case paths.grant:
+      return spend(meter.allowance, leaseFootprint);
+    case paths.delete:
+      return chargeDeletion(meter, wellFormed(decodeDeleteRangeRequest(message)).key);
+    case paths.unlock:
+      return chargeDeletion(meter, Message.decode("v3lockpb.UnlockRequest", message).bytes("key"));
+    default:
+      return undefined;
+  }
+}
+
+function chargePuts(
+  { allowance, knownKeys }: WriteMeter,
+  puts: readonly Pick<PutRequest, "key" | "value">[],
+): string | undefined {
+  const newHashes: number[] = [];
+  let sum: Footprint | undefined;
+  for (const { key, value } of puts) {
+    const hash = hashOf(key);
+    const isNew = (Atomics.load(knownKeys, hash >>> 5) & bitOf(hash)) === 0;
+    if (isNew) newHashes.push(hash);
+    const put = putFootprint(key.length, value.length, isNew);
+    sum = sum ? { ...plus(sum, put), revisions: 1 } : put;
+  }
+  const rejection = sum && spend(allowance, sum);
+  if (rejection === undefined)
+    for (const hash of newHashes) Atomics.or(knownKeys, hash >>> 5, bitOf(hash));
+  return rejection;
+}
+
+/** For a range, the caller must report each key. */
+export function chargeDeletion(
+  { allowance, knownKeys }: WriteMeter,
+  key: Uint8Array,
+  revisions = 1,
+): undefined {
+  const hash = hashOf(key);
+  const existed = (Atomics.and(knownKeys, hash >>> 5, ~bitOf(hash)) & bitOf(hash)) !== 0;
+  if (existed) record(allowance, { ...deletionFootprint(key.length), revisions });
+}
+
+const bitOf = (hash: number): number => 1 << (hash & 31);
+
+/** FNV-1a. */
+function hashOf(key: Uint8Array): number {
+  let hash = 0x811c9dc5;
+  for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);
+  return hash >>> (32 - hashBits);
+}

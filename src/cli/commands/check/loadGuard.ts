@@ -1,0 +1,172 @@
+// Keeps a load test below every threshold of a cluster that holds the user's data. It checks the plan
+// beforehand, and then lets the allowance follow the members, which also limits a run of unknown size.
+import { minOf } from "../../../base/collections/extremes.ts";
+import { sizeText } from "../../../base/text/sizeText.ts";
+import type { Message } from "../../message.ts";
+import {
+  type Allowance,
+  type LimitName,
+  limitNames,
+  limits,
+  newAllowance,
+  spentOf,
+} from "./allowance.ts";
+import { type Footprint, footprintOf, type Resource } from "./footprint.ts";
+import { MemberCeilings } from "./memberCeilings.ts";
+import { isEtcd, type LoadScope } from "./thresholds.ts";
+
+export interface GuardedCluster {
+  readonly endpoints: readonly string[];
+  /** Sends an empty request to one of the endpoints. */
+  call(endpoint: string, path: string): Promise<Message>;
+  /** The text of /metrics, at an endpoint or at a URL that a member advertises. */
+  metrics(url: string): Promise<string | undefined>;
+}
+
+export interface Admission {
+  /** If the plan does not fit, the reason, which continues "the run". */
+  readonly rejection: string | undefined;
+  /** A clause about the limit that the plan comes closest to. */
+  readonly available: string;
+}
+
+const pollMs = 250;
+
+const amountText = (amount: number, resource: Resource): string =>
+  resource.endsWith("Bytes") ? sizeText(amount) : `${Math.floor(amount)} ${resource}`;
+
+export class LoadGuard implements Disposable {
+  readonly allowance: Allowance = newAllowance();
+  readonly #cluster: GuardedCluster;
+  readonly #scope: LoadScope;
+  readonly #compactFlag: string;
+  readonly #members: MemberCeilings[];
+  readonly #updates = new Map<MemberCeilings, Promise<void>>();
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param compactFlag sets `scope.mayCompact`. */
+  constructor(cluster: GuardedCluster, scope: LoadScope, compactFlag: string) {
+    this.#cluster = cluster;
+    this.#scope = scope;
+    this.#compactFlag = compactFlag;
+    this.#members = cluster.endpoints.map((endpoint) => {
+      const call = (path: string) => cluster.call(endpoint, path).catch(() => undefined);
+      return new MemberCeilings(
+        { call, metrics: () => cluster.metrics(endpoint) },
+        scope,
+        this.allowance,
+      );
+    });
+  }
+
+  /** @returns a sentence for each kind of limit that cannot be read. */
+  async start(): Promise<readonly string[]> {
+    await this.#refresh();
+    const pages = this.#members.map(({ reading }) => reading.metrics);
+    const unread = await this.#addOtherMembers();
+    this.#timer = setInterval(() => {
+      for (const member of this.#members) void this.#update(member, false);
+    }, pollMs).unref();
+    const notes: string[] = [];
+    if (unread.length > 0)
+      notes.push(
+        `Warning: cannot read /metrics of ${unread.join(", ")}, so the load may exceed limits that only this page reports, such as memory, disk space and retention.`,
+      );
+    if (pages.some(isEtcd) && !this.#scope.mayCompact)
+      notes.push(
+        "etcd does not report its retention. With --auto-compaction-mode=revision, writes shorten the history of all keys.",
+      );
+    return notes;
+  }
+
+  /** What may still be written. */
+  async free(): Promise<Footprint> {
+    await this.#refresh();
+    return footprintOf((resource) =>
+      minOf(
+        limitNames.map((name) =>
+          limits[name].resource === resource ? this.#freeOf(name) : Infinity,
+        ),
+      ),
+    );
+  }
+
+  async admit(plan: Footprint): Promise<Admission> {
+    await this.#refresh();
+    const [closest] = limitNames
+      .map((name) => {
+        const [needed, free] = [plan[limits[name].resource], this.#freeOf(name)];
+        return { name, needed, free, share: needed && needed / free };
+      })
+      .filter(({ free }) => free < Infinity)
+      .sort((a, b) => b.share - a.share || a.free - b.free);
+    if (closest === undefined)
+      return { rejection: undefined, available: "the cluster reports no quota" };
+    const { name, needed, free } = closest;
+    const { resource, text, remedy } = limits[name];
+    const available = `${amountText(free, resource)} can safely be used within ${text}`;
+    const flag = name === "retention" ? ` with ${this.#compactFlag}` : "";
+    const rejection = `would write about ${amountText(needed, resource)}, but only ${available}; write less, or ${remedy}${flag}`;
+    return { rejection: needed > free ? rejection : undefined, available };
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+
+  #ceilingOf(name: LimitName): number {
+    return minOf(this.#members.map(({ ceilings }) => ceilings.get(name) ?? Infinity));
+  }
+
+  #freeOf(name: LimitName): number {
+    return Math.max(0, this.#ceilingOf(name) - spentOf(this.allowance)[limits[name].resource]);
+  }
+
+  async #refresh(): Promise<void> {
+    await Promise.all(
+      this.#members.map(async (member) => {
+        await this.#updates.get(member);
+        await this.#update(member, true);
+      }),
+    );
+  }
+
+  /** One at a time for each member, so that a member that hangs does not delay the others. */
+  #update(member: MemberCeilings, mustScrape: boolean): Promise<void> {
+    const update =
+      this.#updates.get(member) ??
+      member.update(performance.now(), mustScrape).then(() => {
+        this.#updates.delete(member);
+        this.allowance.ceilings.set(limitNames.map((name) => this.#ceilingOf(name)));
+      });
+    this.#updates.set(member, update);
+    return update;
+  }
+
+  /** A member that is no endpoint may have lower limits. @returns those without readable metrics. */
+  async #addOtherMembers(): Promise<readonly string[]> {
+    const { endpoints, call, metrics } = this.#cluster;
+    const list = await Promise.any(
+      endpoints.map((endpoint) => call(endpoint, "/etcdserverpb.Cluster/MemberList")),
+    ).catch(() => undefined);
+    if (list === undefined)
+      return endpoints.filter((_, at) => !this.#members[at]?.reading.metrics.size);
+    const unread = list.parts("members").map(async (member) => {
+      const id = member.id("ID").toString(16);
+      const series = `etcd_server_id{server_id="${id}"}`;
+      if (this.#members.some(({ reading }) => reading.metrics.has(series))) return [];
+      for (const url of member.texts("clientURLs")) {
+        const source = {
+          call: () => Promise.resolve(undefined),
+          metrics: () => metrics(url).catch(() => undefined),
+        };
+        // From here, an advertised URL may lead to another server.
+        if (!(await source.metrics())?.includes(series)) continue;
+        this.#members.push(new MemberCeilings(source, this.#scope, this.allowance));
+        return [];
+      }
+      return [member.text("name") || id];
+    });
+    return (await Promise.all(unread)).flat();
+  }
+}

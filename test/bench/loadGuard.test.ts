@@ -1,0 +1,99 @@
+// The limits of a load test, with members whose reports the test decides.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { paths } from "../../bench/load/requests.ts";
+import { chargeRequest, newWriteMeter } from "../../bench/load/writeMeter.ts";
+import { newAllowance, record, spentOf } from "../../src/cli/commands/check/allowance.ts";
+import { noFootprint } from "../../src/cli/commands/check/footprint.ts";
+import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
+import { MemberCeilings } from "../../src/cli/commands/check/memberCeilings.ts";
+import { headroomOf } from "../../src/cli/commands/check/thresholds.ts";
+import { encode, type Fields, Message } from "../../src/cli/message.ts";
+import { metricValues } from "../../src/cli/metrics/metricValues.ts";
+import { diskReserveBytes } from "../../src/member/store/spaceShortage.ts";
+
+const scope = { prefix: Buffer.from("/app/run/"), mayCompact: false };
+const messageOf = (name: string, fields: Fields): Message =>
+  Message.decode(name, encode(name, fields));
+const quorlet = "quorlet_build_info 1\n";
+const store = (used: number, quota = 1_000): string =>
+  `etcd_server_quota_backend_bytes ${quota}\netcd_mvcc_db_total_size_in_use_in_bytes ${used}\n`;
+const headroom = (page: string, mayCompact = false) =>
+  Object.fromEntries(headroomOf({ metrics: metricValues(page) }, { ...scope, mayCompact }));
+
+test("the headroom ends a tenth below the size at which a server acts", () => {
+  assert.deepEqual(headroom(quorlet + store(100)), { storage: 575 });
+  assert.deepEqual(headroom(quorlet + store(100), true), { storage: 800 });
+  assert.deepEqual(headroom(store(100)), { storage: 800 });
+  assert.equal(headroom(`${store(100)}etcd_mvcc_db_total_size_in_bytes 950`).file, -50);
+  const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
+  assert.deepEqual(headroom(`${disk} ${diskReserveBytes + 2_000}`), { capacity: 675 });
+  assert.ok((headroom(`${disk} 0`).capacity ?? 1) < 1);
+  const inMemory = 'quorlet_in_memory_info 1\nquorlet_memory_limit_bytes{share="index"} 1000';
+  assert.deepEqual(headroom(quorlet + inMemory), { index: 675, capacity: 675 });
+});
+
+test("a ceiling follows other clients and compactions, but not a stalled or silent member", async () => {
+  const allowance = newAllowance();
+  let [page, nowMs] = ["", 0];
+  const source = { call: () => Promise.resolve(undefined), metrics: () => Promise.resolve(page) };
+  const member = new MemberCeilings(source, scope, allowance);
+  const ceilingAt = async (text: string): Promise<number | undefined> => {
+    [page, nowMs] = [text, nowMs + 2_000];
+    await member.update(nowMs, false);
+    return member.ceilings.get("storage");
+  };
+  assert.equal(await ceilingAt(store(100)), 800);
+  record(allowance, { ...noFootprint, storeBytes: 300, deletionBytes: 50 });
+  for (const text of [store(100), store(100), "", store(350)])
+    assert.equal(await ceilingAt(text), 800);
+  assert.equal(await ceilingAt(store(550)), 600);
+  assert.equal(await ceilingAt(store(50)), 1_100);
+});
+
+test("without an endpoint's metrics, the limits come from its API and from the other members", async () => {
+  const members = [1, 2, 3].map((ID) => ({ ID, name: `m${ID}`, clientURLs: [`url${ID}`] }));
+  const responses: Record<string, Message> = {
+    [paths.members]: messageOf("etcdserverpb.MemberListResponse", { members }),
+    "/quorlet.Quota/List": messageOf("quorlet.QuotaListResponse", {
+      quotas: [
+        { prefix: "/ab/", keys_max: 1 },
+        { prefix: "/app/", keys_max: 100, keys: 20 },
+      ],
+    }),
+  };
+  const pages: Record<string, string> = {
+    url2: `${quorlet}${store(0)}etcd_server_id{server_id="2"} 1`,
+    url3: `${quorlet}${store(0, 10)}etcd_server_id{server_id="99"} 1`,
+  };
+  using guard = new LoadGuard(
+    {
+      endpoints: ["url1"],
+      call: (_, path) =>
+        responses[path] ? Promise.resolve(responses[path]) : Promise.reject(new Error("denied")),
+      metrics: (url) => Promise.resolve(pages[url]),
+    },
+    scope,
+    "--compact",
+  );
+  assert.match((await guard.start()).join(), /cannot read \/metrics of m1, m3,/);
+  const { keys, storeBytes } = await guard.free();
+  assert.deepEqual([keys, storeBytes], [70, 675]);
+});
+
+test("the meter counts existing keys, and one revision for each transaction", () => {
+  const meter = newWriteMeter(newAllowance());
+  const send = (path: string, type: string, fields: Fields): readonly number[] => {
+    assert.equal(chargeRequest(meter, path, encode(type, fields)), undefined);
+    const { keys, revisions } = spentOf(meter.allowance);
+    return [keys, revisions];
+  };
+  const success = ["a", "b"].map((key) => ({ request_put: { key } }));
+  assert.deepEqual(send(paths.txn, "etcdserverpb.TxnRequest", { success }), [2, 1]);
+  assert.deepEqual(send(paths.put, "etcdserverpb.PutRequest", { key: "a" }), [2, 2]);
+  assert.deepEqual(send(paths.lock, "v3lockpb.LockRequest", { name: "l", lease: 255 }), [3, 3]);
+  meter.allowance.ceilings.fill(0);
+  assert.deepEqual(send(paths.unlock, "v3lockpb.UnlockRequest", { key: "l/ff" }), [2, 4]);
+  assert.deepEqual(send(paths.delete, "etcdserverpb.DeleteRangeRequest", { key: "a" }), [1, 5]);
+  assert.deepEqual(send(paths.txn, "etcdserverpb.TxnRequest", {}), [1, 5]);
+});
