@@ -9,16 +9,16 @@ import { run } from "node:test";
 import { spec, type TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
-import { recordCoverage } from "./support/coverage.ts";
-import { failureSummary } from "./support/failureSummary.ts";
-import { costsVariable, type FileCost } from "./support/fileCost.ts";
-import { hangPrefix, timeoutVariable } from "./support/hangDetector.ts";
 import { projectRoot, runnable, testFileOf } from "./support/paths.ts";
-import { quickFiles, recordCosts } from "./support/recordedCosts.ts";
-import { sharingGroups, writeGroupProgram } from "./support/sharedProcess.ts";
-import { expectedSkipsVariable, type Skip, unexpectedSkips } from "./support/skips.ts";
-import { withSourcePositions } from "./support/sourcePositions.ts";
-import { repeatOnChange } from "./support/watchMode.ts";
+import { recordCoverage } from "./support/runner/coverage.ts";
+import { failureSummary } from "./support/runner/failureSummary.ts";
+import { costsVariable, type FileCost } from "./support/runner/fileCost.ts";
+import { hangPrefix, timeoutVariable } from "./support/runner/hangDetector.ts";
+import { quickFiles, recordCosts } from "./support/runner/recordedCosts.ts";
+import { sharingGroups, writeGroupProgram } from "./support/runner/sharedProcess.ts";
+import { expectedSkipsVariable, type Skip, unexpectedSkips } from "./support/runner/skips.ts";
+import { withSourcePositions } from "./support/runner/sourcePositions.ts";
+import { repeatOnChange } from "./support/runner/watchMode.ts";
 
 const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
 
@@ -206,7 +206,10 @@ async function runFiles(
   files: readonly string[],
   { jobs, scale, isolate }: Options,
 ): Promise<Outcome> {
-  const execArgv = ["--import", runnable(new URL("support/eachFile.ts", import.meta.url)).href];
+  const execArgv = [
+    "--import",
+    runnable(new URL("support/runner/eachFile.ts", import.meta.url)).href,
+  ];
   // Node 20 has no execArgv option, and passes on the flags of this process.
   process.execArgv.push(...execArgv);
   const settings = {

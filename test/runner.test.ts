@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { win32 } from "node:path";
 import { test } from "node:test";
-import { timeoutVariable } from "./support/hangDetector.ts";
 import { loaderFlags, runnable, testFileOf } from "./support/paths.ts";
-import { unexpectedSkips } from "./support/skips.ts";
+import { timeoutVariable } from "./support/runner/hangDetector.ts";
+import { unexpectedSkips } from "./support/runner/skips.ts";
 
 test("a built test file has the same name on every system", () => {
   assert.equal(testFileOf(import.meta.filename), "test/runner.test.ts");
@@ -22,7 +22,7 @@ test("with a list of expected skips, every other skip is reported", () => {
 });
 
 test("a test that waits for ever fails with its name", () => {
-  const detector = runnable(new URL("support/hangDetector.ts", import.meta.url));
+  const detector = runnable(new URL("support/runner/hangDetector.ts", import.meta.url));
   const script = `
     import { test } from "node:test";
     import { detectHangsOf } from ${JSON.stringify(detector)};

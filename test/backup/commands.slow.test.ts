@@ -18,7 +18,7 @@ import { openDestination } from "../../src/backup/destination/open.ts";
 import { encodeFile, manifestName, segmentName } from "../../src/backup/format.ts";
 import { Cluster, connect } from "../../src/quorlet.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { startMutualTls } from "../support/mutualTls.ts";
+import { startMutualTls } from "../support/servers/mutualTls.ts";
 import { retryTransient } from "../support/turns.ts";
 import { quorlet, servedKeys, TestBackup } from "./support.ts";
 import { startRunner, withoutHistoryId } from "./testRunner.ts";

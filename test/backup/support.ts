@@ -13,7 +13,7 @@ import type { Client } from "../../src/quorlet.ts";
 import { SnapshotFile } from "../../src/restore/snapshotFile.ts";
 import { BoltFile } from "../../src/storage/bolt/fileReader.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import type { EtcdctlResponse } from "../support/etcdctl.ts";
+import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
 import { retryTransient } from "../support/turns.ts";
 
 const pollIntervalMs = 50;

@@ -9,7 +9,7 @@ import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
-import { Server } from "../support/server.ts";
+import { Server } from "../support/servers/server.ts";
 import { userData } from "./support.ts";
 
 const run = promisify(execFile);

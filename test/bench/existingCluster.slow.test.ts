@@ -12,7 +12,7 @@ import { keysUnder, range } from "../../bench/load/requests.ts";
 import { enableAuth, logIn } from "../../bench/targets/auth.ts";
 import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
 import { serverEntry } from "../support/paths.ts";
-import { serveMember } from "../support/servedMember.ts";
+import { serveMember } from "../support/servers/servedMember.ts";
 import { userData } from "./support.ts";
 
 const folder = tempDir();

@@ -7,8 +7,8 @@ import { promisify } from "node:util";
 import type { Explanation } from "../../bench/explain/explanation.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { startMutualTls } from "../support/mutualTls.ts";
 import { serverEntry } from "../support/paths.ts";
+import { startMutualTls } from "../support/servers/mutualTls.ts";
 
 async function explain(line: string, variables = {}): Promise<Explanation> {
   const args = [

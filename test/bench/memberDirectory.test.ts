@@ -8,7 +8,7 @@ import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { serverEntry } from "../support/paths.ts";
-import { ready, SetupHost } from "../support/setupHost.ts";
+import { ready, SetupHost } from "../support/servers/setupHost.ts";
 
 const host = new SetupHost();
 after(() => host.kill());

@@ -9,7 +9,7 @@ import { connect } from "../../src/client/connect.ts";
 import { shortShare } from "../../src/member/store/spaceShortage.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { serverEntry } from "../support/paths.ts";
-import { type ServedMember, serveMember } from "../support/servedMember.ts";
+import { type ServedMember, serveMember } from "../support/servers/servedMember.ts";
 
 const server = await serveMember([`--quota-backend-bytes=${12 << 20}`]);
 const client = connect([server.endpoint]);

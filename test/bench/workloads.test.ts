@@ -22,7 +22,7 @@ import { loadWorkload, parseWorkload } from "../../bench/workloads/file.ts";
 import { operationFields, type Workload } from "../../bench/workloads/workload.ts";
 import { isYcsbProperties, parseYcsbProperties } from "../../bench/workloads/ycsbProperties.ts";
 import { latest, scrambledZipfian } from "../../bench/workloads/zipfian.ts";
-import { Server } from "../support/server.ts";
+import { Server } from "../support/servers/server.ts";
 
 const server = await Server.start({ members: 1, flags: ["--memory", "--no-warm-up"] });
 after(() => server.stop());

@@ -7,7 +7,7 @@ import { StatusCode } from "../../src/base/errors.ts";
 import { isPermanent } from "../../src/client/helpers/backgroundTask.ts";
 import { Cluster, op } from "../../src/quorlet.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

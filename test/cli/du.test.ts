@@ -8,7 +8,7 @@ import { usageRequest } from "../../src/client/kv/usage.ts";
 import { spaceAdvice } from "../../src/protocol/usage/advice.ts";
 import { emptyKeyCounts, UsageSummary } from "../../src/protocol/usage/summary.ts";
 import { type Client, Cluster, connect, type UsageResult } from "../../src/quorlet.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

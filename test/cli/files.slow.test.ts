@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { connect } from "../../src/client/connect.ts";
-import { etcdutlOf, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { serverEntry } from "../support/paths.ts";
-import { Server } from "../support/server.ts";
+import { etcdutlOf, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { Server } from "../support/servers/server.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 test("make-mirror copies the existing keys and then every change", async () => {

@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { startDevCluster } from "../../src/cli/serve/devCluster.ts";
 import { type Client, Cluster, connect } from "../../src/quorlet.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 const folder = tempDir();

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { ExitCode } from "../../src/cli/failure.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import {
   type EtcdctlBinary,
   type EtcdctlResponse,
   etcdctl,
   findEtcdctls,
-} from "../support/etcdctl.ts";
-import { serveMember } from "../support/servedMember.ts";
-import type { RunningCluster } from "../support/server.ts";
+} from "../support/clients/etcdctl.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { serveMember } from "../support/servers/servedMember.ts";
+import type { RunningCluster } from "../support/servers/server.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

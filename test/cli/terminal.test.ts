@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { serverEntry } from "../support/paths.ts";
-import { Server } from "../support/server.ts";
+import { Server } from "../support/servers/server.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../support/terminal.ts";
 
 const skip = hasTmux() ? false : noTmuxReason;

@@ -6,7 +6,7 @@ import { execute } from "../../src/cli/execute.ts";
 import { bytesOf } from "../../src/cli/input/byteStrings.ts";
 import { LineReader } from "../../src/cli/input/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
-import type { EtcdctlResponse } from "../support/etcdctl.ts";
+import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
 
 export interface OwnCall {
   /** Default: the name under which it behaves like etcd's own. */

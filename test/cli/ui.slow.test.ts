@@ -7,7 +7,7 @@ import { WebSocket } from "ws";
 import { Client } from "../../src/client/client.ts";
 import { inspect } from "../../src/ui/live/inspect.ts";
 import { pageChannel, sampleOf } from "../server/inspect/pageCalls.ts";
-import { startMutualTls } from "../support/mutualTls.ts";
+import { startMutualTls } from "../support/servers/mutualTls.ts";
 import { launch, skip, Tab } from "../ui/browser.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import test from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
-import { KvClient } from "../support/kvClient.ts";
+import { KvClient } from "../support/clients/kvClient.ts";
 import { projectRoot } from "../support/paths.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 

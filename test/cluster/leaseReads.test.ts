@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../src/quorlet.ts";
-import { KvClient } from "../support/kvClient.ts";
+import { KvClient } from "../support/clients/kvClient.ts";
 
 /** A lease longer than any test; the first leader is chosen without waiting for it. */
 const timing = { tickMs: 20, electionTicks: 5_000, heartbeatTicks: 1 };

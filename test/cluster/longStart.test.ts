@@ -20,7 +20,7 @@ import { Store } from "../../src/state/mvcc/store.ts";
 import type { Engine } from "../../src/storage/engine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { StoreHarness } from "../state/mvcc/support.ts";
-import { oneEngineReason } from "../storage/storeFixture.ts";
+import { oneEngineReason } from "../storage/lmdb/storeFixture.ts";
 
 const rows = 20_000;
 

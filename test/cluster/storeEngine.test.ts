@@ -10,7 +10,7 @@ import { Cluster } from "../../src/cluster/cluster.ts";
 import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
-import { oneEngineReason } from "../storage/storeFixture.ts";
+import { oneEngineReason } from "../storage/lmdb/storeFixture.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();

@@ -1,4 +1,4 @@
-// From src/protocol/proto/*.proto to the descriptors that the server carries: FileDescriptorProto, as reflection
+// From src/protocol/proto/definitions/*.proto to the descriptors that the server carries: FileDescriptorProto, as reflection
 // hands them out and as the JSON gateway reads them. The definitions themselves are not loaded at run time.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ type Enum = NonNullable<IFileDescriptorProto["enumType"]>[number];
 type Service = NonNullable<IFileDescriptorProto["service"]>[number];
 
 const { FileDescriptorProto } = descriptorTypes;
-const folder = join(projectRoot, "src/protocol/proto");
+const folder = join(projectRoot, "src/protocol/proto/definitions");
 
 /** Numbers of FieldDescriptorProto.Type. */
 const scalarTypes: Readonly<Record<string, number>> = {

@@ -6,8 +6,8 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { stateDirectory } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { engines } from "../storage/storeFixture.ts";
-import { MemberProcesses } from "../support/memberProcesses.ts";
+import { engines } from "../storage/lmdb/storeFixture.ts";
+import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 import { UserSession } from "./movedCluster.ts";
 
 for (const engine of engines) {

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
-import { etcdctl, findEtcdctls, noEtcdctlReason } from "../support/etcdctl.ts";
-import { MemberProcesses } from "../support/memberProcesses.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../support/clients/etcdctl.ts";
 import { serverEntry } from "../support/paths.ts";
 import { base64, dumpState, everything, fill, Gateway } from "../support/sampleState.ts";
 import { scaled } from "../support/scale.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 import { retryTransient } from "../support/turns.ts";
 
 const etcd = findEtcd();

@@ -9,7 +9,7 @@ import { memberId } from "../../src/cluster/identity.ts";
 import { importEtcdutlOutput } from "../../src/restore/etcdutlOutput.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 
 const binary = findEtcd();
 const skip = binary === undefined && noEtcdReason;

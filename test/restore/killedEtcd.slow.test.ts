@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { importEtcd } from "../../src/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
 const releases = [

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { Child } from "../../bench/harness/child.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { WireClient } from "../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../support/messages.ts";
 import { serverEntry } from "../support/paths.ts";
-import { WireClient } from "../support/wireClient.ts";
 
 const readyMsMax = 600_000;
 const pageKeys = 20_000;

@@ -2,7 +2,7 @@
 // snapshot. Every member must return the same data.
 import assert from "node:assert/strict";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);

@@ -21,7 +21,7 @@ import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { isInUse } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { noLoopbackReason, skipFileFor } from "../support/needs.ts";
-import { ready, SetupHost, timeoutMs } from "../support/setupHost.ts";
+import { ready, SetupHost, timeoutMs } from "../support/servers/setupHost.ts";
 import { retryTransient } from "../support/turns.ts";
 import { readTree, type Tree, writeTree } from "./killPoints.ts";
 

@@ -7,8 +7,8 @@ import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import type { EtcdctlResponse } from "../support/etcdctl.ts";
-import { ready, SetupHost } from "../support/setupHost.ts";
+import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
+import { ready, SetupHost } from "../support/servers/setupHost.ts";
 import { contentsOf, stoppedReport } from "./support.ts";
 
 const host = new SetupHost();

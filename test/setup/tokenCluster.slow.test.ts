@@ -11,7 +11,13 @@ import { formatToken, newSecret, parseToken } from "../../src/setup/joinToken.ts
 import { LocalMember } from "../../src/setup/localMember.ts";
 import { checkJoin } from "../../src/setup/prepare.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { printedToken, ready, SetupHost, succeeds, timeoutMs } from "../support/setupHost.ts";
+import {
+  printedToken,
+  ready,
+  SetupHost,
+  succeeds,
+  timeoutMs,
+} from "../support/servers/setupHost.ts";
 import { contentsOf, stoppedReport } from "./support.ts";
 
 const [a, b] = [new SetupHost(), new SetupHost()];

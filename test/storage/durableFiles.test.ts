@@ -23,7 +23,7 @@ import { quorlet, TestBackup } from "../backup/support.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { etcdFileOf, writeWithSum } from "../restore/etcdFileOf.ts";
 import { trackUnsynced } from "../support/unsynced.ts";
-import { backendOptions, finished, numbered, onEachEngine, submit } from "./storeFixture.ts";
+import { backendOptions, finished, numbered, onEachEngine, submit } from "./lmdb/storeFixture.ts";
 
 const id = MemberId(1n);
 const marker = { clusterId: 0xabcn, members: [{ name: "m1", id }] };

@@ -5,7 +5,7 @@ import { LogIndex, Term } from "../../src/base/brand.ts";
 import { FaultyDisk } from "../../src/simulator/storage/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes, segmentName } from "../../src/storage/wal/segment.ts";
-import { contentsOf, entry, hardState, membership, never, options } from "./logFixture.ts";
+import { contentsOf, entry, hardState, membership, never, options } from "./wal/logFixture.ts";
 
 const at = (index: number, term: number) => ({ index: LogIndex(index), term: Term(term) });
 const ignore = (): void => {};

@@ -5,7 +5,7 @@ import { LogIndex } from "../../src/base/brand.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
-import { contentsOf, entries, entry, hardState, membership, never } from "./logFixture.ts";
+import { contentsOf, entries, entry, hardState, membership, never } from "./wal/logFixture.ts";
 
 /** Completions wait here for the test to run them. */
 function delayedLog(): { log: MemoryLog; waiting: (() => void)[] } {

@@ -14,7 +14,7 @@ import {
   recoverStoreFiles,
 } from "../../src/storage/lmdb/lmdbBoot.ts";
 import { trackUnsynced } from "../support/unsynced.ts";
-import { backendOptions, finished, numbered } from "./storeFixture.ts";
+import { backendOptions, finished, numbered } from "./lmdb/storeFixture.ts";
 
 const logBase = { index: LogIndex(9), term: Term(2) };
 const accepted = JSON.stringify(logBase);

@@ -13,8 +13,8 @@ import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { batchHeadBytes, recordHeadBytes } from "../../src/storage/wal/record.ts";
-import { contentsOf, entries, entry, hardState, never, options } from "./logFixture.ts";
-import { numbered, onEachEngine, submit } from "./storeFixture.ts";
+import { numbered, onEachEngine, submit } from "./lmdb/storeFixture.ts";
+import { contentsOf, entries, entry, hardState, never, options } from "./wal/logFixture.ts";
 
 const first = "0000000001.log";
 const folder = tempDir();

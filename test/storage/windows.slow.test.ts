@@ -8,7 +8,12 @@ import { projectRoot } from "../support/paths.ts";
 const skip = process.platform !== "linux" && "the emulation needs /proc";
 const preload = join(projectRoot, "test/support/windowsFiles.cjs");
 
-for (const name of ["contract/storeBackend", "contract/log", "logIdsFile", "logPlace"]) {
+for (const name of [
+  "contract/storeBackend",
+  "contract/log",
+  "directory/logIdsFile",
+  "directory/logPlace",
+]) {
   test(`${name} passes under the file rules of Windows`, { skip }, () => {
     const file = join(projectRoot, `.build/test/storage/${name}.test.js`);
     const env = { ...process.env, NODE_TEST_CONTEXT: undefined };

@@ -1,6 +1,6 @@
 // Concurrent writers that record acknowledged writes, and a check that none was lost.
 import assert from "node:assert/strict";
-import { KvClient, type StoredPair } from "./kvClient.ts";
+import { KvClient, type StoredPair } from "./clients/kvClient.ts";
 import { retryTransient } from "./turns.ts";
 
 const writers = 24;

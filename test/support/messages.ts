@@ -1,4 +1,4 @@
-// The wire messages as tests build and read them: protobufjs over src/protocol/proto/*.proto, independent of
+// The wire messages as tests build and read them: protobufjs over src/protocol/proto/definitions/*.proto, independent of
 // the server's own codecs.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ export function decodeMessage(name: string, bytes: Uint8Array): Record<string, u
 }
 
 function loadDefinitions(): protobuf.Root {
-  const folder = join(projectRoot, "src/protocol/proto");
+  const folder = join(projectRoot, "src/protocol/proto/definitions");
   const definitions = new protobuf.Root();
   definitions.resolvePath = (_origin, target) => join(folder, target);
   const files = readdirSync(folder).filter((name) => name.endsWith(".proto"));

@@ -2,7 +2,7 @@
 // that began with its snapshot.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { GatewayClient } from "./gatewayClient.ts";
+import { GatewayClient } from "./clients/gatewayClient.ts";
 import { numberOf, parseMetrics } from "./metricsPage.ts";
 
 export const base64 = (text: string): string => Buffer.from(text).toString("base64");

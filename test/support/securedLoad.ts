@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
+import { WireClient } from "./clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { retryTransient } from "./turns.ts";
-import { WireClient } from "./wireClient.ts";
 
 const pauseMs = 20;
 

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from "node:module";
 import path from "node:path";
 import type { TestContext } from "node:test";
 import { loadPackage } from "../../src/base/loadPackage.ts";
-import { engines } from "../storage/storeFixture.ts";
+import { engines } from "../storage/lmdb/storeFixture.ts";
 
 const lockFile = /lock\.mdb$|\.quorlet\.lock/;
 /** With any of these, LMDB reports a commit before its pages are on disk. */

@@ -4,7 +4,7 @@ import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
-import { Server } from "../support/server.ts";
+import { Server } from "../support/servers/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 describe("the dashboard shows a live cluster", { skip }, () => {

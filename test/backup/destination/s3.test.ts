@@ -5,7 +5,12 @@ import { after, before, describe, test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { openDestination } from "../../../src/backup/destination/open.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { hasSeaweed, noSeaweedReason, type Seaweed, startSeaweed } from "../../support/seaweed.ts";
+import {
+  hasSeaweed,
+  noSeaweedReason,
+  type Seaweed,
+  startSeaweed,
+} from "../../support/servers/seaweed.ts";
 import { namesIn, readAll, testDestination } from "./contract.ts";
 
 const skip = (!hasSeaweed() && noSeaweedReason) || (!hasOpenssl() && noOpensslReason);

@@ -25,7 +25,7 @@ import {
   ready,
   SetupHost,
   succeeds,
-} from "../../support/setupHost.ts";
+} from "../../support/servers/setupHost.ts";
 
 const [clients = 100, atOnce = clients - 1] = process.argv.slice(2).map(Number);
 const samples = 50;

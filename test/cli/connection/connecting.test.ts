@@ -16,7 +16,7 @@ import { ClusterConnection } from "../../../src/cli/connection/clusterConnection
 import { discoverEndpoints } from "../../../src/cli/connection/srvEndpoints.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Server } from "../../support/server.ts";
+import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

@@ -10,7 +10,7 @@ import { createServer as createSecureServer } from "node:tls";
 import { parseEndpoint } from "../../../src/cli/connection/endpoints.ts";
 import { readPage } from "../../../src/cli/connection/page.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
-import { Server } from "../../support/server.ts";
+import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

@@ -8,7 +8,7 @@ import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { quorlet } from "../../../bench/harness/programs.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
-import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

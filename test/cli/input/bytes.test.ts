@@ -8,9 +8,9 @@ import { bytesOf, stringOf } from "../../../src/cli/input/byteStrings.ts";
 import { LineReader } from "../../../src/cli/input/lineReader.ts";
 import { wordsOf } from "../../../src/cli/input/words.ts";
 import { quoted } from "../../../src/cli/output/goText.ts";
-import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/clients/etcdctl.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { Server } from "../../support/server.ts";
+import { Server } from "../../support/servers/server.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const seed = Number(process.env.SEED ?? 1);

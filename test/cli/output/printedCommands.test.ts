@@ -13,7 +13,7 @@ import { clientFlagsOf, globalFlags } from "../../../src/cli/globals.ts";
 import { flagsOfCommand } from "../../../src/cli/serve/commandFlags.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
-import { ready, SetupHost } from "../../support/setupHost.ts";
+import { ready, SetupHost } from "../../support/servers/setupHost.ts";
 import { ownCtl, runPrinted } from "../testEnvironment.ts";
 
 /** Many messages are in modules that cannot import the tree of commands. */

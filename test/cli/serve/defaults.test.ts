@@ -7,7 +7,7 @@ import { parseDuration } from "../../../src/base/time/duration.ts";
 import { resolveFlag, type ServerFlag } from "../../../src/cli/flags/serverFlag.ts";
 import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
-import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 import { inputForms, type SettingsInput } from "../../support/settings.ts";
 
 const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));

@@ -9,7 +9,7 @@ import { bitnamiWarnings } from "../../../src/cli/serve/bitnami.ts";
 import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { gatherSettings } from "../../../src/cli/serve/settings.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { timeoutMs } from "../../support/setupHost.ts";
+import { timeoutMs } from "../../support/servers/setupHost.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 function spawn(t: TestContext, ...args: readonly string[]): Child {

@@ -18,7 +18,7 @@ import {
   SetupHost,
   succeeds,
   timeoutMs,
-} from "../../support/setupHost.ts";
+} from "../../support/servers/setupHost.ts";
 
 const [a, b, c] = [new SetupHost(), new SetupHost(), new SetupHost()];
 after(() => Promise.all([a.kill(), b.kill(), c.kill()]));

@@ -16,7 +16,7 @@ import { Coordination } from "../../../src/setup/autojoin/coordination.ts";
 import { Resizer } from "../../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
-import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
+import { ready, SetupHost, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 
 await skipFileFor(await noLoopbackReason());
 

@@ -16,10 +16,16 @@ import { verifyMember } from "../../../src/setup/enroll.ts";
 import { parseToken } from "../../../src/setup/joinToken.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { send } from "../../../src/setup/request.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { fails, printedToken, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import {
+  fails,
+  printedToken,
+  ready,
+  SetupHost,
+  succeeds,
+} from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WireClient } from "../../support/wireClient.ts";
 
 const host = new SetupHost();
 after(() => host.kill());

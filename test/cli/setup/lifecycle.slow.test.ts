@@ -23,7 +23,7 @@ import {
   SetupHost,
   succeeds,
   timeoutMs,
-} from "../../support/setupHost.ts";
+} from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 const hosts = [new SetupHost(), new SetupHost(), new SetupHost(), new SetupHost()] as const;

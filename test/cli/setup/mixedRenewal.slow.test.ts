@@ -7,7 +7,13 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { buildRelease } from "../../support/release.ts";
-import { fails, printedToken, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import {
+  fails,
+  printedToken,
+  ready,
+  SetupHost,
+  succeeds,
+} from "../../support/servers/setupHost.ts";
 
 const release = (await buildRelease("4eb22557")) ?? "";
 const skip = release === "" && "the checkout lacks release 0.7.0 (commit 4eb22557)";

@@ -17,9 +17,9 @@ import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 import { bundleSource, prepareInstallation } from "../../../src/setup/authorityBundle.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { quorlet, TestBackup } from "../../backup/support.ts";
-import type { EtcdctlResponse } from "../../support/etcdctl.ts";
+import type { EtcdctlResponse } from "../../support/clients/etcdctl.ts";
 import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
-import { ready, SetupHost, timeoutMs } from "../../support/setupHost.ts";
+import { ready, SetupHost, timeoutMs } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

@@ -13,7 +13,7 @@ import {
   ready,
   SetupHost,
   succeeds,
-} from "../../support/setupHost.ts";
+} from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 /** A renewal has a third of this time, which must suffice on a busy machine. */

@@ -17,7 +17,7 @@ import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { fails, ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
+import { fails, ready, SetupHost, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

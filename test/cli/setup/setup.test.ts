@@ -17,7 +17,7 @@ import { enroll, verifyMember } from "../../../src/setup/enroll.ts";
 import { newSecret, parseToken } from "../../../src/setup/joinToken.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { send } from "../../../src/setup/request.ts";
-import { printedToken, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import { printedToken, ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
 
 const host = new SetupHost();
 after(() => host.kill());

@@ -9,7 +9,13 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connectFromDirectory } from "../../../src/client.ts";
 import { Lab, noLabReason } from "../../e2e/hosts/lab.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { exportedVariables, fails, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import {
+  exportedVariables,
+  fails,
+  ready,
+  SetupHost,
+  succeeds,
+} from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl, runPrinted } from "../testEnvironment.ts";
 

@@ -16,7 +16,13 @@ import { formatToken, newSecret } from "../../../src/setup/joinToken.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { isInUse } from "../../../src/storage/directory/dataDir.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { exportedVariables, fails, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import {
+  exportedVariables,
+  fails,
+  ready,
+  SetupHost,
+  succeeds,
+} from "../../support/servers/setupHost.ts";
 
 const host = new SetupHost();
 after(() => host.kill());

@@ -5,10 +5,10 @@ import { encode } from "../../../src/cli/message.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import type { ClientLoad, PrefixLoad } from "../../../src/server/inspect/loadReport.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
+import { WatchClient } from "../../support/clients/watchClient.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WatchClient } from "../../support/watchClient.ts";
-import { WireClient } from "../../support/wireClient.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 interface Listed {

@@ -6,7 +6,7 @@ import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import { queueKey } from "../../../src/base/queueKeys.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { compare, op } from "../../../src/client/kv/txn.ts";
-import { withEachServer } from "../../support/clientServers.ts";
+import { withEachServer } from "../../support/servers/clientServers.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const aborted = (signal: AbortSignal): Promise<unknown> =>

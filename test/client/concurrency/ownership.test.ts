@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import type { Leadership, Lock } from "../../../src/quorlet.ts";
-import { withEachServer } from "../../support/clientServers.ts";
+import { withEachServer } from "../../support/servers/clientServers.ts";
 
 /** Long enough that no keep-alive can reveal a loss during a test. */
 const ttl = 3_600;

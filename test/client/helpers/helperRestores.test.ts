@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { type EtcdProgram, quorlet } from "../../../bench/harness/programs.ts";
 import { connect, type LeaderTerm } from "../../../src/quorlet.ts";
-import { etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { etcdutlOf, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 import { retryTransient, turnsUntil } from "../../support/turns.ts";
 
 const binary = findEtcd();

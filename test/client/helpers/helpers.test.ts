@@ -13,7 +13,7 @@ import {
   op,
   type ViewChange,
 } from "../../../src/quorlet.ts";
-import { withEachServer } from "../../support/clientServers.ts";
+import { withEachServer } from "../../support/servers/clientServers.ts";
 import { retryTransient, turnsUntil } from "../../support/turns.ts";
 
 withEachServer(({ server, client: root }) => {

@@ -14,7 +14,7 @@ import {
   type TxnResult,
 } from "../../../src/quorlet.ts";
 import { Bank } from "../../support/bank.ts";
-import { withEachServer } from "../../support/clientServers.ts";
+import { withEachServer } from "../../support/servers/clientServers.ts";
 
 const textOf = (pairs: readonly KeyValue[]): string =>
   pairs.map((pair) => `${pair.keyText()}=${pair.text()}`).join(" ");

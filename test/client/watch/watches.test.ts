@@ -9,7 +9,7 @@ import {
   type WatchBatch,
   type WatchEvent,
 } from "../../../src/client/watch/watchEvent.ts";
-import { withEachServer } from "../../support/clientServers.ts";
+import { withEachServer } from "../../support/servers/clientServers.ts";
 
 const describeEvent = ({ kind, pair }: WatchEvent): string =>
   `${kind} ${pair.keyText()}=${pair.text()}`;

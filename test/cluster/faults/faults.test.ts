@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../../src/quorlet.ts";
-import { KvClient } from "../../support/kvClient.ts";
+import { KvClient } from "../../support/clients/kvClient.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 /** Short election timeouts, so that a partitioned member notices soon. */

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../../src/storage/engineNames.ts";
-import { engines } from "../../storage/storeFixture.ts";
+import { engines } from "../../storage/lmdb/storeFixture.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { type ControlCommand, type MemberAddress, memberNames, type Report } from "./orders.ts";
 import type { Reachable } from "./reachable.ts";

@@ -13,7 +13,7 @@ import { writeAgreement } from "../../../src/server/metrics/agreementFamilies.ts
 import { writeExpiringClients } from "../../../src/server/metrics/doctorFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { differingPeer } from "../../generate/fullMetricsPages.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { parseMetrics } from "../../support/metricsPage.ts";
 import { projectRoot } from "../../support/paths.ts";
 

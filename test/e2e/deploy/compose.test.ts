@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
 
 interface Service {

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { testCluster } from "../../../src/testing.ts";
-import { buildGo, mayBuildGo } from "../../support/goClient.ts";
+import { buildGo, mayBuildGo } from "../../support/clients/goClient.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { retryTransient } from "../../support/turns.ts";
 

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { formatToken, newSecret, parseToken } from "../../../src/setup/joinToken.ts";
-import { findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { findEtcdctls, noEtcdctlReason } from "../../support/clients/etcdctl.ts";
 import { projectRoot } from "../../support/paths.ts";
 import {
   exportedVariables,
@@ -18,7 +18,7 @@ import {
   ready,
   SetupHost,
   succeeds,
-} from "../../support/setupHost.ts";
+} from "../../support/servers/setupHost.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
 const guide = ["cluster-across-machines.md", "operations.md", "recovery.md"]

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { callMethod } from "../../../bench/load/requests.ts";
 import { anonMiB } from "../../../bench/measure/usage.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { succeeds } from "../../support/setupHost.ts";
+import { succeeds } from "../../support/servers/setupHost.ts";
 import { KeyModel } from "./keyModel.ts";
 import { ProductionCluster } from "./productionCluster.ts";
 

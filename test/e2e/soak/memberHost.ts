@@ -5,7 +5,7 @@ import { Child, type Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { type MetricValues, metricValues } from "../../../src/cli/metrics/metricValues.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { ready } from "../../support/setupHost.ts";
+import { ready } from "../../support/servers/setupHost.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
 
 const metricsTimeoutMs = 30_000;

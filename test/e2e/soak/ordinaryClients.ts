@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../../src/base/builtins.ts";
 import { CallError, type Client, type LiveView, op } from "../../../src/quorlet.ts";
-import { succeeds, timeoutMs } from "../../support/setupHost.ts";
+import { succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 import type { Cleanup } from "./cleanup.ts";
 import type { ProductionCluster } from "./productionCluster.ts";
 import { poll, within } from "./waiting.ts";

@@ -10,7 +10,7 @@ import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { callMethod, keysUnder } from "../../../bench/load/requests.ts";
 import type { Fields } from "../../../src/cli/message.ts";
 import { type Client, type ConnectOptions, connect } from "../../../src/quorlet.ts";
-import { printedToken, succeeds, timeoutMs } from "../../support/setupHost.ts";
+import { printedToken, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 import { Cleanup } from "./cleanup.ts";
 import { MemberHost, readMetrics, spawnQuorlet } from "./memberHost.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";

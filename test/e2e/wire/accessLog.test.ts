@@ -6,10 +6,10 @@ import { after, before, test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { compare, op } from "../../../src/client/kv/txn.ts";
-import { type ServedMember, serveMember } from "../../support/servedMember.ts";
+import { makeUsers, User } from "../../support/clients/user.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
+import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
 import { turnsUntil } from "../../support/turns.ts";
-import { makeUsers, User } from "../../support/user.ts";
-import { WireClient } from "../../support/wireClient.ts";
 
 const folder = tempDir();
 const path = join(folder, "access");

@@ -10,11 +10,11 @@ import {
   type Issued,
   noOpensslReason,
 } from "../../support/certificates.ts";
+import { makeUsers, textOf, User } from "../../support/clients/user.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
-import { type ServedMember, serveMember } from "../../support/servedMember.ts";
-import { Server } from "../../support/server.ts";
-import { makeUsers, textOf, User } from "../../support/user.ts";
-import { WireClient } from "../../support/wireClient.ts";
+import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
+import { Server } from "../../support/servers/server.ts";
 
 const denied = "7 etcdserver: permission denied";
 const nobody = "3 etcdserver: user name is empty";

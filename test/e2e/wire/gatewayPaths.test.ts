@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { gatewayPaths } from "../../../src/server/gateway/routes.ts";
-import { canonical, canonicalText } from "../../support/canonicalJson.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { GatewayClient, type GatewayResponse } from "../../support/gatewayClient.ts";
-import { type RunningCluster, Server } from "../../support/server.ts";
+import { GatewayClient, type GatewayResponse } from "../../support/clients/gatewayClient.ts";
+import { canonical, canonicalText } from "../../support/differential/canonicalJson.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { type RunningCluster, Server } from "../../support/servers/server.ts";
 
 const binary = findEtcd();
 const waitMsMax = 30_000;
 
 const snapshot = "/v3/maintenance/snapshot";
 /**
- * No row can be right where there is but one member, for which test/e2e/wire/membership.slow.test.ts stands, and
+ * No row can be right where there is but one member, for which test/e2e/wire/members/membership.slow.test.ts stands, and
  * none where there are no users and roles, nor can be.
  */
 const errorOnlyPaths = [

@@ -9,8 +9,8 @@ import { connect } from "../../../src/client/connect.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
-import { WireClient } from "../../support/wireClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 
 const valueBytes = 50 << 20;
 const value = Buffer.alloc(valueBytes, "large ");

@@ -7,8 +7,8 @@ import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import { WebSocket } from "ws";
 import { type Client, connect, op } from "../../../src/client.ts";
-import { type ServedMember, serveMember } from "../../support/servedMember.ts";
-import { WatchClient } from "../../support/watchClient.ts";
+import { WatchClient } from "../../support/clients/watchClient.ts";
+import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
 
 /** With their previous values, the events have three times the 6 MiB that the member may keep. */
 const keys = Array.from({ length: 600 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);

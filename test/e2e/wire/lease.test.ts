@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { KeepAliveClient } from "../../support/leaseClient.ts";
+import { KeepAliveClient } from "../../support/clients/leaseClient.ts";
+import { WatchClient } from "../../support/clients/watchClient.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { scaled } from "../../support/scale.ts";
-import { type RunningCluster, Server } from "../../support/server.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { type RunningCluster, Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WatchClient } from "../../support/watchClient.ts";
-import { WireClient } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
-import { type RunningCluster, Server } from "../../support/server.ts";
-import { WireClient } from "../../support/wireClient.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { type RunningCluster, Server } from "../../support/servers/server.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;

@@ -11,9 +11,9 @@ import { callAll } from "../../../bench/scale/callers.ts";
 import { fillKeys } from "../../../bench/scale/fill.ts";
 import { surveyedBytesMin } from "../../../src/server/host/storeSurvey.ts";
 import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
+import { WatchClient } from "../../support/clients/watchClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { Server } from "../../support/server.ts";
-import { WatchClient } from "../../support/watchClient.ts";
+import { Server } from "../../support/servers/server.ts";
 
 const keys = 100_000;
 

@@ -10,7 +10,7 @@ import { connect } from "../../../src/client.ts";
 import { decodeRangeResponse } from "../../../src/protocol/proto/decodeResponses.ts";
 import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
-import { type ServedMember, serveMember } from "../../support/servedMember.ts";
+import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
 
 /** Together, the values exceed the 16 MiB for unread responses and the 4.5 MiB for queued writes. */
 const keys = Array.from({ length: 200 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);

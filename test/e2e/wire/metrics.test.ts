@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { type Family, parseMetrics } from "../../support/metricsPage.ts";
 import { noProc } from "../../support/needs.ts";
-import { Server } from "../../support/server.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { Server } from "../../support/servers/server.ts";
 
 /** Parts that are not here, and that etcd's boards do not read. */
 const omittedFamilies: readonly (readonly [names: RegExp, reason: string])[] = [

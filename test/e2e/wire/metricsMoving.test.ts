@@ -9,11 +9,11 @@ import { GrpcStats } from "../../../src/server/grpc/stats.ts";
 import { constantFamilies } from "../../../src/server/metrics/constantFamilies.ts";
 import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
-import { GatewayClient, type GatewayResponse } from "../../support/gatewayClient.ts";
+import { GatewayClient, type GatewayResponse } from "../../support/clients/gatewayClient.ts";
+import { WatchClient } from "../../support/clients/watchClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
 import { noProc } from "../../support/needs.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WatchClient } from "../../support/watchClient.ts";
 
 const waitMsMax = 60_000;
 
@@ -71,7 +71,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   quorlet_disk_available_bytes: "depends on the file system",
   quorlet_feature_level: "no cluster setting is used",
   quorlet_early_compactions_total: "retention-min is off: test/member/clusterConfig.test.ts",
-  quorlet_store_cold: "the store stays in memory: test/storage/coldReads.test.ts",
+  quorlet_store_cold: "the store stays in memory: test/storage/lmdb/coldReads.test.ts",
   quorlet_store_disk_waits_total: "the same",
   quorlet_store_preloaded_bytes_total: "the same",
   quorlet_build_info: "constant: test/cli/doctor/doctor.test.ts",

@@ -1,10 +1,10 @@
 // Requests at the edge of the format, each with the status that a real etcd gives it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { type RunningCluster, Server } from "../../support/server.ts";
-import { WireClient } from "../../support/wireClient.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { type RunningCluster, Server } from "../../support/servers/server.ts";
 
 interface Row {
   readonly reason: string;

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
+import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/clients/etcdctl.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { retryTransient } from "../../support/turns.ts";
 

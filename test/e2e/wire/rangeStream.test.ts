@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, Cluster, connect, op } from "../../../src/quorlet.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 
 const keyCount = 5_000;
 const keyOf = (i: number): string => `big/${String(i).padStart(5, "0")}`;

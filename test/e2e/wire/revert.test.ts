@@ -13,7 +13,7 @@ import { type RevertChange, type RevertStore, revertRange } from "../../../src/c
 import { Txn } from "../../../src/client/kv/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 
 interface Server extends AsyncDisposable {
   readonly endpoints: readonly string[];

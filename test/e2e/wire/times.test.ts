@@ -8,7 +8,7 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { timedRevisionsMax } from "../../../src/protocol/proto/timeCodec.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 
 /** Waits until the wall clock is past the next full second, and returns that second. */
 async function nextSecond(): Promise<Date> {

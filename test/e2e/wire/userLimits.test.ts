@@ -10,7 +10,7 @@ import { UserLimits } from "../../../src/server/api/auth/userLimits.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import { readUserLimits } from "../../../src/server/host/userLimitsFile.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
-import { serveMember } from "../../support/servedMember.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 const folder = tempDir();

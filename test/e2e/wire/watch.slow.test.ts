@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { WatchClient, type WireWatchResponse } from "../../support/clients/watchClient.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { type RunningCluster, Server } from "../../support/server.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { type RunningCluster, Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
-import { WatchClient, type WireWatchResponse } from "../../support/watchClient.ts";
-import { WireClient } from "../../support/wireClient.ts";
 
 const binary = findEtcd();
 const flags = ["--unsafe-no-fsync"];
@@ -276,7 +276,7 @@ test("events continue after a half-close, and server shutdown ends the stream wi
 });
 
 test("a member that loses its leader ends only the streams that require a leader", async () => {
-  const { MemberProcesses } = await import("../../support/memberProcesses.ts");
+  const { MemberProcesses } = await import("../../support/servers/memberProcesses.ts");
   await using processes = await MemberProcesses.start(3);
   const [survivor = "", ...others] = processes.names;
   const { endpoint } = processes.member(survivor);

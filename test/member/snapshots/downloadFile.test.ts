@@ -11,7 +11,7 @@ import { Table } from "../../../src/storage/engine.ts";
 import { EngineFault } from "../../../src/storage/engineFault.ts";
 import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { rowHeadBytes } from "../../../src/storage/tables.ts";
-import { onEachEngine, submit } from "../../storage/storeFixture.ts";
+import { onEachEngine, submit } from "../../storage/lmdb/storeFixture.ts";
 import { revisionKey } from "../../support/revisionKey.ts";
 
 function download(store: LmdbEngine): void {

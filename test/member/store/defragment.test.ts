@@ -34,7 +34,7 @@ import { Table } from "../../../src/storage/engine.ts";
 import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { command } from "../../state/apply/support.ts";
-import { numbered } from "../../storage/storeFixture.ts";
+import { numbered } from "../../storage/lmdb/storeFixture.ts";
 import { DownloadReceiver } from "../../support/downloadReceiver.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../../support/metricsPage.ts";

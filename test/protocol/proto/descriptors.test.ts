@@ -1,4 +1,4 @@
-// The descriptors that the server carries say what src/protocol/proto/*.proto says.
+// The descriptors that the server carries say what src/protocol/proto/definitions/*.proto says.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FieldKind, findMessage, findMethod } from "../../../src/protocol/proto/descriptors.ts";

@@ -1,4 +1,4 @@
-// The hand-written request codecs against protobufjs, which reads src/protocol/proto/*.proto.
+// The hand-written request codecs against protobufjs, which reads src/protocol/proto/definitions/*.proto.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

@@ -16,8 +16,8 @@ import { SocketMemories } from "../../../src/server/gateway/socketMemory.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
+import { Raw } from "../../support/clients/rawConnection.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { Raw } from "../../support/rawConnection.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 interface TestListener {

@@ -15,7 +15,7 @@ import { DeadlineWheel } from "../../../src/server/grpc/deadlines.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
 
 const type = findMessage("etcdserverpb.RangeResponse");

@@ -9,8 +9,8 @@ import { cleanPath, readTarget } from "../../../src/server/gateway/requestTarget
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener, type ListenerRules } from "../../../src/server/listener/listener.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
+import { Raw } from "../../support/clients/rawConnection.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { Raw } from "../../support/rawConnection.ts";
 
 async function openListener(
   t: TestContext,

@@ -7,9 +7,9 @@ import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { JsonReader } from "../../../src/server/gateway/jsonReader.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
+import { Raw } from "../../support/clients/rawConnection.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
-import { Raw } from "../../support/rawConnection.ts";
 
 interface TestListener {
   readonly port: number;

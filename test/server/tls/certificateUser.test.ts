@@ -10,7 +10,7 @@ import { dialWith, type WebSocketClass } from "../../../src/client/connection/br
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import { Client, connect, connectFromEnv } from "../../../src/client.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
-import { startMutualTls } from "../../support/mutualTls.ts";
+import { startMutualTls } from "../../support/servers/mutualTls.ts";
 
 const [listed, other] = ["https://listed.example", "https://other.example"];
 const { cluster, variablesOf } = await startMutualTls({ members: 1, cors: [listed, "*"] });

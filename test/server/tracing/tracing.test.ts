@@ -15,10 +15,10 @@ import type { TraceRecord } from "../../../src/server/tracing/traceRecord.ts";
 import { Tracer } from "../../../src/server/tracing/tracer.ts";
 import { BatchBuilder, CommandKind } from "../../../src/state/apply/command.ts";
 import type { LogWrite, RaftLog } from "../../../src/storage/wal/log.ts";
-import { Collector } from "../../support/collector.ts";
-import { GatewayClient } from "../../support/gatewayClient.ts";
+import { GatewayClient } from "../../support/clients/gatewayClient.ts";
+import { WireClient } from "../../support/clients/wireClient.ts";
+import { Collector } from "../../support/servers/collector.ts";
 import { turnsUntil } from "../../support/turns.ts";
-import { WireClient } from "../../support/wireClient.ts";
 
 const [putPath, rangePath] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
 const put = encode("etcdserverpb.PutRequest", { key: "secret-key", value: "secret-value" });

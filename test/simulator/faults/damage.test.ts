@@ -7,7 +7,7 @@ import { EventQueue } from "../../../src/simulator/eventQueue.ts";
 import { Sites } from "../../../src/simulator/faults/sites.ts";
 import { SimDisk } from "../../../src/simulator/storage/disk.ts";
 import { DurableRecord } from "../../../src/simulator/storage/durableRecord.ts";
-import { entries, hardState, membership } from "../../storage/logFixture.ts";
+import { entries, hardState, membership } from "../../storage/wal/logFixture.ts";
 
 test("a disk counts as damaged until the write that ends its repair is durable", () => {
   const queue = new EventQueue();

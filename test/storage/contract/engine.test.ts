@@ -13,7 +13,7 @@ import {
 } from "../../../src/storage/engine.ts";
 import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
-import { engines } from "../storeFixture.ts";
+import { engines } from "../lmdb/storeFixture.ts";
 
 const folder = tempDir();
 let folders = 0;

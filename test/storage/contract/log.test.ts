@@ -10,7 +10,7 @@ import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import { openRaftLog } from "../../../src/storage/wal/raftLog.ts";
-import { contentsOf, entries, entry, hardState, membership, options } from "../logFixture.ts";
+import { contentsOf, entries, entry, hardState, membership, options } from "../wal/logFixture.ts";
 
 interface Subject {
   readonly name: string;

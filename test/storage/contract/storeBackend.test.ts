@@ -19,7 +19,7 @@ import {
   finished,
   initialBase as nothing,
   submit,
-} from "../storeFixture.ts";
+} from "../lmdb/storeFixture.ts";
 
 /** A backend, and the backend that a restart would open if it crashed now. */
 interface Fixture {
@@ -44,7 +44,7 @@ const makers: readonly { readonly name: string; make(): Fixture }[] = [
         // A small map, so that snapshots pass through its growth.
         openLmdbBackend(backendOptions(directory, { engine, logBase }));
       const backend = open(nothing);
-      // The files as they are now; storage/storeCrash.slow.test.ts kills a process.
+      // The files as they are now; storage/lmdb/storeCrash.slow.test.ts kills a process.
       const restart = async (logBase: StorePosition): Promise<StoreBackend> => {
         await backend.close();
         return open(logBase);

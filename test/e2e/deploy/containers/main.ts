@@ -9,7 +9,7 @@ import type { Child } from "../../../../bench/harness/child.ts";
 import { fieldsOf, listOf } from "../../../../src/server/enrollment/protocol.ts";
 import { Phase } from "../../../../src/server/enrollment/trustState.ts";
 import { LocalMember } from "../../../../src/setup/localMember.ts";
-import { exportedVariables, succeeds } from "../../../support/setupHost.ts";
+import { exportedVariables, succeeds } from "../../../support/servers/setupHost.ts";
 import {
   addName,
   addressOf,

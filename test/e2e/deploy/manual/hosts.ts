@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { Child, type Environment } from "../../../../bench/harness/child.ts";
 import { projectRoot, serverEntry } from "../../../support/paths.ts";
-import { timeoutMs } from "../../../support/setupHost.ts";
+import { timeoutMs } from "../../../support/servers/setupHost.ts";
 import type { Lab } from "../../hosts/lab.ts";
 
 export const hostNames = ["host1", "host2", "host3", "client", "monitor", "spare"];

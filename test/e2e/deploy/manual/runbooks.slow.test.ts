@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { hasSeaweed, noSeaweedReason, startSeaweed } from "../../../support/seaweed.ts";
+import { hasSeaweed, noSeaweedReason, startSeaweed } from "../../../support/servers/seaweed.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { Lab, noLabReason } from "../../hosts/lab.ts";
 import { Hosts, hostNames } from "./hosts.ts";

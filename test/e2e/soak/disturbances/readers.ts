@@ -8,7 +8,7 @@ import { callOnce, inParallel, paths, range } from "../../../../bench/load/reque
 import { encodeUsage } from "../../../../src/client/kv/usage.ts";
 import { SortOrder } from "../../../../src/protocol/proto/kv.ts";
 import { usageDefaults, usagePath } from "../../../../src/protocol/usage/report.ts";
-import { succeeds } from "../../../support/setupHost.ts";
+import { succeeds } from "../../../support/servers/setupHost.ts";
 import type { Disturbance } from "../trial.ts";
 import {
   fillData,

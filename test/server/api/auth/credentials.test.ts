@@ -3,10 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hashSync } from "bcryptjs";
 import { methodDescriptors } from "../../../../src/protocol/proto/descriptors.ts";
+import { makeUsers, textOf, User } from "../../../support/clients/user.ts";
+import {
+  WireClient,
+  type WireResponse,
+  type WireStream,
+} from "../../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../../support/messages.ts";
-import { serveMember } from "../../../support/servedMember.ts";
-import { makeUsers, textOf, User } from "../../../support/user.ts";
-import { WireClient, type WireResponse, type WireStream } from "../../../support/wireClient.ts";
+import { serveMember } from "../../../support/servers/servedMember.ts";
 
 const key = Buffer.from("a");
 /** Enough to make a valid request of any type. */

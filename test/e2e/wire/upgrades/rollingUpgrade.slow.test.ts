@@ -1,0 +1,96 @@
+// A rolling upgrade from the previous releases, and a rollback to them, with their real members.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
+import { quorlet } from "../../../../bench/harness/programs.ts";
+import { tempDir } from "../../../../bench/harness/tempDir.ts";
+import { stateParts } from "../../../../src/protocol/agreementText.ts";
+import { ownCtl } from "../../../cli/testEnvironment.ts";
+import { AckedLoad } from "../../../support/ackedLoad.ts";
+import { buildRelease } from "../../../support/release.ts";
+import { retryTransient } from "../../../support/turns.ts";
+
+const writesPerStep = 100;
+const falseAlarm = /of a peer differs|cannot be decoded/;
+
+const rows = [
+  { version: "0.7.0", commit: "4eb22557", isRestored: false },
+  { version: "0.8.0", commit: "46e3ce4d", isRestored: false },
+  { version: "0.8.0", commit: "46e3ce4d", isRestored: true },
+];
+const releases = new Map<string, string | undefined>();
+for (const { commit } of rows) releases.set(commit, await buildRelease(commit));
+
+for (const { version, commit, isRestored } of rows) {
+  const release = releases.get(commit) ?? "";
+  const skip = release === "" && `the checkout lacks release ${version} (commit ${commit})`;
+  const title = `a ${isRestored ? "restored" : "new"} cluster of ${version} keeps its writes, settings and quotas through rolling upgrades and a rollback`;
+  test(title, { skip }, () => upgradeAndRollBack(release, isRestored));
+}
+
+/** @returns a function that restores one member. The two releases take turns. */
+async function newRestorer(
+  release: string,
+): Promise<(flags: readonly string[]) => Promise<unknown>> {
+  await using source = await ProcessCluster.start({ members: 1 });
+  const file = join(tempDir(), "state.db");
+  for (const args of [
+    ["put", "key", "value"],
+    ["lease", "grant", "600"],
+    ["role", "add", "team"],
+    ["snapshot", "save", file],
+  ])
+    await ownCtl({ tool: "quorlet", args: [...args, `--endpoints=${source.endpoint}`] });
+  let count = 0;
+  return (flags) => {
+    const program = count++ % 2 === 0 ? quorlet.path : release;
+    return promisify(execFile)(process.execPath, [program, "snapshot", "restore", file, ...flags]);
+  };
+}
+
+async function upgradeAndRollBack(release: string, isRestored: boolean): Promise<void> {
+  const program = { ...quorlet, path: release };
+  const restore = isRestored && { prepare: await newRestorer(release) };
+  await using cluster = await ProcessCluster.start({ program, ...restore });
+  const expect = (at: number, line: string, output: RegExp): Promise<void> =>
+    retryTransient(async () => {
+      const args = [...line.split(" "), `--endpoints=${cluster.endpoints[at]}`];
+      const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
+      assert.match(stdout + stderr, output);
+    }, line);
+  await expect(0, "config set retention 1h", /retention is 1h/);
+  await expect(0, "quota set team/ --keys 1", /team\//);
+  await expect(0, "put team/a value", /OK/);
+
+  const load = new AckedLoad();
+  for (const path of [quorlet.path, release, quorlet.path]) {
+    program.path = path;
+    for (const at of cluster.all) {
+      const others = cluster.endpoints.filter((_, other) => other !== at);
+      const writing = load.write(others, (count) => count < 5 * writesPerStep);
+      await cluster.stop(at);
+      await cluster.run(at);
+      await writing;
+
+      await expect(at, "put probe value", /OK/);
+      const before = load.ackedCount;
+      await load.write(cluster.endpoints, (count) => count < writesPerStep);
+      assert.ok(load.ackedCount > before, "the members accept writes");
+      await load.verify(cluster.endpoints);
+      await expect(at, "config get retention", /^1h$/m);
+      await expect(at, "put team/b value", /quota exceeded for prefix/);
+      assert.doesNotMatch(cluster.output, falseAlarm);
+    }
+  }
+  for (const endpoint of cluster.endpoints) {
+    await retryTransient(async () => {
+      const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
+      const equalParts = metrics.match(/^quorlet_peer_state_differs\{.*\} 0$/gm);
+      assert.equal(equalParts?.length, 2 * stateParts.length);
+    }, "the states are compared, and equal");
+  }
+}

@@ -1,0 +1,108 @@
+// Rows at the end of a table fill their pages, and rows elsewhere are still written correctly.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { type EngineBatch, Table } from "../../../src/storage/engine.ts";
+import type { EngineName } from "../../../src/storage/engineNames.ts";
+import { loadAddon } from "../../../src/storage/lmdb/engineChoice.ts";
+import { checkLmdbFile } from "../../../src/storage/lmdb/lmdbCheck.ts";
+import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
+import { scaled } from "../../support/scale.ts";
+import { numbered, onEachEngine, submit } from "./storeFixture.ts";
+
+const folder = tempDir();
+const seed = Number(process.env.QUORLET_SEED ?? 1);
+let stores = 0;
+
+function open(engine: EngineName): { store: LmdbEngine; file: string } {
+  const directory = path.join(folder, `${++stores}`);
+  const store = new LmdbEngine({ engine, directory, mapBytes: 1 << 20 });
+  return { store, file: path.join(directory, "data.mdb") };
+}
+
+for (const [valueBytes, batchRows, hasSavedState] of [
+  [1_100, 200, false],
+  [1_100, 200, true],
+  [1_500, 200, true],
+  [1_500, 1, true],
+] as const) {
+  const others = hasSavedState ? "with an overwritten row" : "alone";
+  onEachEngine(
+    `rows of ${valueBytes} bytes fill their pages in batches of ${batchRows}, ${others}`,
+    async (engine) => {
+      const { store, file } = open(engine);
+      const meta = numbered(0, 2, 40, Table.meta);
+      await submit(store, { puts: [...numbered(0, 300, valueBytes), ...meta] });
+      const before = store.size().inUseBytes;
+      const rows = Math.min(40 * batchRows, 600);
+      for (let from = 300; from < 300 + rows; from += batchRows) {
+        const overwritten = hasSavedState ? meta.slice(0, 1) : [];
+        const puts = [...numbered(from, from + batchRows, valueBytes), ...overwritten];
+        await submit(store, { puts });
+      }
+      const bytesPerRow = (store.size().inUseBytes - before) / rows;
+      assert.equal(store.rowCount(Table.key), 300 + rows);
+      await store.close();
+      const fullBytes = 4_096 / Math.floor(4_096 / valueBytes);
+      assert.ok(bytesPerRow < 1.12 * fullBytes, `${bytesPerRow} bytes per row`);
+      assert.equal(checkLmdbFile(file), undefined);
+    },
+  );
+}
+
+onEachEngine("appending a row that is not last is an error", async (engine) => {
+  const directory = path.join(folder, `${++stores}`);
+  fs.mkdirSync(directory);
+  const env = loadAddon(engine).open({ directory, mapBytes: 1 << 20 });
+  const table = env.openTable("key");
+  const [low, high] = [Buffer.from("aaaa"), Buffer.from("bbbb")];
+  env.writeNow((put) => put(table, high, high, true));
+  assert.throws(() => env.writeNow((put) => put(table, low, low, true)), /MDB_KEYEXIST/);
+  const error = await new Promise((done) =>
+    env.write((rows) => rows.put(table, low, low, true), done),
+  );
+  env.close();
+  assert.match(String(error), /MDB_KEYEXIST/);
+});
+
+onEachEngine(`rows that are not last are neither lost nor added, seed ${seed}`, async (engine) => {
+  const random = new Prng(seed);
+  const { store, file } = open(engine);
+  const model = new Map<string, string>();
+  const nameOf = (row: { table: Table; key: Uint8Array }): string =>
+    `${row.table}/${Buffer.from(row.key).toString("hex")}`;
+  // A key and the same key with a zero byte have no other between them.
+  const keyOf = (number: number): Buffer =>
+    Buffer.from([number >>> 9, (number >>> 1) & 255, 0].slice(0, 2 + (number % 2)));
+  let last = 0;
+  for (let round = 0; round < scaled(60); round++) {
+    const puts: EngineBatch["puts"][number][] = [];
+    const put = (table: Table, number: number): void => {
+      const value = Buffer.alloc(random.integer(2_400), `${round}.${puts.length} `);
+      puts.push({ table, key: keyOf(number), value });
+    };
+    if (random.integer(5) === 0) put(Table.key, Math.max(0, last - random.integer(3)));
+    for (let rows = random.integer(20); rows > 0; rows--) {
+      last += 1 + random.integer(2);
+      put(Table.key, last);
+    }
+    if (random.integer(5) === 0) put(Table.key, Math.max(0, last - random.integer(3)));
+    if (random.integer(4) > 0) put(Table.meta, random.integer(4));
+    if (random.integer(3) === 0) put(Table.lease, round);
+    const deletes = Array.from({ length: random.integer(5) }, () => ({
+      table: Table.key,
+      key: keyOf(Math.max(0, last - random.integer(12))),
+    }));
+    await submit(store, { puts, deletes });
+    for (const row of puts) model.set(nameOf(row), Buffer.from(row.value).toString());
+    for (const row of deletes) model.delete(nameOf(row));
+  }
+  const found = new Map<string, string>();
+  const pin = store.pin();
+  pin.next((row) => found.set(nameOf(row), Buffer.from(row.value).toString()).size > 0);
+  await store.close();
+  assert.deepEqual(found, model);
+  assert.equal(checkLmdbFile(file), undefined);
+});

@@ -1,0 +1,86 @@
+// Large entries, which the log writes without copying them and keeps until they are committed.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { LogIndex } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { systemClock } from "../../../src/base/system.ts";
+import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
+import { openRaftLog } from "../../../src/storage/wal/raftLog.ts";
+import { RecentEntries, uncommittedFactor } from "../../../src/storage/wal/recentEntries.ts";
+import { entryRecordBytes, RecordBuilder } from "../../../src/storage/wal/record.ts";
+import { contentsOf, entries, options } from "./logFixture.ts";
+
+const folder = tempDir();
+/** Large and small entries in turn, with every length of padding. */
+const mixed = Array.from({ length: 24 }, (_, i) =>
+  entries(i + 1, i + 2, 1, i % 3 === 0 ? i : 40_000 + i),
+).flat();
+
+test("the records of a batch are the same with and without copies", () => {
+  const build = (uncopiedBytesMin: number): RecordBuilder => {
+    const builder = new RecordBuilder(uncopiedBytesMin);
+    const bytes = mixed.reduce((sum, entry) => sum + entryRecordBytes(entry), 0);
+    builder.start(bytes, 7, mixed);
+    for (const entry of mixed) builder.addEntry(entry);
+    return builder;
+  };
+  const [copied, uncopied] = [build(Infinity), build(1_000)];
+  assert.equal(copied.parts(), undefined);
+  assert.equal(uncopied.length, copied.length);
+  assert.ok(Buffer.concat(uncopied.parts() ?? []).equals(copied.bytes.subarray(0, copied.length)));
+  assert.ok(uncopied.bytes.length < copied.length / 10);
+});
+
+for (const isQueued of [false, true])
+  test(`large entries survive partial writes ${isQueued ? "in the background" : "on the member's thread"}`, async (t) => {
+    const directory = path.join(folder, `${isQueued}`);
+    const disk = new FsLogDisk(directory);
+    const log = openRaftLog(options(disk, { segmentBytesMax: 4 << 20, recentBytesMax: 0 }));
+    if (isQueued) disk.runInBackground(silentLog);
+    // No sync is recent enough to allow a direct write.
+    let nowMs = 0;
+    t.mock.method(systemClock, "nowMs", () => (nowMs += 100));
+    const writeSome = (fd: number, parts: readonly Uint8Array[], offset: number): number =>
+      fs.writeSync(fd, Buffer.concat(parts).subarray(0, 25_001), 0, undefined, offset);
+    const partial = isQueued
+      ? t.mock.method(
+          fs,
+          "writev",
+          (fd: number, parts: Uint8Array[], at: number, done: (e: null, n: number) => void) =>
+            setImmediate(done, null, writeSome(fd, parts, at)),
+        )
+      : t.mock.method(fs, "writevSync", writeSome);
+    const saved = new Promise((resolve) => {
+      if (log.save({ entries: mixed }, true, resolve)) resolve(undefined);
+    });
+    const beforeSync = contentsOf(log);
+    assert.equal(await saved, undefined);
+    assert.ok(partial.mock.callCount() > mixed.length);
+    log.close();
+    await disk.settled();
+    const reopened = openRaftLog(options(new FsLogDisk(directory)));
+    assert.deepEqual(contentsOf(reopened), beforeSync);
+    const read = reopened.entries({ from: LogIndex(1), to: LogIndex(25), bytesMax: 4 << 20 });
+    assert.ok(
+      mixed.every(({ data }, i) => Buffer.from(data).equals(read[i]?.data ?? Buffer.of(1))),
+    );
+    reopened.close();
+  });
+
+test("uncommitted entries stay in memory beyond the limit, up to a multiple of it", () => {
+  const recent = new RecentEntries(25_000);
+  const push = (from: number, to: number, commit: number): void => {
+    for (const entry of entries(from, to, 1, 10_000)) recent.push(entry, commit);
+  };
+  push(1, 11, 0);
+  assert.equal(recent.first, 1);
+  push(11, 12, 5);
+  assert.equal(recent.first, 6);
+  push(12, 101, 5);
+  assert.equal(101 - recent.first, Math.floor((uncommittedFactor * 25_000) / 10_128));
+  push(101, 102, 101);
+  assert.equal(recent.first, 100);
+});

@@ -1,0 +1,166 @@
+// The same random requests to Quorlet and to a real etcd, one after the other, until they disagree.
+import assert from "node:assert/strict";
+import { Prng } from "../../../src/base/prng.ts";
+import { WireClient, type WireResponse } from "../clients/wireClient.ts";
+import { decodeMessage, encodeMessage } from "../messages.ts";
+import type { RunningCluster } from "../servers/server.ts";
+import { canonicalResponse, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
+import { KvGenerator, type KvRequest } from "./kvGenerator.ts";
+
+export interface DifferentialRun {
+  readonly seed: number;
+  readonly requestCount: number;
+  /** Fresh and empty, as the subject. */
+  readonly oracle: RunningCluster;
+  readonly subject: RunningCluster;
+  /** Changes the subject's responses, to prove that changes are found. */
+  readonly tamper?: (request: KvRequest, response: WireResponse, number: number) => WireResponse;
+}
+
+export interface DifferentialCounts {
+  /** Responses per method and kind: "Put ok", "Txn error 3". */
+  readonly counts: ReadonlyMap<string, number>;
+  readonly revision: number;
+}
+
+/** Of a server that went away. */
+const shownLinesMax = 30;
+/** Far beyond the longest run. */
+const leaseTtlSec = 9000;
+const requestsPerHash = 25;
+const hashedKeysMin = 4;
+const unimplemented = 12;
+const leaseIds = ["7", "8"];
+
+/** @throws at the first difference, with seed, request and both responses. */
+export async function runDifferential(run: DifferentialRun): Promise<DifferentialCounts> {
+  const oracle = new WireClient(run.oracle.endpoints[0] ?? "");
+  const subjects = run.subject.endpoints.map((endpoint) => new WireClient(endpoint));
+  try {
+    const [first] = subjects;
+    // Without a lease service only unknown leases are tried.
+    const leases = first !== undefined && (await grantLeases(first)) ? leaseIds : [];
+    if (leases.length > 0) await grantLeases(oracle);
+    return await compareAll(run, { oracle, subjects, leases });
+  } finally {
+    for (const client of [oracle, ...subjects]) client.close();
+  }
+}
+
+/** @returns false when the server knows no leases at all. */
+async function grantLeases(client: WireClient): Promise<boolean> {
+  for (const ID of leaseIds) {
+    const request = encodeMessage("LeaseGrantRequest", { ID, TTL: leaseTtlSec });
+    const response = await client.call("/etcdserverpb.Lease/LeaseGrant", request);
+    if (response.kind === "ok") continue;
+    if (response.code === unimplemented) return false;
+    throw new Error(`no lease from ${client.endpoint}: ${response.text}`);
+  }
+  return true;
+}
+
+interface Sides {
+  readonly oracle: WireClient;
+  readonly subjects: readonly WireClient[];
+  readonly leases: readonly string[];
+}
+
+async function compareAll(
+  run: DifferentialRun,
+  { oracle, subjects, leases }: Sides,
+): Promise<DifferentialCounts> {
+  const generator = new KvGenerator(run.seed, leases);
+  const members = new Prng(run.seed + 1);
+  const counts = new Map<string, number>();
+  let bounds = { revision: 1, compacted: -1 };
+  let [upToDate] = subjects;
+  for (let number = 1; number <= run.requestCount; number++) {
+    const request = generator.next(bounds);
+    // A serializable read may be stale, except on the member of the last successful request.
+    const subject = mayBeStale(request) ? upToDate : subjects[members.integer(subjects.length)];
+    if (subject === undefined) throw new Error("the subject has no endpoints");
+    const path = `/etcdserverpb.KV/${request.method}`;
+    const [wanted, got] = await Promise.all([
+      oracle.call(path, request.bytes),
+      subject.call(path, request.bytes),
+    ]);
+    if (got.kind === "ok") upToDate = subject;
+    const judged = run.tamper?.(request, got, number) ?? got;
+    compare({ run, number, request, endpoint: subject.endpoint, wanted, got: judged });
+    const label = `${request.method} ${wanted.kind === "ok" ? "ok" : `error ${wanted.code}`}`;
+    counts.set(label, (counts.get(label) ?? 0) + 1);
+    bounds = nextBounds(bounds, request, wanted);
+    if (number % requestsPerHash === 0 && bounds.revision > bounds.compacted) {
+      const [want, have] = await Promise.all([hashOf(oracle, bounds), hashOf(subject, bounds)]);
+      assert.equal(have, want, `seed ${run.seed}: HashKV after request ${number}`);
+    }
+  }
+  return { counts, revision: bounds.revision };
+}
+
+async function hashOf(client: WireClient, { revision }: { revision: number }): Promise<string> {
+  // HashKV does not wait for a member that lags, but a read does.
+  const all = { key: Buffer.of(0), range_end: Buffer.of(0), count_only: true };
+  const read = await client.call("/etcdserverpb.KV/Range", encodeMessage("RangeRequest", all));
+  // With next to no keys, etcd's hash may depend on how far its compaction has come.
+  const count = read.kind === "ok" ? decodeMessage("RangeResponse", read.message).count : 0;
+  if (Number(count ?? 0) < hashedKeysMin) return "too few keys";
+  // Name the revision: after a compaction at 0, etcd responds to 0 with the hash of that compaction.
+  const request = encodeMessage("HashKVRequest", { revision });
+  const response = await client.call("/etcdserverpb.Maintenance/HashKV", request);
+  if (response.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${response.text}`);
+  const { hash, compact_revision } = decodeMessage("HashKVResponse", response.message);
+  return `${hash}, compacted at ${compact_revision}`;
+}
+
+interface Comparison {
+  readonly run: DifferentialRun;
+  readonly number: number;
+  readonly request: KvRequest;
+  readonly endpoint: string;
+  readonly wanted: WireResponse;
+  readonly got: WireResponse;
+}
+
+function compare({ run, number, request, endpoint, wanted, got }: Comparison): void {
+  const isSame = isPlainlySame(request, wanted, got);
+  const want = isSame ? "" : canonicalResponse(request, wanted);
+  const have = isSame ? "" : canonicalResponse(request, got);
+  const fault = encodingFault(request.method, got);
+  const gone = [wanted, got].some((response) => response.kind === "error" && response.code === 14);
+  if (want === have && fault === undefined && !gone) return;
+  throw new Error(
+    [
+      `seed ${run.seed}, request ${number} of ${run.requestCount}, to ${endpoint}`,
+      dump(request),
+      `${run.oracle.name}: ${want}`,
+      `${run.subject.name}: ${have}`,
+      ...(fault === undefined ? [] : [fault]),
+      ...(gone ? [lastLines(run.oracle.output), lastLines(run.subject.output)] : []),
+      `Again: npm test -- differential/differential --seed ${run.seed}`,
+    ].join("\n"),
+  );
+}
+
+function lastLines(output: string): string {
+  return output.split("\n").slice(-shownLinesMax).join("\n");
+}
+
+function nextBounds(
+  bounds: { readonly revision: number; readonly compacted: number },
+  request: KvRequest,
+  response: WireResponse,
+): { readonly revision: number; readonly compacted: number } {
+  const revision = revisionIn(request, response) ?? bounds.revision;
+  const compactedNow = request.method === "Compact" && response.kind === "ok";
+  return {
+    revision,
+    compacted: compactedNow ? Number(request.message.revision ?? 0) : bounds.compacted,
+  };
+}
+
+/** As a txn without operations: nothing in it asks for a linearizable read. */
+function mayBeStale({ method, message }: KvRequest): boolean {
+  const isEmptyTxn = method === "Txn" && !message.success && !message.failure;
+  return isEmptyTxn || JSON.stringify(message).includes('"serializable":true');
+}

@@ -1,0 +1,9 @@
+// One member in a child process, started with etcd's flags.
+import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
+
+export type ServedMember = ProcessCluster;
+
+export const serveMember = (
+  flags: readonly string[],
+  scheme: "http" | "https" = "http",
+): Promise<ServedMember> => ProcessCluster.start({ members: 1, flags, scheme });

@@ -1,0 +1,59 @@
+// One host of a cluster that `quorlet init` and `quorlet join` set up.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { Child, type Environment } from "../../../bench/harness/child.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { serverEntry } from "../paths.ts";
+
+export const timeoutMs = 60_000;
+
+export class SetupHost {
+  readonly dataDir = join(tempDir(), "data");
+  readonly #prefix: readonly string[];
+  readonly #children: Child[] = [];
+
+  /** @param prefix the command that enters the host's network namespace. */
+  constructor(prefix: readonly string[] = []) {
+    this.#prefix = prefix;
+  }
+
+  spawn(words: readonly string[], env: Environment = {}): Child {
+    const [command = "", ...args] = [...this.#prefix, ...words];
+    const child = new Child({ command, args, env: { JOURNAL_STREAM: undefined, ...env } });
+    this.#children.push(child);
+    return child;
+  }
+
+  /** Replaces a --data-dir in `args`. */
+  quorlet(args: readonly string[], env: Environment = {}): Child {
+    const rest = args.filter((word, at) => word !== "--data-dir" && args[at - 1] !== "--data-dir");
+    return this.spawn([process.execPath, serverEntry, ...rest, "--data-dir", this.dataDir], env);
+  }
+
+  async kill(): Promise<void> {
+    await Promise.all(this.#children.map((child) => child.kill9()));
+  }
+}
+
+export async function ready(child: Child): Promise<Child> {
+  await child.line({ pattern: /^ready /, timeoutMs });
+  return child;
+}
+
+/** @returns the output. */
+export async function succeeds(child: Child): Promise<string> {
+  assert.equal(await child.ended({ timeoutMs }), "ended with 0", child.output);
+  return child.output;
+}
+
+export async function fails(child: Child, message: RegExp): Promise<void> {
+  assert.notEqual(await child.ended({ timeoutMs }), "ended with 0", child.output);
+  assert.match(child.output, message);
+  assert.doesNotMatch(child.output, /qjt1\.|\n\s+at /);
+}
+
+export const printedToken = ({ output }: Child): string =>
+  /quorlet join (\S+)/.exec(output)?.[1] ?? assert.fail(output);
+
+export const exportedVariables = (output: string): Environment =>
+  Object.fromEntries([...output.matchAll(/^export (\w+)=(.*)$/gm)].map((match) => match.slice(1)));
