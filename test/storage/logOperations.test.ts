@@ -77,16 +77,18 @@ test("a snapshot, a compaction and a restart remove the segments that they repla
   }
 });
 
-test("a vote in the current term survives the loss of either of its two copies", () => {
-  for (const copy of [-1, -2]) {
-    const { disk, log } = start();
-    for (const vote of [0n, 0xa3n])
-      log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
-    const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
-    disk.patch(name, offset, new Uint8Array(bytes));
-    assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));
-  }
-});
+for (const [term, votes] of Object.entries({ "the current": [0n, 0xa3n], "a new": [0xa3n] })) {
+  test(`a vote in ${term} term survives the loss of either of its two copies`, () => {
+    for (const copy of [-1, -2]) {
+      const { disk, log } = start();
+      for (const vote of votes)
+        log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
+      const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
+      disk.patch(name, offset, new Uint8Array(bytes));
+      assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));
+    }
+  });
+}
 
 test("a compacted log whose batches are all lost is damaged, not new", () => {
   const { disk, log } = start();
@@ -102,4 +104,29 @@ test("on a full disk, the end of the last segment is reserved for votes", () => 
   assert.equal(log.hasSpace(1e6), true);
   while (disk.syncs.length > 0) disk.completeSync();
   assert.deepEqual([log.hasSpace(10_000), log.hasSpace(18_000)], [true, false]);
+});
+
+test("a log that was not under repair must be repaired after a restart", () => {
+  const { disk, log } = start();
+  operations["the end of a repair"]?.(log);
+  operations["a restart"]?.(log);
+  assert.deepEqual(afterPowerCut(disk).repair, at(3, 4));
+});
+
+test("a write with every kind of record is durable wherever it ends near the end of a segment", () => {
+  const rotations = new Set<boolean>();
+  for (let bytes = 2_000; bytes < 8_192; bytes += 16) {
+    const disk = new FaultyDisk();
+    const log = openRaftLog(options(disk, { segmentBytesMax: 8_192 }));
+    const write = {
+      snapshot: { ...at(7, 2), membership },
+      hardState: hardState(2, 0n, 7),
+      repair: at(9, 2),
+      entries: [entry(8, 2, bytes)],
+    };
+    assert.equal(log.save(write, true, never), true);
+    assert.deepEqual(afterPowerCut(disk), stateOf(log), `${bytes} bytes`);
+    rotations.add(disk.list().includes(segmentName(2)));
+  }
+  assert.deepEqual([...rotations], [false, true]);
 });

@@ -59,7 +59,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
     outbox,
     hooks: {
       apply: (entries) => void done.push(...entries.map(({ index }) => `apply ${index}`)),
-      onReads: () => {},
+      onReads: ({ readsLost }) => void done.push(...readsLost.map((id) => `lost read ${id}`)),
       onSnapshotSaved: () => void done.push(`saved ${log.base().index}`),
       wake: () => void wakes.push(true),
       fail: (error) => void failures.push(error),
@@ -189,4 +189,23 @@ test("entries are not acknowledged after a failed write, even if a later write s
   writes[1]?.();
   assert.deepEqual(failures.splice(0), [error]);
   assert.deepEqual(turn(), []);
+});
+
+test("a repeated append is not acknowledged before the first one is durable", () => {
+  const writes: (() => void)[] = [];
+  const { raft, turn } = follower((complete) => void writes.push(complete));
+  const start = { prevIndex: LogIndex(0), prevTerm: Term(0), commit: LogIndex(0) };
+  for (let i = 0; i < 2; i++) {
+    raft.step({ kind: "append", ...from, ...start, entries: [entry(1)] });
+    assert.deepEqual(turn(), []);
+  }
+  assert.equal(writes.length, 1);
+  writes[0]?.();
+  assert.deepEqual(turn(), ["appendReply 1", "appendReply 1"]);
+});
+
+test("a read that no leader can confirm is reported as lost", () => {
+  const { raft, turn } = follower();
+  raft.readIndex(7);
+  assert.deepEqual(turn(), ["lost read 7"]);
 });

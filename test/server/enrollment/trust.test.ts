@@ -12,13 +12,14 @@ import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
 import { TrustController } from "../../../src/server/enrollment/trustController.ts";
 import { journalName } from "../../../src/server/enrollment/trustFiles.ts";
-import { pageRecordsMax } from "../../../src/server/enrollment/trustIndex.ts";
+import { pageRecordsMax, TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
 import {
   authorityNames,
   type CertificateRecord,
   emptyTrust,
   mergeTrust,
   Phase,
+  type Rotation,
   type TrustState,
 } from "../../../src/server/enrollment/trustState.ts";
 import { certificateRecordsMax, TrustStore } from "../../../src/server/enrollment/trustStore.ts";
@@ -86,6 +87,42 @@ test("a revocation survives any merge order and a clock that is far ahead", () =
     assert.deepEqual(mergeTrust(merged, {}, 1e15).certificates, [{ ...record, revoked: true }]);
   }
   assert.deepEqual(mergeTrust(emptyTrust, { certificates: [record] }, 1e15).certificates, []);
+});
+
+test("rotations are ordered by generation, phase, ID and the earlier end of the overlap", () => {
+  const ascending = [
+    { generation: 2, phase: Phase.complete, id: "c" },
+    { generation: 3, phase: Phase.switching, id: "b" },
+    { generation: 3, phase: Phase.overlap, id: "a", overlapEndsMs: 1 },
+    { generation: 3, phase: Phase.overlap, id: "b", overlapEndsMs: 3 },
+    { generation: 3, phase: Phase.overlap, id: "b", overlapEndsMs: 2 },
+  ] as Rotation[];
+  for (const [i, own] of ascending.entries()) {
+    for (const [j, rotation] of ascending.entries()) {
+      const merged = mergeTrust({ ...emptyTrust, rotation: own }, { rotation }, 0);
+      assert.equal(merged.rotation, ascending[Math.max(i, j)]);
+    }
+  }
+});
+
+test("members that receive the same revocations in different orders have the same digest", () => {
+  const names = ["ann", "bob"].map((name) => ({ name, untilMs: 1, generation: 1 }));
+  const [first, second] = [names, names.toReversed()].map(
+    (order) => new TrustIndex(mergeTrust(emptyTrust, { names: order }, 0)).whole.digest,
+  );
+  assert.equal(first, second);
+});
+
+test("a revocation is kept exactly until the rotation of its CA is complete", () => {
+  const revoked = {
+    certificates: [{ ...record, revoked: true }],
+    names: [{ name: "ann", untilMs: 1, generation: 1 }],
+  };
+  for (const phase of Object.values(Phase)) {
+    const rotation = { generation: 2, phase } as Rotation;
+    const kept = phase === Phase.complete ? emptyTrust : revoked;
+    assert.deepEqual(mergeTrust(revoked, { rotation }, 0), { ...kept, rotation });
+  }
 });
 
 test("a corrupt trust file is not treated as empty", () => {

@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";
+import { quotaRequest } from "../../../src/protocol/proto/configCodec.ts";
 import {
   type Compare,
   CompareResult,
   CompareTarget,
   type TxnRequest,
 } from "../../../src/protocol/proto/kv.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { TxnOutcome } from "../../../src/state/apply/outcome.ts";
 import { readTxn } from "../../../src/state/apply/txn.ts";
 import { ResponseBytes } from "../../../src/state/mvcc/queries/responseBytes.ts";
@@ -293,4 +296,15 @@ test("a read-only txn is rejected if its ranges together exceed the size limit",
   assert.throws(() => read(machine, txn, 3 * rowBytes - 1), rejected);
   const guarded = command.txn([], [op.put("a", "5"), op.range("a"), op.range("a"), op.range("a")]);
   assert.ok(show(machine.do(guarded)).startsWith("@7 then"), "the log knows no door");
+});
+
+test("the quota of a prefix counts the puts and deletions of the selected branch, also nested ones", () => {
+  const machine = new Machine();
+  const body = quotaRequest.encode(new Writer(), { prefix: "q/", bytesMax: 0, keysMax: 1 });
+  machine.apply({ kind: CommandKind.quota, body }, command.put("q/a"));
+  const [put, deletion] = [op.put("q/b"), op.delete("q/a")];
+  for (const ops of [[put], [op.txn([], [put])], [op.txn([], [put], [deletion])]])
+    assert.match(show(machine.do(command.txn([], ops))), /quota exceeded for prefix/);
+  assert.match(show(machine.do(command.txn([], [], [put]))), /^@2 then/);
+  assert.match(show(machine.do(command.txn([], [put, op.txn([], [deletion])]))), /^@3 then/);
 });
