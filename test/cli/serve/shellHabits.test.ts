@@ -54,7 +54,8 @@ test(".quorlet ignores itself in git, and dev fails if it disappears", async (t)
   renameSync(dataDir, `${dataDir}.moved`);
   rmSync(`${dataDir}.moved`, { recursive: true });
   assert.equal(await dev.ended({ timeoutMs }), "ended with 1");
-  assert.match(dev.output, /will not be restarted: .* is missing/);
+  // The log notices it first if it is still writing the entries of the start.
+  assert.match(dev.output, /will not be restarted: .*( is missing|ENOENT)/);
 });
 
 test("dev allows faults by default only on a loopback address", () => {
