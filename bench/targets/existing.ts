@@ -48,7 +48,9 @@ export async function existingTarget(
     {
       endpoints,
       call: (endpoint, path) => callMethod(monitors[endpoints.indexOf(endpoint)] ?? monitor, path),
-      metrics: (url) => metricsPage(url, access),
+      // An advertised URL may lead to another server, which must not get the token.
+      metrics: (url) =>
+        metricsPage(url, endpoints.includes(url) ? access : { ...access, token: undefined }),
     },
     { prefix: Buffer.from(scope.prefix), mayCompact: scope.mayCompact },
     "--compact",

@@ -125,6 +125,7 @@ export class LoadGuard implements Disposable {
   async #refresh(): Promise<void> {
     await Promise.all(
       this.#members.map(async (member) => {
+        if (member.isUnreachable) return;
         await this.#updates.get(member);
         await this.#update(member, true);
       }),

@@ -25,6 +25,8 @@ export class MemberCeilings {
   /** A member that does not respond keeps its ceilings. */
   readonly ceilings = new Map<LimitName, number>();
   reading: Reading = { metrics: new Map() };
+  /** Whether it has been asked, and nothing is known about it. */
+  isUnreachable = false;
   readonly #source: MemberSource;
   readonly #scope: LoadScope;
   readonly #allowance: Allowance;
@@ -46,10 +48,16 @@ export class MemberCeilings {
     while (ms - (this.#recent[0]?.ms ?? ms) >= lagMs)
       this.#settled = this.#recent.shift()?.spent ?? spent;
     const settled = beforeDeletion(this.#settled);
-    // etcd may require the role root for the status.
-    const status = await this.#source.call("/etcdserverpb.Maintenance/Status");
-    const isFresh =
-      (mustScrape || this.#isScrapeDue(ms, spent, status)) && (await this.#scrape(ms, spent));
+    const [status, hasScraped] = await Promise.all([
+      // etcd may require the role root for the status.
+      this.#source.call("/etcdserverpb.Maintenance/Status"),
+      mustScrape && this.#scrape(ms, spent),
+    ]);
+    const isFresh = mustScrape
+      ? hasScraped
+      : this.#isScrapeDue(ms, spent, status) && (await this.#scrape(ms, spent));
+    const { metrics, quotas } = this.reading;
+    this.isUnreachable = status === undefined && metrics.size === 0 && quotas === undefined;
     this.reading = { ...this.reading, status };
     const headroom = headroomOf(this.reading, this.#scope);
     const sent = beforeDeletion(spentOf(this.#allowance));
