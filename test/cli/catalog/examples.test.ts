@@ -10,6 +10,7 @@ import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { setupCommands } from "../../../src/cli/setup/commandTable.ts";
 import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
 import { Cluster } from "../../../src/quorlet.ts";
+import { stableTiming } from "../../support/timing.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const commands = commandsOf("quorlet");
@@ -42,7 +43,7 @@ test("the examples of the server commands have valid flags", () => {
 });
 
 test("the examples succeed", async () => {
-  await using cluster = await Cluster.start({ members: 3 });
+  await using cluster = await Cluster.start({ members: 3, timing: stableTiming });
   const directory = tempDir();
   const environment = {
     ETCDCTL_ENDPOINTS: cluster.endpoints.join(),

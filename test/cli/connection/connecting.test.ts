@@ -16,6 +16,7 @@ import { ClusterConnection } from "../../../src/cli/connection/clusterConnection
 import { discoverEndpoints } from "../../../src/cli/connection/srvEndpoints.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
@@ -132,8 +133,11 @@ test("commands honour an explicit timeout, and a failed snapshot leaves no file"
   assert.deepEqual(readdirSync(folder), []);
 });
 
+/** At the default cost, a busy machine can hash for longer than a timeout or the rest of a lease. */
+const fastLogins = ["--bcrypt-cost=4"];
+
 test("concurrent calls wait for the login, and streams log in again", async (t) => {
-  await using server = await Server.start({ members: 1 });
+  await using server = await serveMember(fastLogins);
   for (const line of ["user add root:secret", "user grant-role root root", "auth enable"]) {
     const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
     assert.equal((await ownCtl({ args })).code, 0);
@@ -166,7 +170,7 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
 });
 
 test("lease keep-alive outlives its token and ends when the lease is revoked", async () => {
-  await using server = await Server.start({ members: 1 });
+  await using server = await serveMember(fastLogins);
   const environment = {
     ETCDCTL_ENDPOINTS: server.endpoints.join(),
     ETCDCTL_USER: "root:secret",

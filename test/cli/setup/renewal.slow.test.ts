@@ -58,6 +58,12 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
     promisify(execFile)("etcdctl", ["put", "ctl", "1", `--command-timeout=${timeout}`], {
       env: { ...process.env, ...env },
     });
+  // etcdctl reads the certificate and then the key, and a renewal can replace both in between.
+  const writeWithEtcdctl = (): Promise<unknown> =>
+    etcdctl("30s").catch((error: unknown) => {
+      if (!`${error}`.includes("private key does not match public key")) throw error;
+      return etcdctl("30s");
+    });
   const lease = await client.lease({ ttl: 20 });
   const watch = client.watch("count");
   await watch.ready();
@@ -84,7 +90,7 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
   const stop = (): void => {
     isDone = true;
   };
-  const steps = [repeat(write), repeat(() => etcdctl("30s")), rotate()];
+  const steps = [repeat(write), repeat(writeWithEtcdctl), rotate()];
   await Promise.all(steps.map((step) => step.finally(stop)));
 
   await run("credentials revoke app");

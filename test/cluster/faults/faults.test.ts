@@ -2,12 +2,14 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberTiming } from "../../../src/member/events.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { KvClient } from "../../support/clients/kvClient.ts";
+import { stableTiming } from "../../support/timing.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 /** Short election timeouts, so that a partitioned member notices soon. */
-const timing = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
+const shortTiming: MemberTiming = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
 /** Longer than any test: only healing ends it. */
 const foreverMs = 60_000;
 
@@ -18,7 +20,7 @@ interface Cast {
   readonly at: (name: string) => KvClient;
 }
 
-async function play(scene: (cast: Cast) => Promise<void>): Promise<void> {
+async function play(scene: (cast: Cast) => Promise<void>, timing = shortTiming): Promise<void> {
   await using cluster = await Cluster.start({ members: 3, timing });
   const clients = new Map(cluster.members.map((m) => [m.name, new KvClient(m.endpoint)]));
   const leader = (await cluster.leader()).name;
@@ -112,7 +114,8 @@ test("a partitioned leader is replaced and catches up after the partition heals"
     assert.equal((await soon(() => at(leader).get("k")))?.value, "19");
   }));
 
-test("a one-way partition leaves the other direction open and survives restarts", () =>
+// A new leader would send no further entries until the member had responded to its first append.
+test("a one-way partition leaves the other direction open", () =>
   play(async ({ cluster, leader, followers: [mute, other], at }) => {
     await soon(() => at(mute).put("k", "t"));
     cluster.faults.partition(mute, leader, "oneWay");
@@ -124,6 +127,13 @@ test("a one-way partition leaves the other direction open and survives restarts"
       const url = `http://${handleOf(cluster, mute).endpoint}/v3/kv/range`;
       assert.match(await (await fetch(url, request)).text(), /"value":"dQ=="/);
     });
+  }, stableTiming));
+
+test("a one-way partition survives restarts", () =>
+  play(async ({ cluster, leader, followers: [mute, other], at }) => {
+    await soon(() => at(mute).put("k", "t"));
+    cluster.faults.partition(mute, leader, "oneWay");
+    cluster.faults.partition(mute, other, "oneWay");
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
     await soon(() => at(leader).put("k", "v"));

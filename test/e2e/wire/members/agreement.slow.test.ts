@@ -7,6 +7,7 @@ import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
+/** Repeats the command until its output matches. An attempt that has failed may have had its effect. */
 function expect(
   cluster: ProcessCluster,
   at: number,
@@ -99,7 +100,7 @@ test("an old host that starts first stops no restored member, and joins once it 
   await using cluster = await ProcessCluster.start({ prepare: async (own) => flags.push(own) });
   const file = join(cluster.folder, "state.db");
   const restore = (at: number): Promise<void> => restoreFile(cluster, flags, at, file);
-  await expect(cluster, 2, "member list", /(started.*){3}/);
+  await expect(cluster, 2, "member list", /(\bstarted.*){3}/);
   await expect(cluster, 2, "put old value", /OK/);
   await expect(cluster, 0, ["snapshot", "save", file], /saved/i);
   await cluster.stop();
@@ -127,7 +128,7 @@ test("a member that was restored from another file exits, and joins with the rig
   await using cluster = await ProcessCluster.start({ prepare: async (own) => flags.push(own) });
   const [older, newer] = [join(cluster.folder, "older.db"), join(cluster.folder, "newer.db")];
   await expect(cluster, 0, ["snapshot", "save", older], /saved/i);
-  await expect(cluster, 0, "role add team", /team/);
+  await expect(cluster, 0, "role add team", /team|role name already exists/);
   await expect(cluster, 0, ["snapshot", "save", newer], /saved/i);
   await cluster.stop();
   for (const at of cluster.all) await restoreFile(cluster, flags, at, at === 2 ? older : newer);
@@ -146,7 +147,7 @@ test("a missed host does not stop a member whose removal the restore has undone"
   const restore = await saveImages(cluster);
   const metrics = await (await fetch(`http://${cluster.endpoint}/metrics`)).text();
   const [, id] = /server_id="(\w+)"/.exec(metrics) ?? [];
-  await expect(cluster, 2, `member remove ${id}`, /removed/);
+  await expect(cluster, 2, `member remove ${id}`, /removed|member not found/);
   await expect(cluster, 2, "put undone value", /OK/);
   await restore();
   await Promise.all([cluster.run(0), cluster.run(1)]);
