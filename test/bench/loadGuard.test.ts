@@ -81,6 +81,24 @@ test("without an endpoint's metrics, the limits come from its API and from the o
   assert.deepEqual([keys, storeBytes], [70, 675]);
 });
 
+test("a plan does not wait for an endpoint that has never responded", async () => {
+  let hasStarted = false;
+  const unreachable = (): Promise<undefined> =>
+    hasStarted ? new Promise(() => {}) : Promise.resolve(undefined);
+  using guard = new LoadGuard(
+    {
+      endpoints: ["up", "down"],
+      call: () => Promise.reject(new Error("denied")),
+      metrics: (url) => (url === "up" ? Promise.resolve(store(100)) : unreachable()),
+    },
+    scope,
+    "--compact",
+  );
+  assert.match((await guard.start()).join(), /cannot read \/metrics of down,/);
+  hasStarted = true;
+  assert.equal((await guard.free()).storeBytes, 800);
+});
+
 test("the meter counts existing keys, and one revision for each transaction", () => {
   const meter = newWriteMeter(newAllowance());
   const send = (path: string, type: string, fields: Fields): readonly number[] => {

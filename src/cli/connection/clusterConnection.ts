@@ -185,10 +185,14 @@ export class ClusterConnection {
     }
   }
 
-  /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
-  async page(path: string): Promise<Page | undefined> {
+  /**
+   * Fetches an HTTP page from the first endpoint; undefined if that fails. A silent server gets the
+   * whole timeout of the command only if the page is required.
+   */
+  async page(path: string, need: "optional" | "required" = "optional"): Promise<Page | undefined> {
     const timeoutMs = Math.max(this.#settings.commandTimeoutMs, pageIdleMs);
-    const page = await this.pageOrFailure(path, { timeoutMs, idleMs: pageIdleMs });
+    const limits = need === "required" ? { timeoutMs } : { timeoutMs, idleMs: pageIdleMs };
+    const page = await this.pageOrFailure(path, limits);
     return page instanceof Failure ? undefined : page;
   }
 
