@@ -13,7 +13,9 @@ export interface Counters {
   readonly loopDelayMaxMs: number | undefined;
 }
 
-const replyMsMax = 2_000;
+const connectMsMax = 2_000;
+/** A busy member can take seconds, and a frozen one accepts connections but never responds. */
+export const pageMsMax = 10_000;
 const pageBytesMax = 4 << 20;
 
 /** @returns undefined when not a single server has such a page. */
@@ -49,8 +51,9 @@ export function metricsPage(endpoint: string, access: Access): Promise<string | 
   return new Promise((resolve) => {
     const request = httpRequest(endpoint, access, {
       path: "/metrics",
-      timeoutMs: replyMsMax,
+      timeoutMs: connectMsMax,
     }).end();
+    const deadline = setTimeout(() => request.destroy(), pageMsMax).unref();
     request.on("response", (response) => {
       let page = "";
       response.setEncoding("utf8");
@@ -62,6 +65,9 @@ export function metricsPage(endpoint: string, access: Access): Promise<string | 
       response.on("error", () => resolve(undefined));
     });
     request.on("error", () => resolve(undefined));
-    request.on("close", () => resolve(undefined));
+    request.on("close", () => {
+      clearTimeout(deadline);
+      resolve(undefined);
+    });
   });
 }

@@ -22,7 +22,7 @@ import type { Page, PageLimits } from "./page.ts";
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */
 const staggerMs = 100;
 const tlsReloadIntervalMs = 1_000;
-const pageIdleMs = 2_000;
+const pageConnectMs = 2_000;
 
 export interface ClusterSettings {
   readonly endpoints: readonly string[];
@@ -185,14 +185,10 @@ export class ClusterConnection {
     }
   }
 
-  /**
-   * Fetches an HTTP page from the first endpoint; undefined if that fails. A silent server gets the
-   * whole timeout of the command only if the page is required.
-   */
-  async page(path: string, need: "optional" | "required" = "optional"): Promise<Page | undefined> {
-    const timeoutMs = Math.max(this.#settings.commandTimeoutMs, pageIdleMs);
-    const limits = need === "required" ? { timeoutMs } : { timeoutMs, idleMs: pageIdleMs };
-    const page = await this.pageOrFailure(path, limits);
+  /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
+  async page(path: string): Promise<Page | undefined> {
+    const timeoutMs = Math.max(this.#settings.commandTimeoutMs, pageConnectMs);
+    const page = await this.pageOrFailure(path, { timeoutMs, connectMs: pageConnectMs });
     return page instanceof Failure ? undefined : page;
   }
 

@@ -23,20 +23,20 @@ export interface Page {
 export interface PageLimits {
   /** For the whole request. */
   readonly timeoutMs: number;
-  /** For each wait for the server. */
-  readonly idleMs?: number;
+  /** For the connection alone. */
+  readonly connectMs?: number;
 }
 
 /** @returns a failure instead of throwing it, since the caller's other results are still useful. */
 export function readPage(
   { origin, socketPath }: Endpoint,
   path: string,
-  { tls, timeoutMs, idleMs }: PageLimits & { readonly tls: TlsOptions },
+  { tls, timeoutMs, connectMs }: PageLimits & { readonly tls: TlsOptions },
 ): Promise<Page | Failure> {
   return new Promise((resolve) => {
     const sentMs = Date.now();
     const ended = new AbortController();
-    const options = { tls, socketPath, timeoutMs: idleMs, signal: ended.signal };
+    const options = { tls, socketPath, timeoutMs: connectMs, signal: ended.signal };
     const request = httpRequest(new URL(path, origin), options);
     const late = setTimeout(() => fail("the request timed out"), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {

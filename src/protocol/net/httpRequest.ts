@@ -12,18 +12,16 @@ export const viaDial = (url: URL, options: DialOptions): object => ({
 
 export type HttpOptions = DialOptions & Pick<RequestOptions, "method" | "headers">;
 
-/** Starts a request on a new connection. `signal` and `timeoutMs` also apply to the response. */
+/** Starts a request on a new connection. `timeoutMs` limits connecting, and `signal` the whole request. */
 export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
-  const { method, headers, signal, timeoutMs: timeout } = options;
-  const started = request(url, {
+  const { method, headers, signal } = options;
+  return request(url, {
     // `dial` adds TLS.
     protocol: "http:",
     defaultPort: url.protocol === "https:" ? 443 : 80,
     method,
     headers,
     signal,
-    timeout,
     ...viaDial(url, options),
   });
-  return started.on("timeout", () => started.destroy(new Error("the request timed out")));
 }

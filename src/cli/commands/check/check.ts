@@ -162,7 +162,7 @@ async function runLoad(
   const guarded: GuardedCluster = {
     endpoints: cluster.endpoints,
     call: async (endpoint, path) => (await callMethod(memberAt(endpoint), path)).message,
-    metrics: async (url) => (await memberAt(url).page("/metrics", "required"))?.text,
+    metrics: async (url) => (await memberAt(url).page("/metrics"))?.text,
   };
   const guard = new LoadGuard(guarded, { prefix: bytesOf(prefix), mayCompact }, "--auto-compact");
   const progress = new ProgressLine(io, "check");
@@ -200,7 +200,7 @@ async function cleanUp(
 
 /** Memory in bytes of the process that serves the first endpoint. */
 async function memoryOf(cluster: ClusterConnection, when: string): Promise<number> {
-  const page = (await cluster.page("/metrics", "required"))?.text;
+  const page = (await cluster.page("/metrics"))?.text;
   const bytes = metricValues(page).get("process_resident_memory_bytes") ?? 0;
   if (bytes > 0) return bytes;
   throw new Failure(`could not read process_resident_memory_bytes ${when} the put operations`);

@@ -147,6 +147,7 @@ test("a missed host does not stop a member whose removal the restore has undone"
   const restore = await saveImages(cluster);
   const metrics = await (await fetch(`http://${cluster.endpoint}/metrics`)).text();
   const [, id] = /server_id="(\w+)"/.exec(metrics) ?? [];
+  await expect(cluster, 2, "member list", new RegExp(`\\b${id},`));
   await expect(cluster, 2, `member remove ${id}`, /removed|member not found/);
   await expect(cluster, 2, "put undone value", /OK/);
   await restore();
