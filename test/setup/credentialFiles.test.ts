@@ -120,7 +120,10 @@ test("files that are overwritten match whenever the daemon can exit", needsLinks
 const setfacl = (...args: readonly string[]): boolean => spawnSync("setfacl", args).status === 0;
 const needsRoot = { skip: process.getuid?.() !== 0 && "needs root" };
 const needsAcls = {
-  skip: needsRoot.skip || (!setfacl("-m", "u:1:r", tempDir()) && "needs setfacl"),
+  skip:
+    needsRoot.skip ||
+    (process.platform !== "linux" && "needs Linux") ||
+    (!setfacl("-m", "u:1:r", tempDir()) && "needs setfacl"),
 };
 const [app, other, group] = [1234, 1235, 4321];
 

@@ -129,6 +129,7 @@ test("a log that spans segments of increasing size is recovered on reopening", a
 
 /** @returns undefined if the test is skipped. */
 function mountSmallDisk(t: TestContext): string | undefined {
+  if (process.platform !== "linux") return void t.skip("needs Linux");
   const mount = freshPath();
   fs.mkdirSync(mount);
   try {

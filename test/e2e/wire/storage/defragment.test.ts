@@ -10,7 +10,8 @@ import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../../support/clients
 
 const binary = findEtcdctls().at(0);
 const keyCount = 1_000;
-const valueBytes = 2_000;
+/** Enough for ten times the size of an empty store, also with pages of 16 KiB. */
+const valueBytes = 6_000;
 
 onEachEngine(
   "etcdctl defrag releases the space that a compaction freed",
