@@ -72,6 +72,8 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await using cluster = await ProcessCluster.start();
   const restore = await saveImages(cluster);
   await expect(cluster, 2, "put undone value", /OK/);
+  // A member stores its commit index with the next write, or else only in the next tick.
+  await expect(cluster, 2, "put next value", /OK/);
   await restore();
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 0, "put new value", /OK/);
