@@ -57,25 +57,25 @@ async function start(t: TestContext) {
       }, `a response to ${operation}`);
       return result;
     };
-  const [peer, stranger] = [caller(true), caller(false)];
+  const [peer, anonymous] = [caller(true), caller(false)];
   const create = (secret: string): Promise<Json> =>
     peer("token-create", { hash: hashOf(secret), expiresMs: Date.now() + hourMs });
   assert.equal((await create("secret")).status, 200);
   const size = (): number => member.service.members().length;
-  return { clock, pki, store, cluster, peer, stranger, create, size };
+  return { clock, pki, store, cluster, peer, anonymous, create, size };
 }
 
 test("a valid token adds a learner, which receives the CAs and the revocations", async (t) => {
-  const { clock, pki, store, peer, stranger } = await start(t);
+  const { clock, pki, store, peer, anonymous } = await start(t);
   assert.equal((await peer("credentials-revoke", { target: "ann" })).hasMajority, true);
-  assert.deepEqual(await stranger("ca"), {
+  assert.deepEqual(await anonymous("ca"), {
     status: 200,
     cert: pki.read("peer-ca").cert,
     clusterId: "9",
   });
-  assert.deepEqual(await stranger("resolve", { ...joiner, name: "m1" }), { status: 200, id: "1" });
+  assert.deepEqual(await anonymous("resolve", { ...joiner, name: "m1" }), { status: 200, id: "1" });
   clock.nowMs += hourMs - 1;
-  const { authorities, trust, members } = await stranger("join", joiner);
+  const { authorities, trust, members } = await anonymous("join", joiner);
   assert.deepEqual(authorities, {
     "peer-ca": pki.read("peer-ca"),
     "client-ca": pki.read("client-ca"),
@@ -92,39 +92,39 @@ test("a valid token adds a learner, which receives the CAs and the revocations",
 
 for (const cause of ["unknown", "expired", "revoked", "rotated"]) {
   test(`a token that is ${cause} gives no access, and its attempts are limited`, async (t) => {
-    const { clock, peer, stranger, create, size } = await start(t);
+    const { clock, peer, anonymous, create, size } = await start(t);
     if (cause === "expired") clock.nowMs += hourMs;
     if (cause === "rotated") await peer("ca-rotate", { overlapMs: 0 });
     await create("other");
     if (cause === "revoked") await peer("token-revoke", token);
     const request = { ...joiner, secret: cause === "unknown" ? hashOf("secret") : "secret" };
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const { error, ...rest } = await stranger(attempt % 2 ? "join" : "resolve", request);
+      const { error, ...rest } = await anonymous(attempt % 2 ? "join" : "resolve", request);
       assert.deepEqual([rest, size()], [{ status: 403 }, 1]);
       assert.match(`${error}`, new RegExp(`token is ${cause.replace("rotated", "revoked")}`));
     }
-    assert.equal((await stranger("join", request)).status, 429);
+    assert.equal((await anonymous("join", request)).status, 429);
     assert.equal(
-      (await stranger("join", request, { socket: { remoteAddress: "::1" } })).status,
+      (await anonymous("join", request, { socket: { remoteAddress: "::1" } })).status,
       403,
     );
     const listed = listOf((await peer("token-list")).tokens).map((one) => (one as Json).revoked);
     assert.deepEqual(listed, [cause === "revoked" || cause === "rotated", false]);
-    assert.equal((await stranger("join", { ...joiner, secret: "other" })).status, 200);
+    assert.equal((await anonymous("join", { ...joiner, secret: "other" })).status, 200);
   });
 }
 
 test("a token that expires while its member is added gets no keys", async (t) => {
-  const { clock, cluster, stranger, size } = await start(t);
+  const { clock, cluster, anonymous, size } = await start(t);
   const expiresMs = Date.now() + hourMs;
   cluster.onStep = () => {
     if (size() > 1) clock.nowMs = expiresMs;
   };
-  assert.equal((await stranger("join", joiner)).status, 403);
+  assert.equal((await anonymous("join", joiner)).status, 403);
 });
 
 test("a token does not replace a peer certificate for any other operation", async (t) => {
-  const { stranger } = await start(t);
+  const { anonymous } = await start(t);
   const others: Record<Exclude<Operation, "ca" | "resolve" | "join">, Json> = {
     members: {},
     health: {},
@@ -143,14 +143,14 @@ test("a token does not replace a peer certificate for any other operation", asyn
   };
   for (const [operation, body] of Object.entries(others)) {
     const expected = { status: 403, error: "this operation requires a peer certificate" };
-    assert.deepEqual(await stranger(operation as Operation, { ...joiner, ...body }), expected);
+    assert.deepEqual(await anonymous(operation as Operation, { ...joiner, ...body }), expected);
   }
 });
 
 test("invalid requests, and those for another member, change nothing", async (t) => {
-  const { store, peer, stranger, size } = await start(t);
+  const { store, peer, anonymous, size } = await start(t);
   for (const head of [{ method: "GET" }, { headers: { origin: "https://page.invalid" } }])
-    assert.equal((await stranger("join", joiner, head)).status, 400);
+    assert.equal((await anonymous("join", joiner, head)).status, 400);
   for (const [change, status] of [
     [{ secret: undefined }, 400],
     [{ name: "" }, 400],
@@ -167,7 +167,7 @@ test("invalid requests, and those for another member, change nothing", async (t)
     [{ id: "1" }, 410],
   ] as const)
     assert.equal(
-      (await stranger("join", { ...joiner, ...change })).status,
+      (await anonymous("join", { ...joiner, ...change })).status,
       status,
       `${Object.keys(change)}`,
     );
@@ -193,7 +193,7 @@ test("invalid requests, and those for another member, change nothing", async (t)
 });
 
 test("tokens and rotations need a majority, which receives each stored change", async (t) => {
-  const { pki, store, peer, stranger, create, size } = await start(t);
+  const { pki, store, peer, anonymous, create, size } = await start(t);
   const shared: string[] = [];
   const exchange = t.mock.method(TokenExchange.prototype, "withMajority", async () => {
     shared.push(`${new TokenStore(pki.file("tokens.json")).list().map(({ revoked }) => revoked)}`);
@@ -202,7 +202,7 @@ test("tokens and rotations need a majority, which receives each stored change", 
   await peer("token-revoke", token);
   assert.deepEqual(shared, ["false", "false,false", "false,false", "true,false"]);
   exchange.mock.mockImplementation(() => Promise.reject(new Error("no majority")));
-  assert.equal((await stranger("join", { ...joiner, secret: "other" })).status, 503);
+  assert.equal((await anonymous("join", { ...joiner, secret: "other" })).status, 503);
   for (const operation of ["token-list", "credentials-list", "ca-rotate", "ca-finish"] as const)
     assert.equal((await peer(operation, { overlapMs: 0 })).status, 503, operation);
   assert.deepEqual([size(), store.rotation], [1, undefined]);
