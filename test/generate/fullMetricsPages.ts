@@ -111,7 +111,6 @@ function processPage(): string {
   const text = new MetricsText();
   writeProcess(text, {
     cpuSec: 0,
-    residentBytes: 0,
     virtualBytes: 0,
     startSec: 0,
     openFds: 0,

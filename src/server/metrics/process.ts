@@ -1,5 +1,5 @@
 // The process as the system sees it, read from /proc for each scrape. Systems without /proc report
-// nothing.
+// only the resident memory, which `check datascale` needs.
 import { readdirSync, readFileSync } from "node:fs";
 import type { MetricsText } from "./text.ts";
 
@@ -8,7 +8,6 @@ const ticksPerSec = 100;
 
 export interface ProcessNumbers {
   readonly cpuSec: number;
-  readonly residentBytes: number;
   readonly virtualBytes: number;
   readonly startSec: number;
   readonly openFds: number;
@@ -32,8 +31,6 @@ export function readProcess(): ProcessNumbers | undefined {
     const [startTicks = 0, virtualBytes = 0] = fields.slice(19);
     return {
       cpuSec: (userTicks + systemTicks) / ticksPerSec,
-      // The system reports pages, and only Node knows their size.
-      residentBytes: process.memoryUsage.rss(),
       virtualBytes,
       startSec: bootSec() + startTicks / ticksPerSec,
       openFds: readdirSync("/proc/self/fd").length,
@@ -47,14 +44,16 @@ export function readProcess(): ProcessNumbers | undefined {
 }
 
 export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefined): void {
+  const residentBytes = readResidentBytes();
+  if (residentBytes !== undefined)
+    text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", residentBytes);
   if (numbers === undefined) return;
-  const { cpuSec, residentBytes, virtualBytes, startSec, openFds, maxFds: fdsMax } = numbers;
+  const { cpuSec, virtualBytes, startSec, openFds, maxFds: fdsMax } = numbers;
   text.counter(
     "process_cpu_seconds_total",
     "Seconds of CPU that all threads of the process have used.",
     cpuSec,
   );
-  text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", residentBytes);
   text.gauge("process_virtual_memory_bytes", "Virtual memory in bytes.", virtualBytes);
   const addressMax = "process_virtual_memory_max_bytes";
   text.gauge(
@@ -78,6 +77,15 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
   text.gauge("process_max_fds", "Limit of open file descriptors.", fdsMax);
   text.gauge("os_fd_used", "Open file descriptors.", openFds);
   text.gauge("os_fd_limit", "Limit of open file descriptors.", fdsMax);
+}
+
+/** On Linux, Node opens a file in /proc for this, which can fail. */
+function readResidentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return undefined;
+  }
 }
 
 function bootSec(): number {
