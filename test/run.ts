@@ -47,6 +47,7 @@ Environment:
 
 /** A process that runs longer is killed. It is needed for an endless loop, which blocks hangDetector.ts. */
 const fileTimeoutMs = 480_000;
+const slowFileTimeoutMs = 900_000;
 const slowestShown = 10;
 const failuresShown = 5;
 const slowFile = /\.slow(?=\.test\.ts$)/;
@@ -212,10 +213,11 @@ async function runFiles(
   ];
   // Node 20 has no execArgv option, and passes on the flags of this process.
   process.execArgv.push(...execArgv);
+  const timeoutMs = files.some((path) => slowFile.test(path)) ? slowFileTimeoutMs : fileTimeoutMs;
   const settings = {
     files: programsOf(files, isolate),
     concurrency: jobs,
-    timeout: fileTimeoutMs * scale,
+    timeout: timeoutMs * scale,
     execArgv,
   };
   const outcome: Outcome = {
