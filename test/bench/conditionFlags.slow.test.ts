@@ -13,6 +13,7 @@ import { callMethod, paths, range } from "../../bench/load/requests.ts";
 import type { ClusterOptions } from "../../bench/options.ts";
 import { startTarget } from "../../bench/targets/started.ts";
 import type { Target } from "../../bench/targets/target.ts";
+import { noProc } from "../support/needs.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { retryTransient } from "../support/turns.ts";
 
@@ -42,7 +43,7 @@ test("--sync-delay delays every write, and the setup states it", async (t) => {
   assert.match(target.setup.settings, /60 ms added to each sync/);
 });
 
-test("--uncached makes a member read its values from the disk", async (t) => {
+test("--uncached makes a member read its values from the disk", { skip: noProc }, async (t) => {
   await using target = await start(t, { uncached: true });
   if (target === undefined) return;
   using connection = await GrpcConnection.open(target.endpoints[0] ?? "", {});

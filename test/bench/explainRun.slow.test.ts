@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import type { Explanation } from "../../bench/explain/explanation.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
+import { noProc } from "../support/needs.ts";
 import { serverEntry } from "../support/paths.ts";
 import { startMutualTls } from "../support/servers/mutualTls.ts";
 
@@ -60,10 +61,13 @@ async function assertNoSyncs(target: string): Promise<void> {
   assert.doesNotMatch(stdout, /per\s+fsync|log sync {2}|sync ms/);
 }
 
-test("a new cluster in memory has no syncs in its output", () =>
-  assertNoSyncs("--members 1 --memory"));
+test("a new cluster in memory has no syncs in its output", { skip: noProc }, () =>
+  assertNoSyncs("--members 1 --memory"),
+);
 
-test("an existing cluster in memory has syncs only with a slow disk", async () => {
+test("an existing cluster in memory has syncs only with a slow disk", {
+  skip: noProc,
+}, async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const target = `--endpoints ${cluster.endpoints.join()} --pids ${process.pid}`;
   await assertNoSyncs(target);

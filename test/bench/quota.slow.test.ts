@@ -78,7 +78,8 @@ test("a run ends at the first persistent error", async () => {
 });
 
 test("a run of unknown size stops before an early compaction", async () => {
-  const { status, stderr } = await bench("put --duration 1h --warmup 0 --val-size 20000");
+  // The estimate assumes pages of 4 KiB. This value takes the same space in pages of 16 KiB.
+  const { status, stderr } = await bench("put --duration 1h --warmup 0 --val-size 32000");
   assert.equal(status, 1);
   assert.match(stderr, /stopped to stay safely within the storage quota/);
   assert.ok((await metric(server, "quorlet_quota_used_bytes")) < shortShare * (12 << 20));

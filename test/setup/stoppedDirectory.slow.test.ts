@@ -1,6 +1,7 @@
 // `doctor --data-dir` for a member that is not running.
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { freePorts } from "../../bench/harness/ports.ts";
@@ -69,7 +70,8 @@ test("the revision includes the entries that only the log holds, and no file cha
     stdout,
     /^Last log entry: +term 2, index \d+\nRevision: +7 \(the store alone has 4\)$/m,
   );
-  assert.doesNotMatch(stdout, /^.{81}/m);
+  // Paths are not wrapped, and the temporary directory may be long.
+  assert.doesNotMatch(stdout.replaceAll(tmpdir(), "/tmp"), /^.{81}/m);
   assert.deepEqual([host.dataDir, walDir].map(contentsOf), contents);
 });
 

@@ -53,7 +53,9 @@ test("a copy of a running member cannot move it", async () => {
   const dataDir = join(tempDir(), "copy");
   cpSync(a.dataDir, dataDir, { recursive: true });
   const args = ["--data-dir", dataDir, ...at(1).split(" ")];
-  await assert.rejects(runSetup("init", args), /is still running at/);
+  // On macOS, the copied lock file already names the running process.
+  const error = process.platform === "darwin" ? /in use by another process/ : /is still running at/;
+  await assert.rejects(runSetup("init", args), error);
 });
 
 test("init with another address moves the only member, and lists the flags that it drops", async () => {

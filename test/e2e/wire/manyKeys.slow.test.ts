@@ -15,7 +15,7 @@ import { WatchClient } from "../../support/clients/watchClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Server } from "../../support/servers/server.ts";
 
-const keys = 100_000;
+const keys = 120_000;
 
 test("a member restarts with a large store, and a watcher receives every event of a large deletion", async () => {
   const dataDir = tempDir();

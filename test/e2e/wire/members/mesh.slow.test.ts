@@ -173,8 +173,10 @@ suite("three members in three processes", () => {
     await changed.line({ pattern: /^ready /, timeoutMs: 30_000 });
     await changed.stop();
     const second = cluster.spawn({ name, dataDir: cluster.dataDir(other) });
+    // Only the lock of Linux records its owner.
+    const owner = process.platform === "linux" ? `: ${other}, process \\d+ on ` : "";
     await second.line({
-      pattern: new RegExp(`"why":".* is in use by another process: ${other}, process \\d+ on `),
+      pattern: new RegExp(`"why":".* is in use by another process${owner}`),
       timeoutMs: 30_000,
     });
     await second.stop();

@@ -13,7 +13,8 @@ import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const quotaBytes = 64 << 20;
-const value = new Uint8Array(64 << 10).fill(7);
+/** With its row, it nearly fills whole pages of 4 KiB or 16 KiB. */
+const value = new Uint8Array(63 << 10).fill(7);
 const callers = 16;
 const binary = findEtcdctls().at(0);
 
