@@ -411,6 +411,31 @@ test("the latest CAs of the recorded cluster are kept, and are verified", async 
   await assert.rejects(backup.verify(), /cas-.* is missing/);
 });
 
+test("the CAs for an earlier period include those of later ones, which may have more revocations", async () => {
+  const bundle = { clusterId: "1", bytes: Buffer.of(1) };
+  const backup = await start({}, { bundleSource: async () => bundle });
+  await backup.record("b=1", "c=1");
+  await reset(backup, "d=1");
+  bundle.bytes = Buffer.of(2);
+  await backup.pass(2);
+  const archive = await openArchive(backup.destination);
+  assert.deepEqual(await readBundles(archive, 1), [Buffer.of(1), Buffer.of(2)]);
+  assert.deepEqual(await readBundles(archive, 2), [Buffer.of(2)]);
+});
+
+test("unchanged CAs are stored again after a snapshot, so that they need no older file or key", async () => {
+  const bundle = { clusterId: "1", bytes: Buffer.of(1) };
+  const backup = await start({}, { bundleSource: async () => bundle });
+  const { destination } = backup;
+  await backup.pass(2);
+  const older = destination.names("cas");
+  assert.equal(older.length, 1);
+  await backup.changeUsers();
+  await backup.pass(1);
+  for (const name of older) destination.files.delete(name);
+  assert.deepEqual(await readBundles(await openArchive(destination), 1), [bundle.bytes]);
+});
+
 test("verify names each missing or damaged file, and the last revision before it", async () => {
   const backup = await twoSnapshots();
   const { files } = backup.destination;

@@ -79,6 +79,14 @@ test("retention by age removes the snapshots before the last one that is older",
   assert.deepEqual(timesOf(kept), [[120, 130]]);
 });
 
+test("the last snapshot of a period expires by the age of the period's end", () => {
+  const retention = { keepMs: 200, keepSnapshots: 0, graceMs: 0 };
+  const keptAt = (nowMs: number): number[][] =>
+    timesOf(retainedPeriods(periodsOf([2, 1]), retention, ageAt(nowMs)));
+  assert.deepEqual(keptAt(220), [[10], [100]]);
+  assert.deepEqual(keptAt(221), [[100]]);
+});
+
 test("an unrecorded snapshot is removed, but not new segments or foreign files", () => {
   const orphan = snapshotName(1, 7, 7);
   const names = [orphan, segmentName(1, 99), segmentName(2, 1), "snapshot-by-hand.db.gz"];

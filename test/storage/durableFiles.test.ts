@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { DirectoryDestination } from "../../src/backup/destination/directory.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { silentLog } from "../../src/base/ports.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { defragmentDataDir } from "../../src/restore/defragment.ts";
 import { hashOf, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
@@ -64,6 +65,30 @@ for (const layout of ["flat", "nested"] as const) {
     await boot.markStarted();
     await claimed.boot(id, { logDirectory: join(root, "disk2/wal") });
     assert.deepEqual(unsynced(), []);
+  });
+}
+
+for (const mode of ["blocking", "background"] as const) {
+  test(`a segment of a ${mode} log is durable before it gets its name, and after each sync`, async (t) => {
+    const root = tempDir();
+    const unsynced = trackUnsynced(t, root);
+    const disk = new FsLogDisk(join(root, "wal"));
+    t.after(() => disk.close());
+    if (mode === "background") disk.runInBackground(silentLog);
+    const bytes = 4_096;
+    for (const name of ["unprepared", "prepared"]) {
+      if (name === "prepared")
+        assert.ifError(await new Promise((done) => disk.prepare(bytes, true, done)));
+      const segment = disk.create(name, Buffer.from("head"), bytes);
+      t.after(() => segment.close());
+      segment.writeParts([Buffer.from("first")], 512);
+      assert.ifError(await new Promise((done) => segment.sync(done)));
+      assert.deepEqual(unsynced(), []);
+      segment.writeParts([Buffer.from("second")], 1_024);
+      segment.syncNow();
+      await disk.settled();
+      assert.deepEqual(unsynced(), []);
+    }
   });
 }
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberId } from "../../../src/base/brand.ts";
+import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { errNoLeader } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts";
@@ -11,6 +11,10 @@ import {
   encodeHistoryFrame,
 } from "../../../src/member/agreement/historyFrames.ts";
 import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import {
+  decodeSnapshotFrame,
+  encodeSnapshotFrame,
+} from "../../../src/member/snapshots/snapshotFrames.ts";
 import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
 import { EventQueue } from "../../../src/simulator/eventQueue.ts";
 import { Sites } from "../../../src/simulator/faults/sites.ts";
@@ -96,6 +100,35 @@ test("an isolated member catches up when it returns to a state that the others s
     assert.equal(member?.internals.divergence.differences.size, 0);
 });
 
+test("a difference within one term is still found after a compaction and a restart", () => {
+  const cluster = new MachineCluster({
+    random: new Prng(1),
+    voters: 3,
+    settingsOf: () => compacting,
+  });
+  const { machines } = cluster;
+  cluster.start(...machines);
+  write(cluster, 1);
+  const missed = machines.find((one) => one !== cluster.leader) ?? assert.fail();
+  const resumed = machines.filter((one) => one !== missed);
+  // These images include the memory, so the leader continues its term.
+  const images = resumed.map(({ image }) => image);
+  write(cluster, 1);
+  cluster.powerOff(...machines);
+  for (const [i, machine] of resumed.entries()) machine.restore(images[i] ?? []);
+  cluster.start(...resumed);
+  write(cluster, 1);
+  cluster.start(missed);
+  cluster.run(secondUs);
+  assert.equal(missed.member?.service.isIsolated, true);
+  for (let i = 0; i < 3; i++) write(cluster, 10);
+  cluster.powerOff(...machines);
+  cluster.start(...machines);
+  write(cluster, 1);
+  assert.deepEqual(cluster.historyOf(missed), ["key1", "key2"]);
+  assert.equal(missed.member?.service.isIsolated, true);
+});
+
 test("with the history check set to report, a member with another history is named and keeps serving", () => {
   const { cluster, missed } = afterRestore({ settingsOf: () => ({ historyCheck: "report" }) });
   cluster.start(missed);
@@ -144,15 +177,21 @@ test("the appends of a leader whose release sends no summaries are compared with
   assert.equal(service.status().revision, 2);
 });
 
-test("a limited number of frames wait for a comparison, and are handled after it", () => {
-  const cluster = new LocalCluster(2);
-  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
-  cluster.tick(30);
+/** @returns a list that receives the request ID of each response. */
+function recordHashResponses(cluster: LocalCluster): readonly number[] {
   const responses: number[] = [];
   cluster.isLost = ({ bytes }) => {
     if (frameKind(bytes) === FrameKind.hash) responses.push(decodeHashFrame(bytes)?.request ?? 0);
     return false;
   };
+  return responses;
+}
+
+test("a limited number of frames wait for a comparison, and are handled after it", () => {
+  const cluster = new LocalCluster(2);
+  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  cluster.tick(30);
+  const responses = recordHashResponses(cluster);
   member.handle({ kind: "peerConnected", peer });
   const requests = Array.from({ length: 2 * waitingFramesMax }, (_, i) => i);
   for (const request of requests) {
@@ -161,6 +200,45 @@ test("a limited number of frames wait for a comparison, and are handled after it
   }
   cluster.settle();
   assert.deepEqual(responses, requests.slice(waitingFramesMax));
+});
+
+test("frames that wait for a comparison are dropped with their connection", () => {
+  const cluster = new LocalCluster(2);
+  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  cluster.tick(30);
+  const responses = recordHashResponses(cluster);
+  for (const request of [1, 2]) {
+    member.handle({ kind: "peerDisconnected", peer });
+    member.handle({ kind: "peerConnected", peer });
+    const bytes = encodeHashFrame({ kind: "request", request, revision: 1 });
+    member.handle({ kind: "frame", from: peer, bytes });
+  }
+  cluster.settle();
+  assert.deepEqual(responses, [2]);
+});
+
+test("a snapshot is accepted only in a term for which its sender's history was compared", () => {
+  const cluster = new LocalCluster(2);
+  cluster.tick(30);
+  const leader = cluster.leader();
+  const follower = cluster.member(cluster.ids.find((id) => id !== leader.id) ?? assert.fail());
+  const isAccepted = (term: Term): boolean => {
+    let hasAck = false;
+    cluster.isLost = ({ bytes }) => {
+      if (frameKind(bytes) !== FrameKind.bulk) return false;
+      const frame = decodeSnapshotFrame(bytes);
+      hasAck ||= typeof frame !== "string" && frame.kind === "ack";
+      return true;
+    };
+    const membership = { voters: cluster.ids, outgoing: [], learners: [] };
+    const meta = { index: LogIndex(100), term, membership };
+    const bytes = encodeSnapshotFrame({ kind: "offer", transfer: term, meta, leaderTerm: term });
+    follower.handle({ kind: "frame", from: leader.id, bytes });
+    cluster.settle();
+    return hasAck;
+  };
+  assert.equal(isAccepted(Term(leader.service.term + 1)), false);
+  assert.equal(isAccepted(Term(leader.service.term)), true);
 });
 
 test("a history frame round-trips, and a truncated one is rejected", () => {

@@ -129,6 +129,19 @@ test("auth state is restored from the store, and a deleted role is revoked from 
   assert.deepEqual([...fixture.state.roles.keys()], []);
 });
 
+test("a new role with the name of a deleted one is granted to none of its former users", () => {
+  const fixture = new Fixture();
+  const names = ["u", "v", "w"];
+  for (const change of [roleAdd("deleted"), roleAdd("kept"), ...names.map(userAdd)])
+    fixture.apply(change);
+  for (const name of names)
+    for (const role of ["deleted", "kept"]) fixture.apply(userGrant(name, role));
+  fixture.apply({ kind: "roleDelete", name: "deleted" });
+  fixture.apply(roleAdd("deleted"));
+  fixture.reopen();
+  for (const name of names) assert.deepEqual(fixture.state.users.get(name)?.roles, ["kept"], name);
+});
+
 test("tokens are invalidated when their user is deleted, the password changes or auth is disabled", () => {
   const enders: readonly AuthChange[] = [
     { kind: "userDelete", name: "u" },

@@ -298,6 +298,20 @@ test("a progress notification reports only revisions whose events were already s
   assert.deepEqual([sink.progress, sink.events(0).length], [[2], 1]);
 });
 
+test("periodic progress is not sent to a watcher that lags or starts in the future", () => {
+  const harness = new WatchHarness({ progressTicks: 1 });
+  const { sink, stream } = harness.open();
+  harness.put("a");
+  for (const start of [2, 9]) stream.create(spec("a", { start, wants: Want.progress }));
+  const progress = () => [0, 1].map((id) => sink.record(id).progress);
+  harness.hub.tick();
+  assert.deepEqual(sink.events(0), []);
+  assert.deepEqual(progress(), [[], []]);
+  harness.settle();
+  for (let i = 0; i < 2; i++) harness.hub.tick();
+  assert.deepEqual(progress(), [[2], []]);
+});
+
 test("all watchers resume from their revision after the state is replaced", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
