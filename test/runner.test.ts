@@ -21,16 +21,28 @@ test("with a list of expected skips, every other skip is reported", () => {
   assert.deepEqual(unexpectedSkips(skips, "a\n\nno b\n"), skips.slice(2));
 });
 
-test("a test that waits for ever fails with its name", () => {
+/** @returns the standard error of a test file with these statements, which must fail. */
+function reportOfHang(statements: string): string {
   const detector = runnable(new URL("support/runner/hangDetector.ts", import.meta.url));
   const script = `
     import { test } from "node:test";
     import { detectHangsOf } from ${JSON.stringify(detector)};
-    detectHangsOf("file");
-    test("waits", () => new Promise(() => setInterval(() => {}, 1000)));`;
-  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, [timeoutVariable]: "0.05" };
+    const shortenTimeout = () => (process.env.${timeoutVariable} = "0.05");
+    const hang = () => new Promise(() => setInterval(() => {}, 1000));
+    ${statements}`;
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const args = [...loaderFlags, "--input-type=module", "-e", script];
   const { status, stderr } = spawnSync(process.execPath, args, { env, timeout: 60_000 });
-  assert.match(`${stderr}`, /No progress in file for 0.05 s; still running: "waits"/);
   assert.equal(status, 1);
+  return `${stderr}`;
+}
+
+test("a test that waits for ever fails with its name", () => {
+  const report = reportOfHang('detectHangsOf("file"); shortenTimeout(); test("waits", hang);');
+  assert.match(report, /No progress in file for 0.05 s; still running: "waits"/);
+});
+
+test("a file that waits for ever before its first test fails with its name", () => {
+  const report = reportOfHang('shortenTimeout(); detectHangsOf("file"); await hang();');
+  assert.match(report, /No progress in file for 0.05 s; its setup or cleanup has not finished/);
 });

@@ -33,6 +33,7 @@ export function detectHangsOf(path: string): void {
   }
   file = path;
   running.clear();
+  noteProgress();
 }
 
 /** For long work that has a deadline of its own. */
@@ -50,7 +51,7 @@ function noteProgress(): void {
 
 function giveUp(limitSec: number): void {
   const names = Array.from(running, ({ name }) => `"${name}"`).join(", ");
-  const cause = names ? `still running: ${names}` : "no test runs, but the process does not exit";
+  const cause = names ? `still running: ${names}` : "its setup or cleanup has not finished";
   const handles = process.getActiveResourcesInfo().join(", ");
   writeSync(2, `${hangPrefix}${file} for ${limitSec} s; ${cause}; open handles: ${handles}\n`);
   process.exit(1);
