@@ -178,7 +178,7 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     await on(members, "systemctl stop quorlet-backup quorlet");
     await on(members, "cp -a /var/lib/quorlet/member image; systemctl start quorlet");
     await hosts.run("host3", `quorlet put /app/undone value ${local}`);
-    // A member stores its commit index with the next write, or else only in the next tick.
+    // A member stores its commit index with the next write, or else only after a delay.
     await hosts.run("host3", `quorlet put /app/next value ${local}`);
     await on(members, "systemctl stop quorlet");
     await on(restored, "rm -r /var/lib/quorlet/member; mv image /var/lib/quorlet/member");

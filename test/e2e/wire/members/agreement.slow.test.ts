@@ -72,7 +72,7 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await using cluster = await ProcessCluster.start();
   const restore = await saveImages(cluster);
   await expect(cluster, 2, "put undone value", /OK/);
-  // A member stores its commit index with the next write, or else only in the next tick.
+  // A member stores its commit index with the next write, or else only after a delay.
   await expect(cluster, 2, "put next value", /OK/);
   await restore();
   await Promise.all([cluster.run(0), cluster.run(1)]);
