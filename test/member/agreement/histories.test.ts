@@ -262,3 +262,9 @@ test("two of the simulator's restores pass", () => {
   for (const seed of [5, 7]) checkRestores(world, RestoreKind.memory, seed);
   assert.match(`${[...world.sites.counts.keys()]}`, /restores\./);
 });
+
+test("a member that was restored from another file stops, and the others accept writes", () => {
+  const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };
+  checkRestores(world, RestoreKind.files, 1);
+  assert.ok(world.sites.counts.has("restores.otherFile"));
+});

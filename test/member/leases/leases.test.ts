@@ -11,6 +11,7 @@ import {
 } from "../../../src/member/leases/leaseRequests.ts";
 import { expiryLeasesMax } from "../../../src/member/leases/leaseTerm.ts";
 import type { Member } from "../../../src/member/member.ts";
+import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import {
   encodeLeaseGrantRequest,
@@ -19,7 +20,8 @@ import {
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { Outcome } from "../../../src/state/apply/outcome.ts";
-import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
+import { type Frame, LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
+import { compact } from "../support.ts";
 
 const tickMs = 100;
 const electionTicks = 10;
@@ -420,7 +422,7 @@ test("leases expire in batches that are limited by lease count and key count", (
   assert.equal(cluster.leader().service.state.revision, revision + count, "a revision each");
 });
 
-test("the keys of a large lease are listed incrementally and in order", () => {
+test("the keys of a large lease are listed incrementally and in order, even across a compaction", () => {
   const cluster = started();
   const leader = cluster.leader();
   assert.equal(leader.service.leases.longList(), undefined);
@@ -444,6 +446,13 @@ test("the keys of a large lease are listed incrementally and in order", () => {
   cluster.settle();
   const many: string[] = [];
   const list = ask()?.manyKeys?.();
+  revoke(leader, lease);
+  put(leader, "other");
+  cluster.settle();
+  compact(leader, leader.service.state.revision);
+  cluster.tick(secTicks);
+  put(leader, "new");
+  cluster.settle();
   for (let some = list?.step(100); some !== undefined; some = list?.step(100)) many.push(...some);
   list?.end();
   assert.deepEqual(many, keys.toSorted());
@@ -576,4 +585,124 @@ test("a new leader answers requests that arrive before its first commit, without
   old.service.transferLeadership(successor.id, { onResult() {}, onRejected: assert.fail });
   cluster.settle();
   assert.deepEqual(results, [{ ttlSec: 10, error: undefined }, { text: "10 of 10 []" }]);
+});
+
+/** Makes the leader confirm its leadership, so that renewals need no quorum round. */
+function confirmLeader(cluster: LocalCluster): void {
+  renew(cluster.leader(), LeaseId(1n));
+  cluster.settle();
+}
+
+function pauseFollowers(cluster: LocalCluster): void {
+  for (const id of cluster.ids) if (id !== cluster.leader().id) cluster.paused.add(id);
+}
+
+test("no lease of an expiring batch is renewed, until its ID is granted again", () => {
+  const cluster = started();
+  const leader = cluster.leader();
+  const ids = [lease, LeaseId(8n)];
+  for (const id of ids) grant(leader, id, 2);
+  cluster.settle();
+  cluster.tick(2 * secTicks + graceTicks - 1);
+  confirmLeader(cluster);
+  pauseFollowers(cluster);
+  cluster.tick(1);
+  const renewals = ids.map((id) => renew(leader, id));
+  cluster.paused.clear();
+  cluster.settle();
+  grant(leader, lease, 5);
+  cluster.settle();
+  renewals.push(renew(leader));
+  cluster.settle();
+  assert.deepEqual(
+    renewals.map(({ ttlSec }) => ttlSec),
+    [0, 0, 5],
+  );
+});
+
+test("a checkpoint that is committed during a renewal does not shorten the lease", () => {
+  const cluster = started({ leaseCheckpointSec: 2 });
+  const leader = cluster.leader();
+  grant(leader, lease, 60);
+  cluster.settle();
+  const applied = cluster.appliedOf(leader.id);
+  while (cluster.logOf(leader.id).lastIndex() === applied) {
+    cluster.paused.clear();
+    confirmLeader(cluster);
+    pauseFollowers(cluster);
+    cluster.tick(1);
+  }
+  const renewal = renew(leader);
+  cluster.paused.clear();
+  cluster.settle();
+  assert.equal(renewal.ttlSec, 60);
+  assert.equal(followerOf(cluster).internals.applier.lessor.get(lease)?.remainingSec, 0);
+});
+
+test("a follower repeats a renewal whose response is too late to guarantee the TTL", () => {
+  const cluster = started();
+  const follower = followerOf(cluster);
+  grant(follower, lease, 2);
+  cluster.settle();
+  const renewal = renew(follower);
+  follower.turn();
+  cluster.paused.add(follower.id);
+  cluster.tick(secTicks);
+  cluster.paused.clear();
+  cluster.settle();
+  assert.equal(renewal.ttlSec, 2);
+  assert.equal(ticksUntilDeleted(cluster, 100), 2 * secTicks + graceTicks);
+});
+
+test("a leader does not renew a lease with a confirmation that has taken too long", () => {
+  const cluster = started();
+  const old = cluster.leader();
+  grant(old, lease, 60);
+  cluster.settle();
+  const renewal = renew(old);
+  old.turn();
+  cluster.paused.add(old.id);
+  cluster.settle();
+  // The confirmations are on their way, and the others have had time for an election since.
+  cluster.pass(2 * electionTicks * tickMs);
+  cluster.isLost = ({ from }) => from === old.id;
+  cluster.paused.clear();
+  cluster.settle();
+  assert.deepEqual(renewal, { ttlSec: undefined, error: undefined });
+});
+
+test("a restarted follower ignores the response to a renewal from before its restart", () => {
+  const cluster = started();
+  const { id } = followerOf(cluster);
+  grant(cluster.leader(), lease, 60);
+  cluster.settle();
+  const responses: Frame[] = [];
+  cluster.isLost = (frame) =>
+    frame.to === id && frameKind(frame.bytes) === FrameKind.lease && responses.push(frame) > 0;
+  renew(cluster.member(id));
+  cluster.settle();
+  revoke(cluster.leader(), lease);
+  cluster.crash(id);
+  const follower = cluster.start(id);
+  cluster.tick(3);
+  const renewal = renew(follower);
+  cluster.settle();
+  assert.equal(responses.length, 2);
+  for (const frame of responses) follower.handle({ kind: "frame", ...frame });
+  assert.equal(renewal.ttlSec, 0);
+});
+
+test("a lagging follower lists the keys of a lease only after it has caught up", () => {
+  const cluster = started();
+  const follower = followerOf(cluster);
+  grant(follower, lease, 60);
+  cluster.settle();
+  cluster.isLost = ({ to, bytes }) => to === follower.id && frameKind(bytes) === FrameKind.raft;
+  put(cluster.leader(), "a", lease);
+  cluster.settle();
+  const left = timeToLive(follower);
+  cluster.settle();
+  cluster.isLost = () => false;
+  cluster.tick(2 * electionTicks);
+  assert.equal(left.text, "60 of 60 [a]");
 });

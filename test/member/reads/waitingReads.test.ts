@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex } from "../../../src/base/brand.ts";
 import { errNoLeader } from "../../../src/base/errors.ts";
+import { RowFetches } from "../../../src/member/reads/rowFetches.ts";
+import { revisionKeyBytes } from "../../../src/state/mvcc/revision.ts";
 import { newReads } from "./newReads.ts";
 
 function setUp(readsMax = 100) {
@@ -52,4 +54,19 @@ test("the reserve for further clients ends at one and a half times the limit", (
   const { add, apply } = setUp(2);
   for (const address of "abcd") add(address, { call: { address } });
   assert.equal(apply(0), "d rejected");
+});
+
+test("a read that waits for the disk is rejected with all others, and is not served afterwards", () => {
+  const pending: (() => void)[] = [];
+  const fetches = new RowFetches(() => ({
+    takeWanted: () => ({ keys: new Uint8Array(revisionKeyBytes), runs: [] }),
+    fetch: (_keys, done) => void pending.push(done),
+  }));
+  const reads = newReads({ fetches });
+  const errors: unknown[] = [];
+  reads.addLong({ onReady: assert.fail, onRejected: (error) => void errors.push(error) });
+  reads.rejectAll(errNoLeader);
+  for (const done of pending) done();
+  reads.serveDue(() => true);
+  assert.deepEqual([pending.length, errors, reads.count], [1, [errNoLeader], 0]);
 });

@@ -21,7 +21,7 @@ import { withReflection } from "../../../src/server/grpc/reflection.ts";
 import { pageMethods } from "../../../src/server/inspect/methods.ts";
 import { DiskCounters } from "../../../src/server/metrics/diskCounters.ts";
 import { StageStreams } from "../../../src/server/tracing/stageStreams.ts";
-import { LocalCluster } from "../../support/localCluster.ts";
+import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 import { decodeMessage } from "../../support/messages.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { message } from "./localServer.ts";
@@ -102,8 +102,8 @@ export class SecuredServer {
   readonly cluster: LocalCluster;
   readonly #methods: ReadonlyMap<MemberId, readonly MethodTable[]>;
 
-  constructor(members = 1) {
-    this.cluster = new LocalCluster(members, 1, { release: "0.8.0" });
+  constructor(members = 1, options: LocalOptions = {}) {
+    this.cluster = new LocalCluster(members, 1, { release: "0.8.0", ...options });
     this.cluster.tick(members > 1 ? 30 : 1);
     this.#methods = new Map([...this.cluster.members].map(([id, each]) => [id, methodsOf(each)]));
     for (const [path, fields] of setup()) {

@@ -438,3 +438,12 @@ test("large previous values are read over several turns, and their revision arri
   const reported = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
   assert.deepEqual(reported, [[undefined], keys, ["v"]]);
 });
+
+test("a cancelled watcher receives no periodic progress", () => {
+  const harness = new WatchHarness({ progressTicks: 1 });
+  const { sink, stream } = harness.open();
+  for (const key of "ab") stream.create(spec(key, { wants: Want.progress }));
+  stream.cancel(0);
+  harness.hub.tick();
+  assert.deepEqual([sink.record(0).progress, sink.record(1).progress], [[], [1]]);
+});

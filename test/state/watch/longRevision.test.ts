@@ -209,3 +209,32 @@ test("a transaction that writes many large values is sent in parts", () => {
   harness.settle();
   assert.equal(sink.record(0).messages[0]?.events.length, keys.length);
 });
+
+test("a client that disconnects within a long message holds neither history nor memory", () => {
+  for (const keptBytesMax of [1, 400_000]) {
+    const harness = harnessWith(keptBytesMax, "v".repeat(10_000));
+    const { stream, revision } = stalledInDeletion(harness);
+    stream.close();
+    harness.hub.tick();
+    harness.compact(harness.put("z"));
+    harness.store.history(
+      { main: 1, sub: 0 },
+      (main) => main > revision || assert.fail(`revision ${main} is held`),
+    );
+    assert.equal(harness.hub.eventBytes, 0);
+  }
+});
+
+test("a long revision that is being read when a snapshot arrives is read from the new store", () => {
+  const [harness, snapshot] = [harnessWith(1 << 20), harnessWith(1 << 20)];
+  const { sink } = watch(harness, "a..d");
+  for (const each of [harness, snapshot]) each.deleteFrom("a");
+  for (let i = 0; i < 3; i++) harness.hub.turn();
+  harness.store.history = () => assert.fail("the replaced store is closed");
+  harness.hub.rebind(snapshot.store);
+  harness.settle();
+  assert.deepEqual(
+    sink.events(0).map(({ key }) => key),
+    keys,
+  );
+});

@@ -1,0 +1,66 @@
+// No watcher receives an event that was written after its user lost the permission.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { MemberId } from "../../../../src/base/brand.ts";
+import { encode } from "../../../../src/cli/message.ts";
+import { defaultLongDeletes } from "../../../../src/state/mvcc/state.ts";
+import { followerOf } from "../../../member/membership/changeSupport.ts";
+import { type RecordedCall, SecuredServer } from "../securedServer.ts";
+
+const kv = "/etcdserverpb.KV";
+
+/** Opens a stream with two watchers. */
+function watch(server: SecuredServer, at: MemberId): RecordedCall {
+  const request = { create_request: { key: "p/key" } };
+  const call = server.send("reader", "/etcdserverpb.Watch/Watch", request, at);
+  call.stream?.onMessage(encode("etcdserverpb.WatchRequest", request));
+  server.cluster.settle();
+  assert.equal(call.result, "ok");
+  return call;
+}
+
+function revokeAndPut(server: SecuredServer): void {
+  server.send("root", "/etcdserverpb.Auth/UserRevokeRole", { name: "reader", role: "reader" });
+  server.cluster.settle();
+  server.send("root", `${kv}/Put`, { key: "p/key", value: "forbidden" });
+}
+
+function assertDenied({ received }: RecordedCall): void {
+  assert.deepEqual(received.match(/forbidden|denied/g), ["denied", "denied"]);
+}
+
+test("a revocation cancels watchers before a long deletion in the same turn sends their events", () => {
+  const server = new SecuredServer(3, {
+    thresholds: { longDeletes: { ...defaultLongDeletes, keysMin: 2 } },
+  });
+  const { cluster } = server;
+  const { id } = followerOf(cluster);
+  const call = watch(server, id);
+  cluster.paused.add(id);
+  revokeAndPut(server);
+  server.send("root", `${kv}/DeleteRange`, { key: "p/", range_end: "p0" });
+  cluster.settle();
+  cluster.paused.clear();
+  cluster.settle();
+  assertDenied(call);
+});
+
+test("a revocation that arrives in a member's second snapshot cancels its watchers", () => {
+  const server = new SecuredServer(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
+  const { cluster } = server;
+  const { id, internals } = followerOf(cluster);
+  const call = watch(server, id);
+  for (const isRevoked of [false, true]) {
+    const { applier } = internals;
+    cluster.cut.add(id);
+    if (isRevoked) revokeAndPut(server);
+    for (let i = 0; i < 30; i++) {
+      server.send("root", `${kv}/Put`, { key: "other" });
+      cluster.tick(1);
+    }
+    cluster.cut.clear();
+    cluster.tick(10);
+    assert.ok(internals.applier !== applier, "a snapshot has replaced the state");
+  }
+  assertDenied(call);
+});
