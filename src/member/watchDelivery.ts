@@ -46,7 +46,6 @@ export class WatchDelivery {
   turn(): void {
     if (this.hub.watcherCount === 0) this.hub.deliver();
     else {
-      this.#reauthorize();
       this.#send("deliver");
       this.#localClients.report();
     }

@@ -66,7 +66,7 @@ export interface WatchHubOptions extends ProgressOptions {
 }
 
 export class WatchHub implements WatchStreamHost {
-  /** Called before events are sent in the middle of applying: the owner calls `reauthorize` if permissions have changed. */
+  /** Called before each delivery, which can be in the middle of a turn: the owner calls `reauthorize` if permissions have changed. */
   beforeSending: () => void = () => {};
   /** Without the first store, whose index must be freed when a snapshot replaces it. */
   readonly #options: Omit<WatchHubOptions, "store">;
@@ -383,7 +383,6 @@ export class WatchHub implements WatchStreamHost {
   /** Lets all affected watchers read the revision from the history. */
   #onLongChange(revision: number, { changes, unlisted }: LongChange): void {
     // Deliver earlier events first, so that no watcher gets them again.
-    this.beforeSending();
     this.deliver();
     const spans = new Set<WatchedRange>();
     for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
@@ -394,6 +393,7 @@ export class WatchHub implements WatchStreamHost {
 
   /** Sends the changes of this turn to the live watchers. */
   deliver(): void {
+    this.beforeSending();
     if (this.#changedRanges.length > 0) {
       const spans = this.#changedRanges;
       this.#changedRanges = [];

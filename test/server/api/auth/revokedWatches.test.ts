@@ -64,3 +64,23 @@ test("a revocation that arrives in a member's second snapshot cancels its watche
   }
   assertDenied(call);
 });
+
+test("a revocation cancels watchers before a new watch in the same turn sends their events", () => {
+  const server = new SecuredServer(3);
+  const { cluster } = server;
+  const { id } = followerOf(cluster);
+  const call = watch(server, id);
+  cluster.cut.add(id);
+  revokeAndPut(server);
+  server.send("root", "/etcdserverpb.Auth/UserGrantRole", { user: "writer", role: "reader" });
+  cluster.settle();
+  cluster.cut.clear();
+  // The follower does not know of the grant yet, so this watch waits until it has caught up.
+  const request = { create_request: { key: "p/key" } };
+  const other = server.send("writer", "/etcdserverpb.Watch/Watch", request, id);
+  cluster.tick(20);
+  assertDenied(call);
+  server.send("root", `${kv}/Put`, { key: "p/key", value: "allowed" });
+  cluster.tick(1);
+  assert.match(other.received, /allowed/);
+});
