@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, type MemberId, noLease } from "../../../src/base/brand.ts";
 import type { SortSteps } from "../../../src/base/collections/sortSteps.ts";
-import { type EtcdError, errStopped } from "../../../src/base/errors.ts";
+import { type EtcdError, errStopped, errTimeout } from "../../../src/base/errors.ts";
+import { defaultTiming } from "../../../src/member/events.ts";
 import {
   type LeaseEnd,
   type LeaseTimeToLive,
   listedPerStepMax,
 } from "../../../src/member/leases/leaseRequests.ts";
-import { expiryLeasesMax } from "../../../src/member/leases/leaseTerm.ts";
+import { expiryLeasesMax, LeaseTerm } from "../../../src/member/leases/leaseTerm.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
@@ -706,3 +707,121 @@ test("a lagging follower lists the keys of a lease only after it has caught up",
   cluster.tick(2 * electionTicks);
   assert.equal(left.text, "60 of 60 [a]");
 });
+
+test("a replaced leader does not report a lease of its successor as expired", () => {
+  const cluster = started();
+  const [old, successor] = [cluster.leader(), followerOf(cluster)];
+  confirmLeader(cluster);
+  cluster.isLost = ({ to }) => to === old.id && successor.service.term > old.service.term;
+  old.service.transferLeadership(successor.id, { onResult() {}, onRejected() {} });
+  cluster.settle();
+  const granted = grant(successor, lease, 60);
+  cluster.settle();
+  assert.deepEqual([granted.text, old.service.status().role], ["leaseGrant", "leader"]);
+  const renewal = renew(old);
+  cluster.isLost = () => false;
+  cluster.tick(electionTicks);
+  assert.equal(renewal.ttlSec, 60);
+});
+
+test("a renewal that reaches a restarted leader is repeated at the next leader", () => {
+  const cluster = started();
+  const [{ id }, follower] = [cluster.leader(), followerOf(cluster)];
+  grant(follower, lease, 60);
+  cluster.settle();
+  cluster.crash(id);
+  cluster.start(id);
+  const renewal = renew(follower);
+  cluster.tick(3 * electionTicks);
+  assert.equal(renewal.ttlSec, 60);
+});
+
+test("a checkpoint never records less time than the lease has left", () => {
+  const cluster = started({ leaseCheckpointSec: 2 });
+  const { lessor } = cluster.leader().internals.applier;
+  grant(cluster.leader(), lease, 60);
+  cluster.settle();
+  const endMs = cluster.nowMs + 60_000;
+  cluster.pass(tickMs / 2);
+  for (let ticks = 0; ticks < 100 && !lessor.get(lease)?.remainingSec; ticks++) cluster.tick(1);
+  assert.equal(lessor.get(lease)?.remainingSec, Math.ceil((endMs - cluster.nowMs) / 1_000));
+});
+
+function withCheckpoint(): LocalCluster {
+  const cluster = started({ leaseCheckpointSec: 2 });
+  grant(cluster.leader(), lease, 60);
+  cluster.tick(5 * secTicks);
+  return cluster;
+}
+
+test("a new leader does not count from a checkpoint that its predecessor's last commit cleared", () => {
+  const cluster = withCheckpoint();
+  const old = cluster.leader();
+  const follower = followerOf(cluster);
+  const applied = cluster.appliedOf(old.id);
+  confirmLeader(cluster);
+  // The followers do not learn of the commit.
+  cluster.isLost = ({ from }) => from === old.id && cluster.appliedOf(old.id) > applied;
+  renew(old);
+  cluster.settle();
+  assert.deepEqual([renew(old).ttlSec, cluster.appliedOf(follower.id)], [60, applied]);
+  changeLeader(cluster);
+  const left = timeToLive(follower);
+  cluster.settle();
+  assert.match(left.text, /^6[01] of 60/);
+});
+
+test("a renewal fails within the request timeout if its checkpoint cannot be cleared", () => {
+  const cluster = withCheckpoint();
+  // Heartbeats still arrive, but no entry from this one on.
+  cluster.isLost = ({ bytes }) => Buffer.from(bytes).includes("lost entry");
+  put(cluster.leader(), "lost entry");
+  const renewal = renew(cluster.leader());
+  cluster.tick(8 * secTicks);
+  assert.equal(renewal.error, errTimeout);
+});
+
+/** A leader's term with one lease, whose proposals are never applied. */
+function stalledTerm(ttlSec: number, checkpointPeriodSec: number) {
+  const cluster = started();
+  const { service, internals } = followerOf(cluster);
+  grant(cluster.leader(), lease, ttlSec);
+  cluster.settle();
+  let nowMs = 0;
+  const proposals: { kind: CommandKind; timeOut(): void }[] = [];
+  const term = new LeaseTerm({
+    term: service.term,
+    lessor: internals.applier.lessor,
+    clock: { nowMs: () => nowMs },
+    timing: defaultTiming,
+    checkpointPeriodSec,
+    applied: () => internals.applier.applied,
+    propose: (kind, _body, completion) =>
+      void proposals.push({ kind, timeOut: () => completion.onRejected(errTimeout) }),
+    onSettled() {},
+    onExpired: undefined,
+  });
+  const nextProposal = () => {
+    for (let ticks = 0; ticks < 100 && proposals.length === 0; ticks++) {
+      nowMs += tickMs;
+      term.tick();
+    }
+    return proposals.shift() ?? assert.fail("nothing was proposed");
+  };
+  return { term, nextProposal };
+}
+
+for (const [name, kind, ttlSec, periodSec] of [
+  ["an expiry", CommandKind.leaseExpire, 2, 300],
+  ["a checkpoint", CommandKind.leaseCheckpoint, 60, 2],
+] as const) {
+  test(`${name} that has timed out is repeated, and blocks renewals since it may still be applied`, () => {
+    const { term, nextProposal } = stalledTerm(ttlSec, periodSec);
+    for (let i = 0; i < 3; i++) {
+      const proposal = nextProposal();
+      assert.equal(proposal.kind, kind);
+      proposal.timeOut();
+    }
+    assert.equal(term.renew(lease), "wait");
+  });
+}

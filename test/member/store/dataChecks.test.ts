@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, noMember, Revision } from "../../../src/base/brand.ts";
-import { errFutureRevision } from "../../../src/base/errors.ts";
+import { type EtcdError, errCompacted, errFutureRevision } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { defaultTiming } from "../../../src/member/events.ts";
 import { type DataCheckSettings, memberSettings } from "../../../src/member/settings.ts";
@@ -19,6 +19,9 @@ interface Side {
   hash: number;
   compacted: number;
   isFar: boolean;
+  hashError?: EtcdError | undefined;
+  /** While it is set, the deliveries of the member's frames are added here. */
+  delayed?: (() => void)[] | undefined;
 }
 
 /** Members that are nothing but a hash; the first one checks. */
@@ -31,7 +34,7 @@ class Fixture {
   isLeader = true;
   learners: readonly bigint[] = [];
   isServing = false;
-  readonly #checks: DataChecks;
+  readonly #checks: readonly DataChecks[];
 
   constructor(hashes: readonly number[], settings: Partial<DataCheckSettings>) {
     this.sides = hashes.map((hash) => ({ hash, compacted: 5, isFar: false }));
@@ -50,6 +53,7 @@ class Fixture {
         compactedRevision: () => side.compacted,
         hash: (revision, { onResult, onRejected }) => {
           if (side.isFar) onRejected(errFutureRevision);
+          else if (side.hashError) onRejected(side.hashError);
           else {
             const hashRevision = Revision(revision || 9);
             const { hash, compacted: compactRevision } = side;
@@ -58,7 +62,9 @@ class Fixture {
         },
         send: (to, frame) => {
           if (decodeHashFrame(frame)?.kind === "request") this.requests++;
-          all[ids.indexOf(to)]?.onFrame(self, frame);
+          const deliver = (): void => void all[ids.indexOf(to)]?.onFrame(self, frame);
+          if (side.delayed) side.delayed.push(deliver);
+          else deliver();
         },
         raise: (member, done) => {
           this.raised.push(member);
@@ -69,7 +75,7 @@ class Fixture {
     });
     const [first] = all;
     assert.ok(first);
-    this.#checks = first;
+    this.#checks = all;
     first.whenChecked(() => {
       this.isServing = true;
     });
@@ -78,7 +84,7 @@ class Fixture {
   run(seconds: number): this {
     for (let i = 0; i < seconds; i++) {
       this.nowMs += 1_000;
-      this.#checks.tick();
+      for (const checks of this.#checks) checks.tick();
     }
     return this;
   }
@@ -158,6 +164,51 @@ test("the hash of a compacted revision is compared once, and only with peers at 
   assert.equal(fixture.requests, 2);
   assert.equal(fixture.run(50).requests, 2);
   for (const side of fixture.sides) side.compacted = 6;
+  assert.deepEqual(fixture.run(12).raised, [3n]);
+});
+
+test("a connected peer that never responds does not prevent the alarm for another one", () => {
+  const fixture = new Fixture([1, 1, 2, 1], { everyMs: 1_000 });
+  (fixture.sides[3] ?? assert.fail()).delayed = [];
+  assert.deepEqual(fixture.run(70).raised, [3n]);
+});
+
+test("a late response to an earlier comparison does not replace the current one", () => {
+  const fixture = new Fixture([1, 1, 1], { everyMs: 60_000 });
+  const third = fixture.sides[2] ?? assert.fail();
+  const delayed: (() => void)[] = [];
+  third.delayed = delayed;
+  fixture.run(60);
+  third.hash = 2;
+  fixture.run(60);
+  third.delayed = undefined;
+  for (const deliver of delayed) deliver();
+  assert.deepEqual(fixture.run(2).raised, [3n]);
+});
+
+test("the checks continue after the leader has failed to compute its hash", () => {
+  const fixture = new Fixture([1, 1, 2], { everyMs: 10_000 });
+  const first = fixture.sides[0] ?? assert.fail();
+  first.hashError = errCompacted;
+  fixture.run(10);
+  first.hashError = undefined;
+  assert.deepEqual(fixture.run(12).raised, [3n]);
+});
+
+test("a peer responds with its hash once it has applied the revision", () => {
+  const fixture = new Fixture([1, 1, 2], { everyMs: 10_000 });
+  const third = fixture.sides[2] ?? assert.fail();
+  third.hashError = errFutureRevision;
+  fixture.run(10);
+  third.hashError = undefined;
+  assert.deepEqual(fixture.run(3).raised, [3n]);
+});
+
+test("a compacted revision is compared again if no peer had reached the compaction", () => {
+  const fixture = new Fixture([1, 1, 2], { compactedEveryMs: 10_000 });
+  for (const side of fixture.sides.slice(1)) side.compacted = 4;
+  fixture.run(10);
+  for (const side of fixture.sides) side.compacted = 5;
   assert.deepEqual(fixture.run(12).raised, [3n]);
 });
 

@@ -272,3 +272,55 @@ test("stopping rejects both proposed and queued commands", () => {
     [errStopped, errStopped],
   );
 });
+
+test("a snapshot fails only the batches that it may contain, and reports their possible effect", () => {
+  const { pending } = setUp();
+  const affected: number[] = [];
+  const callers = [1, 2].map((sequence) => {
+    const call = { cancelled: false, onPossibleEffect: () => void affected.push(sequence) };
+    const caller = Object.assign(new Caller(), { call });
+    pending.add(CommandKind.put, body("a"), caller);
+    pending.proposeTurn();
+    return caller;
+  });
+  pending.onStateReplaced({ incarnation: 2, sequence: 9 });
+  pending.onStateReplaced({ incarnation: 3, sequence: 1 });
+  assert.deepEqual(
+    callers.map(({ error }) => error),
+    [errTimeoutLeaderFail, undefined],
+  );
+  assert.deepEqual(affected, [1]);
+});
+
+test("a former leader repeats a batch that was lost on its way to the new one", () => {
+  let attempts = 0;
+  const pending = new Pending({ ...options, propose: () => ++attempts === 1 });
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+  pending.onLeader();
+  for (let tick = 1; tick <= 20; tick++) pending.tick();
+  assert.equal(attempts, 3);
+});
+
+test("a command of an overtaken batch keeps its own timeout", () => {
+  const { pending, proposed } = setUp();
+  const [early, late] = [new Caller(), new Caller()];
+  for (let tick = 1; tick < 70; tick++) pending.tick();
+  pending.add(CommandKind.put, body("a"), early, 0, 0);
+  pending.add(CommandKind.put, body("b"), late);
+  pending.proposeTurn();
+  pending.tick();
+  pending.renew(at(proposed, 0));
+  pending.proposeTurn();
+  pending.tick();
+  assert.deepEqual([early.error, late.error], [errTimeout, undefined]);
+});
+
+test("a member that was resumed from an old image continues after its last applied batch", () => {
+  const { pending, proposed } = setUp();
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+  pending.renew(at(proposed, 0), { incarnation: 5, sequence: 8 });
+  pending.proposeTurn();
+  assert.deepEqual(batchOrigin(at(proposed, 1)), { member: self, incarnation: 5, sequence: 9 });
+});

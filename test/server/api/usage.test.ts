@@ -17,8 +17,14 @@ function setUp() {
   const auth = { revision: 1, isEnabled: true, rejection: undefined as EtcdError | undefined };
   const access = {
     existingUser: () => undefined,
-    readable: () => [{ from: "", to: undefined }],
-    guard: () => () => auth.rejection,
+    readable: () => [
+      { from: "a", to: "b" },
+      { from: "k", to: undefined },
+    ],
+    guard:
+      () =>
+      ({ from }: { from: string }) =>
+        from === "a" ? undefined : auth.rejection,
   } as unknown as Access;
   const step = (task: ReadTask<unknown>): unknown => {
     const rejection = task.authorize(access);
@@ -40,7 +46,7 @@ function setUp() {
 
 const request = usageRequest(new Uint8Array(), { serializable: true });
 
-test("a scan fails if its permission is revoked between two steps", () => {
+test("a scan fails if one of its permissions is revoked between two steps", () => {
   const { stream, auth, errors, reads } = setUp();
   stream.onMessage(encodeUsage(request));
   reads[0]?.onReady();

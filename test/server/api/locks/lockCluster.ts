@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import type { MemberId } from "../../../../src/base/brand.ts";
 import { plainRange } from "../../../../src/server/api/locks/queueCommands.ts";
+import type { LocalOptions } from "../../../support/localCluster.ts";
 import { type CallState, LocalServer, message } from "../localServer.ts";
 
 export const unlock = "/v3lockpb.Lock/Unlock";
@@ -12,8 +13,8 @@ export class LockCluster extends LocalServer {
   readonly follower: MemberId;
   readonly #path: string;
 
-  constructor(path: string) {
-    super({}, 3);
+  constructor(path: string, options: LocalOptions = {}) {
+    super(options, 3);
     this.#path = path;
     this.leader = this.cluster.leader().id;
     this.follower = this.cluster.ids.find((id) => id !== this.leader) ?? assert.fail();

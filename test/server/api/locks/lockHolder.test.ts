@@ -156,3 +156,33 @@ test("a cancelled deletion in a lost batch does not take effect after the next w
   await locks.settle(60);
   assert.deepEqual([put.result, locks.hasKey(1)], ["ok", true]);
 });
+
+test("the cleanup of a cancelled call leaves a key whose new holder arrived in a snapshot", async () => {
+  const compaction = { snapshotEntries: 4, catchUpEntries: 2 };
+  const locks = new LockCluster("/v3lockpb.Lock/Lock", { compaction });
+  await locks.acquire(1, locks.leader);
+  const first = await locks.acquire(2, locks.follower);
+  const { internals } = locks.cluster.member(locks.follower);
+  const { applier } = internals;
+  locks.cluster.cut.add(locks.follower);
+  first.cancel();
+  const repeated = await locks.acquire(2, locks.leader);
+  for (let i = 0; i < 15; i++) await locks.release(1);
+  locks.cluster.cut.clear();
+  await locks.settle(30);
+  assert.ok(internals.applier !== applier, "a snapshot has replaced the state");
+  assert.deepEqual([repeated.result, locks.hasKey(2)], ["ok", true]);
+});
+
+test("a lock keeps its key when it has overtaken a cleanup of the same member", async () => {
+  const locks = new LockCluster("/v3lockpb.Lock/Lock");
+  await locks.acquire(1, locks.leader);
+  (await locks.acquire(2, locks.follower)).cancel();
+  locks.cluster.cut.add(locks.follower);
+  locks.cluster.settle();
+  locks.cluster.cut.clear();
+  const repeated = locks.send(2, locks.follower);
+  await locks.release(1);
+  await locks.settle(60);
+  assert.deepEqual([repeated.result, locks.hasKey(2)], ["ok", true]);
+});

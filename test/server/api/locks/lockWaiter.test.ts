@@ -12,7 +12,7 @@ import { Claims } from "../../../../src/server/api/locks/claims.ts";
 import { isUnchanged } from "../../../../src/server/api/locks/queueCommands.ts";
 import { override } from "../../../../src/simulator/doubles.ts";
 import { message } from "../localServer.ts";
-import { LockCluster } from "./lockCluster.ts";
+import { LockCluster, unlock } from "./lockCluster.ts";
 
 const put = "/etcdserverpb.KV/Put";
 
@@ -221,4 +221,32 @@ test("a cleanup that is rejected is repeated after a pause, and logged once", as
     [isDone, service.leases.exists(lease), warnings],
     [true, false, [errNoSpace.message]],
   );
+});
+
+test("a lagging member removes the key of a failed call although its first cleanup timed out", async () => {
+  const locks = new LockCluster("/v3lockpb.Lock/Lock");
+  locks.cluster.isLost = ({ to, bytes }) =>
+    to === locks.follower && Buffer.from(bytes).includes("job/");
+  const call = locks.send(1, locks.follower);
+  await locks.settle(150);
+  assert.deepEqual([call.result instanceof EtcdError, locks.hasKey(1)], [true, true]);
+  locks.cluster.isLost = () => false;
+  await locks.settle(30);
+  assert.equal(locks.hasKey(1), false);
+});
+
+test("a waiter fails if its key is created again while it confirms that it is the first", async () => {
+  const locks = new LockCluster("/v3lockpb.Lock/Lock");
+  await locks.acquire(1, locks.leader);
+  const second = await locks.acquire(2, locks.follower);
+  const third = await locks.acquire(3, locks.leader);
+  locks.call("client 1", unlock, message("job/1"));
+  await locks.settle(1);
+  locks.cluster.paused.add(locks.follower);
+  await locks.release(2);
+  writes["a put"]?.(locks, 2);
+  await locks.settle(1);
+  locks.cluster.paused.clear();
+  await locks.settle();
+  assert.deepEqual([second.result instanceof EtcdError, third.result], [true, "ok"]);
 });
