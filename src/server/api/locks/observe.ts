@@ -1,6 +1,6 @@
 // One Observe stream: sends the proclamations of an election's leader, and then those of its
 // successors.
-import { copyBytes, emptyBytes } from "../../../base/bytes.ts";
+import { copyBytes, emptyBytes, toLatin1 } from "../../../base/bytes.ts";
 import { EtcdError, errMalformed, errStopped, errTooManyRequests } from "../../../base/errors.ts";
 import { queueEnd, queuePrefix } from "../../../base/queueKeys.ts";
 import type { MemberService, StateReader } from "../../../member/service.ts";
@@ -151,6 +151,13 @@ export class ObserveCall implements StreamHandler, WatchSink {
   }
 
   #follow(leader: Uint8Array, from: number): void {
+    // The hub checks only existing watchers, and the previous one is already cancelled.
+    const key = toLatin1(leader);
+    const denied = this.#member.access.guard()({ from: key, to: `${key}\0` });
+    if (denied !== undefined) {
+      this.#end(toClientError(denied));
+      return;
+    }
     this.#leader = leader;
     this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: watchAllOptions });
   }

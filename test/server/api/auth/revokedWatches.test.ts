@@ -1,4 +1,4 @@
-// No watcher receives an event that was written after its user lost the permission.
+// A watcher or observer whose user has lost the permission receives no later write.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../../../src/base/brand.ts";
@@ -83,4 +83,32 @@ test("a revocation cancels watchers before a new watch in the same turn sends th
   server.send("root", `${kv}/Put`, { key: "p/key", value: "allowed" });
   cluster.tick(1);
   assert.match(other.received, /allowed/);
+});
+
+test("an observer does not follow a leader if a snapshot has just revoked its permission", (t) => {
+  const server = new SecuredServer(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
+  const { cluster } = server;
+  const { id, internals } = followerOf(cluster);
+  const { applier } = internals;
+  const put = (value: string): void => {
+    server.send("root", `${kv}/Put`, { key: "p/new/1", value });
+    cluster.tick(1);
+  };
+  // The observer changes its watcher in a microtask, which here runs right after the snapshot.
+  const tasks: (() => void)[] = [];
+  t.mock.method(globalThis, "queueMicrotask", (task: () => void) => void tasks.push(task));
+  cluster.onStep = () => {
+    if (internals.applier !== applier) for (const task of tasks.splice(0)) task();
+  };
+  const call = server.send("reader", "/v3electionpb.Election/Observe", { name: "p/new" }, id);
+  cluster.tick(1);
+  put("allowed");
+  cluster.cut.add(id);
+  revokeAndPut(server);
+  for (let i = 0; i < 30; i++) put("forbidden");
+  cluster.cut.clear();
+  cluster.tick(10);
+  t.mock.restoreAll();
+  assert.deepEqual(call.received.match(/allowed|forbidden/g), ["allowed"]);
+  assert.match(`${call.result}`, /permission denied/);
 });
