@@ -407,6 +407,9 @@ test("the latest CAs of the recorded cluster are kept, and are verified", async 
   await backup.pass(1);
   assert.deepEqual(await readBundles(await openArchive(destination), 1), [Buffer.of(3)]);
   assert.equal(destination.names("cas").length, 3);
+  const [oldest = "", , newest = ""] = (await backup.periods())[0]?.bundles ?? [];
+  destination.files.set(newest, destination.files.get(oldest) ?? assert.fail());
+  await assert.rejects(backup.verify(), /cas-.* has the contents of another file/);
   for (const name of destination.names("cas")) destination.files.delete(name);
   await assert.rejects(backup.verify(), /cas-.* is missing/);
 });
@@ -456,6 +459,35 @@ test("verify names each missing or damaged file, and the last revision before it
   }
 });
 
+test("verify checks the files of earlier periods", async () => {
+  const backup = await start();
+  await backup.record("b=1");
+  await reset(backup, "c=1");
+  assert.equal(await backup.outline(), "2..3 held 3 | 2..2");
+  backup.destination.files.delete(segmentName(1, 1));
+  await assert.rejects(backup.verify(), new RegExp(`${segmentName(1, 1)} is missing`));
+});
+
+test("a backup without its manifests is not taken for an empty destination", async () => {
+  const backup = await twoSnapshots();
+  const { destination } = backup;
+  for (const name of destination.names("manifest")) destination.files.delete(name);
+  const files = new Map(destination.files);
+  await backup.start();
+  await assert.rejects(backup.stop(), /contains backup files, but its manifest.* are missing/);
+  assert.deepEqual(destination.files, files);
+});
+
+test("a backup whose newest manifest is damaged is continued", async () => {
+  const backup = await twoSnapshots();
+  const { destination } = backup;
+  destination.files.set(destination.names("manifest").at(-1) ?? "", Buffer.of(1));
+  await (await backup.start()).pass(30);
+  await backup.record("e=1");
+  await backup.stop();
+  assert.equal((await backup.verify()).revision, 7);
+});
+
 test("an intact segment of another backup, period or revision is rejected", async () => {
   const backup = await twoSnapshots();
   const [{ files }, name] = [backup.destination, segmentName(1, 2)];
@@ -484,6 +516,27 @@ test("files that expire while they are read are no error, but other missing file
   assert.equal((await backup.verify(second)).revision, 4);
   backup.destination.files.delete(segmentName(1, 2));
   await assert.rejects(backup.verify(second), { message: /^segment-\S+2 is missing\n.*$/ });
+});
+
+test("a restore that starts again after its files expired keeps nothing of the first attempt", async () => {
+  const backup = new SteppedBackup();
+  const { cluster, destination } = backup;
+  // More than a restore buffers.
+  cluster.history = [[..."abcdefgh"].map((key) => `${key}=${"x".repeat(256 << 10)}`).join(" ")];
+  await backup.start({ keepSnapshots: 2 });
+  await backup.record("a=1");
+  const archive = await openArchive(destination);
+  const [name = ""] = destination.names("snapshot");
+  const snapshot = destination.files.get(name) ?? assert.fail();
+  // After a compaction, the snapshots are smaller.
+  cluster.history[0] = "";
+  await backup.changeUsers();
+  await backup.changeUsers();
+  await backup.pass(1);
+  assert.deepEqual(destination.names(segmentName(1, 1)), []);
+  // As if the restore had read the snapshot just before its removal.
+  destination.files.set(name, snapshot);
+  assert.equal((await backup.restore({}, cluster, archive)).revision, 3);
 });
 
 test("revisions that share a time mark are not restored for a time before the last of them", async () => {

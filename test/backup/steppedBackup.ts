@@ -155,7 +155,7 @@ export class SteppedBackup {
     return verifyBackup(archive ?? (await openArchive(this.destination)), quiet);
   }
 
-  /** Also checks that the file has the rows of `expected` up to the restored revision. */
+  /** Also checks the checksum, and that the file has the rows of `expected` up to the restored revision. */
   async restore(target: RestoreTarget = {}, expected = this.cluster, archive?: Archive) {
     const opened = archive ?? (await openArchive(this.destination));
     const file = await openScratchFile(scratchDirectory);
@@ -163,7 +163,9 @@ export class SteppedBackup {
       const warnings: string[] = [];
       const onWarning = (message: string): void => void warnings.push(message);
       const restored = await restoreBackup(opened, target, { ...quiet, file, onWarning });
-      const database = new EtcdDatabase(new SnapshotFile(file.fd));
+      const snapshot = new SnapshotFile(file.fd);
+      await snapshot.check(() => {});
+      const database = new EtcdDatabase(snapshot);
       const rows = Array.from(database.rows("key"), ({ key, value }): Row => [key, value]);
       assert.deepEqual(textOf(rows), textOf(expected.buckets(restored.revision).key ?? []));
       const leases = Array.from(database.rows("lease"), ({ value }) => `${value[1]}:${value[3]}`);

@@ -10,11 +10,12 @@ import { importEtcdutlOutput } from "../../src/restore/etcdutlOutput.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { trackUnsynced } from "../support/unsynced.ts";
 
 const binary = findEtcd();
 const skip = binary === undefined && noEtcdReason;
 
-test("an import keeps the IDs and the original, and resumes after a crash", { skip }, async () => {
+test("an import keeps the IDs and the original, and resumes after a crash", { skip }, async (t) => {
   assert.ok(binary);
   const [dataDir, file] = [join(tempDir(), "data"), join(tempDir(), "snapshot.db")];
   const at = (name: string): string => join(dataDir, name);
@@ -24,6 +25,8 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
   const flags = `--name=b --initial-cluster=a=http://127.0.0.1:1,b=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=t`;
   const args = ["snapshot", "restore", file, "--data-dir", dataDir, ...flags.split(" ")];
   execFileSync(etcdutlOf(binary), args, { stdio: "pipe" });
+  // The log is preallocated to 64 MB, which would be slow to copy and to hash.
+  fs.truncateSync(at("member/wal/0000000000000000-0000000000000000.wal"), 4_096);
   const original = fs.readFileSync(at("member/snap/db"));
   const importAndCheck = async (): Promise<void> => {
     assert.equal(await importEtcdutlOutput({ dataDir }), true);
@@ -41,6 +44,16 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
     await assert.rejects(inspectDataDir(dataDir), /unfinished import.*remove \.importing/);
     await importAndCheck();
   }
+
+  // A second import keeps both originals, and each of its renames is durable before the next step.
+  fs.rmSync(at("member"), { recursive: true });
+  fs.cpSync(at("member.etcd"), at("member"), { recursive: true });
+  const unsynced = trackUnsynced(t, dataDir, (published) => {
+    if (published === at("member")) assert.ok(!unsynced().includes("name of member.etcd.2"));
+  });
+  await importAndCheck();
+  assert.ok(fs.existsSync(at("member.etcd.2/snap/db")));
+  assert.ok(!unsynced().includes("name of member"));
 
   await using used = await Etcd.start({ binary, snapshot: file });
   assert.equal(await importEtcdutlOutput({ dataDir: used.dataDir(0) }), false);

@@ -1,15 +1,26 @@
 // A restored store matches its snapshot file, and a rejected file leaves nothing behind.
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  promises,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { toLatin1 } from "../../src/base/bytes.ts";
+import { features } from "../../src/base/features.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { encodeUser } from "../../src/protocol/proto/authCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
+import { configBucket, encodeNumbers, quotaKey } from "../../src/state/config/configRows.ts";
 import { inspectDataDir, stateDirectory } from "../../src/storage/directory/dataDir.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
@@ -274,4 +285,36 @@ test("a restore accepts an empty directory and replaces files left by a crash", 
     JSON.parse(readFileSync(join(dataDir, "member/quorlet.json"), "utf8")).complete,
     true,
   );
+});
+
+test("a failed restore keeps a directory that it did not create", async () => {
+  const dataDir = place();
+  mkdirSync(join(dataDir, "lost+found"), { recursive: true });
+  const file = etcdFileOf({ key: keys, [configBucket]: [["config/unknown", ""]] });
+  const { stderr } = await restore({ file, dataDir });
+  assert.match(stderr, /needs a later release/);
+  assert.ok(existsSync(join(dataDir, "lost+found")));
+});
+
+test("a restore keeps a member that another process has created meanwhile", async (t) => {
+  const [other, dataDir] = [await restore({}), place()];
+  const { mock } = t.mock.method(promises, "mkdir");
+  mock.mockImplementationOnce(async () => void cpSync(other.dataDir, dataDir, { recursive: true }));
+  syncBuiltinESMExports();
+  t.after(() => {
+    t.mock.reset();
+    syncBuiltinESMExports();
+  });
+  assert.equal((await restore({ dataDir })).code, 1);
+  assert.equal((await inspectDataDir(dataDir)).kind, "ours");
+});
+
+test("a directory with a restored quota is marked, so that earlier releases refuse it", async () => {
+  const quota: Row = [quotaKey("a"), encodeNumbers([100, 10])];
+  const { dataDir, stderr } = await restore({
+    file: etcdFileOf({ key: keys, [configBucket]: [quota] }),
+  });
+  const found = await inspectDataDir(dataDir);
+  assert.ok(found.kind === "ours", stderr);
+  assert.equal(found.marker.featureLevel, features.settings.level);
 });

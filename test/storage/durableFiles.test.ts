@@ -8,17 +8,24 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { DirectoryDestination } from "../../src/backup/destination/directory.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { withStoredCertificates } from "../../src/cli/serve/autoTls.ts";
+import type { ServeConfig } from "../../src/cli/serve/serve.ts";
+import { markSecured } from "../../src/cluster/securedDirectory.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { defragmentDataDir } from "../../src/restore/defragment.ts";
+import { PkiDirectory } from "../../src/server/enrollment/pkiDirectory.ts";
 import { hashOf, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
 import { appendRenewals, writeTrust } from "../../src/server/enrollment/trustFiles.ts";
 import { type CertificateRecord, emptyTrust } from "../../src/server/enrollment/trustState.ts";
+import { SharedDirectory } from "../../src/setup/autojoin/platform.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
+import { LocalMember } from "../../src/setup/localMember.ts";
+import { discardUnfinishedRestore } from "../../src/setup/unfinishedRestore.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { recordForced } from "../../src/storage/directory/forcedFile.ts";
 import { LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
-import { syncFile } from "../../src/storage/syncDirectory.ts";
+import { syncDirectory, syncFile } from "../../src/storage/syncDirectory.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { quorlet, TestBackup } from "../backup/support.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
@@ -29,7 +36,7 @@ import { backendOptions, finished, numbered, onEachEngine, submit } from "./lmdb
 const id = MemberId(1n);
 const marker = { clusterId: 0xabcn, members: [{ name: "m1", id }] };
 
-test("the model reports unsynced names and contents, and a rename before the sync", (t) => {
+test("the model reports unsynced names, contents and removals, and a rename before the sync", (t) => {
   const root = tempDir();
   const unsynced = trackUnsynced(t, root);
   fs.writeFileSync(join(root, "a"), "first");
@@ -40,6 +47,9 @@ test("the model reports unsynced names and contents, and a rename before the syn
   fs.renameSync(join(root, "a"), join(root, "b"));
   syncFile(join(root, "b"));
   assert.deepEqual(unsynced(), ["name of b", "contents of a when b appeared"]);
+  syncDirectory(root);
+  fs.rmSync(join(root, "b"));
+  assert.deepEqual(unsynced({ removals: true }), [...unsynced(), "removal of b"]);
 });
 
 for (const layout of ["flat", "nested"] as const) {
@@ -48,6 +58,8 @@ for (const layout of ["flat", "nested"] as const) {
     // The marker must never list a member whose directory could be lost.
     const unsynced = trackUnsynced(t, root, (published) => {
       if (published.endsWith("quorlet.json")) assert.doesNotMatch(unsynced().join(), /member-/);
+      // Nor may any file declare a copy of the log complete too early.
+      assert.doesNotMatch(unsynced().join(), /segment/);
     });
     fs.mkdirSync(join(root, "existing"));
     assert.deepEqual(unsynced(), ["name of existing"]);
@@ -65,11 +77,13 @@ for (const layout of ["flat", "nested"] as const) {
     await boot.markStarted();
     await claimed.boot(id, { logDirectory: join(root, "disk2/wal") });
     assert.deepEqual(unsynced(), []);
+    // Without the note that names its owner, a segment that returns would be taken for a foreign log.
+    assert.doesNotMatch(unsynced({ removals: true }).join(), /segment/);
   });
 }
 
 for (const mode of ["blocking", "background"] as const) {
-  test(`a segment of a ${mode} log is durable before it gets its name, and after each sync`, async (t) => {
+  test(`a segment of a ${mode} log is durable before it gets its name, and after each sync, rename and removal`, async (t) => {
     const root = tempDir();
     const unsynced = trackUnsynced(t, root);
     const disk = new FsLogDisk(join(root, "wal"));
@@ -89,6 +103,11 @@ for (const mode of ["blocking", "background"] as const) {
       await disk.settled();
       assert.deepEqual(unsynced(), []);
     }
+    disk.rename("prepared", "renamed");
+    assert.deepEqual(unsynced(), []);
+    disk.remove("unprepared");
+    await disk.settled();
+    assert.deepEqual(unsynced({ removals: true }), []);
   });
 }
 
@@ -126,9 +145,33 @@ test("a restored and a defragmented data directory are durable", async (t) => {
   assert.deepEqual(unsynced(), []);
 });
 
+test("a restore with the log in member/wal moves the marker after the other files are durable", async (t) => {
+  const [root, file] = [tempDir(), join(tempDir(), "backup")];
+  writeWithSum(file, etcdFileOf({ key: [] }));
+  let beforeMarker: string[] | undefined;
+  const unsynced = trackUnsynced(t, root, (published) => {
+    if (published === join(root, "member/quorlet.json")) beforeMarker = unsynced();
+  });
+  const { code, stderr } = await ownCtl({
+    args: ["snapshot", "restore", file, "--data-dir", root, "--wal-dir", `${root}/member/wal`],
+  });
+  assert.equal(code, 0, stderr);
+  assert.deepEqual([beforeMarker, unsynced()], [[], []]);
+});
+
+test("the files of a discarded restore cannot return", async (t) => {
+  const root = tempDir();
+  const unsynced = trackUnsynced(t, root);
+  fs.mkdirSync(join(root, ".restoring"));
+  syncDirectory(root);
+  await discardUnfinishedRestore(root, undefined);
+  assert.deepEqual([fs.readdirSync(root), unsynced({ removals: true })], [[], []]);
+});
+
 const credentials = (n: number): Credentials => ({ ca: `a${n}`, cert: `c${n}`, key: `k${n}` });
 const renewal = { serial: "01" } as CertificateRecord;
 const token = { hash: hashOf("secret"), expiresMs: Number.MAX_SAFE_INTEGER, revoked: false };
+const autoTls = { clients: { listeners: {} }, listenPeers: [], peerTls: { auto: true } };
 
 /** Each step must be durable when it returns. */
 const writers: Readonly<Record<string, readonly ((directory: string) => unknown)[]>> = {
@@ -147,6 +190,23 @@ const writers: Readonly<Record<string, readonly ((directory: string) => unknown)
     (at) => new CredentialFiles(join(at, "app")).write(credentials(1)),
     (at) => new CredentialFiles(join(at, "app")).replace(credentials(2)),
     (at) => new CredentialFiles(join(at, "app")).replace(credentials(3)),
+    (at) => new CredentialFiles(join(at, "app")).saveEndpoints("https://127.0.0.1:1"),
+  ],
+  "the directory of a member's keys": [
+    (at) => new LocalMember(at).lock().then(() => new LocalMember(at).unlock()),
+  ],
+  "the CAs, their copies and a member's certificates": [
+    (at) => new PkiDirectory(at).createAuthorities(),
+    (at) => new PkiDirectory(at).renew({ commonName: "m1", hosts: [], validMs: 60_000 }),
+    (at) => new PkiDirectory(at).copyAuthorities("former"),
+  ],
+  "self-signed certificates": [
+    (dataDir) => withStoredCertificates({ ...autoTls, dataDir } as unknown as ServeConfig),
+  ],
+  "the record that the data requires TLS": [markSecured],
+  "the secret, the size and the records in a shared directory": [
+    (at) => new SharedDirectory(at).publish(3),
+    (at) => new SharedDirectory(at).write("created", "abc"),
   ],
 };
 
@@ -161,6 +221,30 @@ for (const [name, steps] of Object.entries(writers)) {
     }
   });
 }
+
+test("a link to renewed credentials appears only after its target is durable", async (t) => {
+  const files = new CredentialFiles(tempDir());
+  const unsynced = trackUnsynced(t, files.path);
+  await files.write(credentials(1));
+  const { symlink } = fs.promises;
+  const losses: string[] = [];
+  t.mock.method(fs.promises, "symlink", (target: string, link: string) => {
+    losses.push(...unsynced());
+    return symlink(target, link);
+  });
+  await files.replace(credentials(2));
+  assert.deepEqual([files.read(), losses], [credentials(2), []]);
+});
+
+test("credentials that are renewed without symbolic links are durable", async (t) => {
+  const files = new CredentialFiles(tempDir());
+  const unsynced = trackUnsynced(t, files.path);
+  await files.write(credentials(1));
+  const error = Object.assign(new Error("not supported"), { code: "ENOTSUP" });
+  t.mock.method(fs.promises, "symlink", () => Promise.reject(error));
+  await files.replace(credentials(2));
+  assert.deepEqual([files.wasRenewed, files.read(), unsynced()], [false, credentials(2), []]);
+});
 
 test("credentials that are overwritten in place, as on Windows, are durable", async (t) => {
   const files = new CredentialFiles(tempDir());

@@ -16,6 +16,7 @@ const unsafeLmdbOptions = ["noSync", "mapAsync", "overlappingSync"];
 const idOf = ({ dev, ino, birthtimeNs }: fs.BigIntStats): string => `${dev}:${ino}:${birthtimeNs}`;
 const idAt = (file: string): string => idOf(fs.lstatSync(file, { bigint: true }));
 const entryOf = (file: string): string => `${path.basename(file)} ${idAt(file)}`;
+const nameOf = (entry: string): string => entry.slice(0, entry.lastIndexOf(" "));
 const digestOf = (file: string): string =>
   createHash("sha1").update(fs.readFileSync(file)).digest("hex");
 
@@ -69,6 +70,16 @@ class Disk {
     return [...names, ...this.#unsyncedContents(() => false), ...this.#earlyPublications];
   }
 
+  /** Names that are gone, but were there when their directory was last synced. */
+  removals(): string[] {
+    const all = [this.#root, ...pathsBelow(this.#root)];
+    return all
+      .filter((file) => fs.lstatSync(file).isDirectory())
+      .flatMap((at) => (this.#synced.get(idAt(at)) ?? []).map((one) => path.join(at, nameOf(one))))
+      .filter((file) => !all.includes(file))
+      .map((file) => `removal of ${path.relative(this.#root, file)}`);
+  }
+
   /** LMDB leaves its last commit to the next one. The log covers that only for a store in use. */
   #unsyncedContents(needsLastCommit: (file: string) => boolean): string[] {
     return pathsBelow(this.#root)
@@ -84,13 +95,14 @@ class Disk {
  *
  * @param onPublish is called before each rename and link.
  * @returns a function that lists what a power cut could lose below `root`, except locks. It includes
- * the contents that were not synced at the time of an earlier rename or link.
+ * the contents that were not synced at the time of an earlier rename or link. Removals are listed
+ * on request, because a temporary file may return.
  */
 export function trackUnsynced(
   t: TestContext,
   root: string,
   onPublish?: (to: string) => void,
-): () => string[] {
+): (options?: { readonly removals: boolean }) => string[] {
   const disk = new Disk(root);
   for (const name of ["fsync", "fdatasync"] as const) {
     t.mock.method(fs, `${name}Sync`, (fd: number) => disk.beginSync(fd)());
@@ -120,7 +132,7 @@ export function trackUnsynced(
     t.mock.reset();
     syncBuiltinESMExports();
   });
-  return () => disk.losses();
+  return (options) => [...disk.losses(), ...(options?.removals ? disk.removals() : [])];
 }
 
 interface Opener {
