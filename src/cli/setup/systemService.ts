@@ -14,6 +14,7 @@ import { checkRecovery } from "../../setup/prepareRecovery.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
+import { syncParent } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
@@ -66,6 +67,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
     throw error;
   }
   await mkdir(path.dirname(dropIn), { recursive: true });
+  await syncParent(path.dirname(dropIn));
   await writeFileDurably(dropIn, dropInText + recoveryNote);
   await chmod(dropIn, 0o644);
   await systemctl("daemon-reload");
