@@ -46,7 +46,12 @@ export type Standing =
   /** The period has all of the cluster's changes. */
   | { readonly name: "following" }
   /** The cluster continues the period, which has lacked one of its changes since that time. */
-  | { readonly name: "behind"; readonly sinceMs: number }
+  | {
+      readonly name: "behind";
+      readonly sinceMs: number;
+      /** Since when it has lacked a write; Infinity if it lacks only a snapshot. */
+      readonly writeSinceMs: number;
+    }
   /** The cluster cannot continue the period, and the writer has made no progress since. */
   | { readonly name: "diverged"; readonly gap: HistoryGap }
   /** The writer makes progress with another cluster: there is a gap, or it omits a write. */
@@ -259,12 +264,15 @@ function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: nu
   }
   const lacksWrite = head.revision > end.revision;
   if (!lacksWrite && authVersion === snapshots.at(-1)?.authVersion) return { name: "following" };
-  if (change === "revision" || change === "period") return { name: "behind", sinceMs: nowMs };
+  const writeSinceMs = lacksWrite ? nowMs : Number.POSITIVE_INFINITY;
+  const newlyBehind: Standing = { name: "behind", sinceMs: nowMs, writeSinceMs };
+  if (change === "revision" || change === "period") return newlyBehind;
   if (standing.name === "conflict" && !standing.gap && lacksWrite) return standing;
-  if (standing.name !== "behind") return { name: "behind", sinceMs: nowMs };
+  if (standing.name !== "behind") return newlyBehind;
   const isOmitted =
-    lacksWrite && change === "confirmedTime" && confirmationMs(state) > standing.sinceMs;
-  return isOmitted ? { name: "conflict", gap: undefined } : standing;
+    lacksWrite && change === "confirmedTime" && confirmationMs(state) > standing.writeSinceMs;
+  if (isOmitted) return { name: "conflict", gap: undefined };
+  return { ...standing, writeSinceMs: Math.min(standing.writeSinceMs, writeSinceMs) };
 }
 
 /**

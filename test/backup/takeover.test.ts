@@ -253,6 +253,18 @@ const newProcess: Record<string, readonly Round[]> = {
     [0, { revision: 11 }, "behind"],
     [30, { confirmedMs: 2 }, "behind"],
   ],
+  "sees no conflict in a new write while it has long been waiting for a snapshot": [
+    [0, { authVersion: "2" }, "behind"],
+    [4, {}, "behind"],
+    [5, { confirmedMs: 2, revision: 11 }, "behind"],
+    [6, { hasExited: true }, "continues"],
+  ],
+  "is in conflict with a writer that omits first a new user, and then a write": [
+    [0, { authVersion: "2" }, "behind"],
+    [1, { revision: 11 }, "behind"],
+    [3, {}, "behind"],
+    [4, { confirmedMs: 2 }, "conflict"],
+  ],
   "sees no conflict in a manifest that was stored just before its write": [
     [0, { revision: 11 }, "behind"],
     [1, { confirmedMs: 2 }, "behind"],
