@@ -72,7 +72,8 @@ async function clusterOf(size: number, listed = size) {
       store,
       log: silentLog,
     };
-    return { id, pki, store, exchange, frames, exchanges, controller: new TrustController(parts) };
+    const controller = new TrustController(parts);
+    return { id, pki, store, exchange, frames, exchanges, parts, controller };
   };
   return Promise.all(ids.map(open));
 }
@@ -204,6 +205,38 @@ test("a clock that is ahead does not end the overlap of a rotation", async (t) =
   t.mock.method(performance, "now", () => monotonicMs + 120_000);
   await controller.advance();
   assert.equal(store.state.rotation?.phase, Phase.complete);
+});
+
+test("a rotation waits for a new member that the local member list did not have yet", async () => {
+  const [{ store, parts, controller } = assert.fail()] = await clusterOf(1);
+  const [own = assert.fail()] = parts.member.members();
+  parts.catchUp = async () => {
+    parts.member.members = () => [own, { ...own, id: MemberId(2n), name: "m2" }];
+  };
+  await controller.rotate(0);
+  await controller.advance();
+  assert.equal(store.rotation?.phase, Phase.distributing);
+});
+
+test("a revocation is written again after a failed write", async (t) => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  const certificates = [{ ...record, revoked: true }];
+  t.mock.method(pki, "saveTrust", () => Promise.reject(new Error("ENOSPC")), { times: 1 });
+  await assert.rejects(store.merge({ certificates }), /ENOSPC/);
+  await store.merge();
+  assert.deepEqual(pki.readTrust().certificates, certificates);
+});
+
+test("a member replaces a certificate that it issued while its clock was ahead", async (t) => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  const startMs = (): number => Date.parse(new X509Certificate(pki.read("peer").cert).validFrom);
+  const nowMs = Date.now();
+  const clock = t.mock.method(Date, "now", () => nowMs + 30 * 86_400_000);
+  await store.merge();
+  assert.ok(startMs() > nowMs);
+  clock.mock.restore();
+  await store.merge();
+  assert.ok(startMs() <= Date.now());
 });
 
 const inOneHourMs = Date.now() + 3_600_000;

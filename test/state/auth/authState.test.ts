@@ -157,9 +157,12 @@ test("tokens are invalidated when their user is deleted, the password changes or
     const first = logIn("u", "t", 900);
     assert.equal(fixture.apply(first), "revision of auth store is old", "checked before a change");
     fixture.apply({ ...first, authRevision: revision });
-    const renewal = { ...first, kind: "renew" } as const;
+    fixture.apply({ ...logIn("u", "s", 900), authRevision: revision });
+    const renewal = { ...logIn("u", "t", 1_800), kind: "renew" } as const;
     fixture.apply(renewal);
-    assert.equal(fixture.state.tokens.count, 1);
+    assert.equal(fixture.state.tokens.count, 2);
+    fixture.reopen();
+    assert.equal(fixture.state.tokens.get("t".repeat(32))?.endsMs, 1_800, "the renewal is stored");
     fixture.apply(ender);
     assert.equal(fixture.state.tokens.count, 0, ender.kind);
     const { rows } = fixture;

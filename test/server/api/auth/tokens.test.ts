@@ -173,6 +173,16 @@ test("a simple token has one renewal at a time, and none while a full TTL remain
   assert.equal(renewalsAt(13), 2);
 });
 
+test("an unknown simple token is invalid only once the member has applied its log entry", () => {
+  const member = new FakeMember();
+  const tokens = new SimpleTokens(member);
+  const { applied } = member.status();
+  const results = [applied, applied + 1].map((index) =>
+    tokens.callerOf(`${"a".repeat(16)}.${index}`),
+  );
+  assert.deepEqual(results, [undefined, "later"]);
+});
+
 test("unusable JWT keys are rejected at startup, and a public key alone only verifies", () => {
   for (const [options, error] of [
     [{ method: "HS256" }, /non-empty secret/],
