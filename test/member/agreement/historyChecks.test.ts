@@ -1,4 +1,4 @@
-// Each rule of the history comparison by itself. After a real restore, several rules find the difference,
+// Tests each rule of the history comparison separately. After a real restore, several rules find the difference,
 // so here the test writes the frames that one member receives from its peers.
 
 import assert from "node:assert/strict";
