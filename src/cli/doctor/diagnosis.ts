@@ -21,6 +21,10 @@ const tolerantVotersMin = 3;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
 
+/** The recoveries, beginning with the one that loses the fewest writes. */
+const quorumRemedy =
+  'First start or reconnect the other voters, which loses nothing. If a majority cannot return, continue with the survivor that has the newest log, which loses only the writes that it had not received: follow "The majority" in the recovery guide. Restore a backup or a snapshot only if no member has its data.';
+
 type Members = readonly MemberState[];
 
 export type Diagnosis = {
@@ -59,20 +63,21 @@ export function diagnose(
   };
   // The other symptoms of a different history have remedies that would not help, or would lose its data.
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
+  const hasQuorum = failuresTolerated >= 0;
   const problems = agreeing.flatMap((member) => [
-    ...memberProblems(member, agreeing, { commandText, freeSpace }),
+    ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum }),
     ...diskProblems(member),
     ...replicationProblems(member, members),
     ...linkProblems(member, agreeing),
   ]);
-  if (failuresTolerated < 0) {
+  if (!hasQuorum) {
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
       remedy: voters.some(
         (voter) => (voter.status && cannotVote(voter.status)) || isStuck(voter, members),
       )
         ? "Resolve the problems of the voters below."
-        : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
+        : quorumRemedy,
     });
   }
   problems.unshift(...agreementProblems(members), ...copyProblems(members));
@@ -183,19 +188,28 @@ function toleranceOf(voters: Members, quorum: number): number {
   );
 }
 
+interface RemedyContext {
+  readonly commandText: CommandText;
+  readonly freeSpace: (status: Status) => string;
+  readonly hasQuorum: boolean;
+}
+
 function* memberProblems(
   member: MemberState,
   members: Members,
-  { commandText, freeSpace }: { commandText: CommandText; freeSpace: (status: Status) => string },
+  { commandText, freeSpace, hasQuorum }: RemedyContext,
 ): Generator<Problem> {
   const { name, status, error } = member;
   if (status === undefined) {
     if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
+    const unreachableRemedy = hasQuorum
+      ? "Start the member and check its log. If it is permanently lost, remove and replace it."
+      : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
     yield {
       problem: `${name} is unreachable: ${error}.`,
       remedy: isWorking(member, members)
         ? "Its peers still reach it. Check --advertise-client-urls, or add a reachable address to --endpoints."
-        : "Start the member and check its log. If it is permanently lost, remove and replace it.",
+        : unreachableRemedy,
     };
     return;
   }
@@ -205,7 +219,7 @@ function* memberProblems(
     [
       writeObstacle === "disk stalled",
       "has a disk that does not complete writes",
-      "Check the disk and the kernel log. If the disk has failed, replace the member.",
+      `Check the disk and the kernel log. ${hasQuorum ? "If the disk has failed, replace the member." : "Keep the disk, which may have the only copy of the latest writes."}`,
     ],
     [
       writeObstacle === "disk full",
@@ -292,7 +306,8 @@ function freeSpaceRemedy(
 
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
-  if (error.includes("CORRUPT")) return `Replace that member, then run ${disarm}.`;
+  if (error.includes("CORRUPT"))
+    return `Save a snapshot of that member, because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
   if (isRepairError(error)) {
     const cause = error.startsWith("the store")
       ? "Then check its disk."

@@ -2,6 +2,7 @@
 
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { type Phase, phaseDescriptions } from "../../setup/phase.ts";
 import {
   readStoppedDirectory,
@@ -16,7 +17,8 @@ import type { Problem } from "./comparison.ts";
 import { problemLines } from "./report.ts";
 
 const start = "Start it, unless you have stopped it for maintenance or a recovery.";
-const remedies: Readonly<Record<Phase, string>> = {
+/** @param save a sentence that says how to save the data of the directory. */
+const remedies = (save: string): Readonly<Record<Phase, string>> => ({
   empty: "Run init or join.",
   creating: "Repeat the init command.",
   joining: "Repeat the join command.",
@@ -26,13 +28,13 @@ const remedies: Readonly<Record<Phase, string>> = {
   member: start,
   unmanaged: start,
   dataLost:
-    "Mount its disk. If the data is lost, use join --replace while other members are running, and otherwise init --from-backup.",
-  keysLost: "Restore quorlet-pki, or run join --replace with an empty data directory.",
-  removed: "To add this host again, join with an empty data directory.",
-};
+    "Mount its disk. If the data is lost, start the other members and use join --replace. Use init --from-backup only if no member has its data.",
+  keysLost: `Restore quorlet-pki. ${save} If the keys are lost, then run join --replace with an empty data directory.`,
+  removed: `${save} To add this host again, join with an empty data directory.`,
+});
 
 const faultRemedy =
-  "Do not use --force-new-cluster on this member. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup.";
+  "Do not use --force-new-cluster on this member, and copy its data directory before you change it. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup.";
 
 const comparisonNote =
   "To choose among stopped members with the same history ID, compare their last log entries. The highest term decides, and then the highest index.";
@@ -48,8 +50,10 @@ export async function diagnoseStopped(
     throw new Failure(cause.message + hint, undefined, { cause });
   });
   if (directory === undefined) return undefined;
+  const command = `quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
+  const save = `Before you erase this directory, save its data with "${command}", because it may have the only copy of some writes.`;
   const problems = [
-    { problem: `No member is running in ${dataDir}.`, remedy: remedies[directory.phase] },
+    { problem: `No member is running in ${dataDir}.`, remedy: remedies(save)[directory.phase] },
     ...directory.members.flatMap(faultProblems),
   ];
   const notes = directory.members.some(({ lastEntry }) => lastEntry) ? [comparisonNote] : [];
@@ -64,7 +68,7 @@ const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
   faults.map(({ part, reason }) => ({
     problem: `The ${part} of ${name} cannot be used: ${reason}.`,
     remedy: reason.includes("log is missing")
-      ? "Mount its disk, or pass its current location in --wal-dir. If it is lost, replace the member."
+      ? "Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member."
       : faultRemedy,
   }));
 

@@ -76,6 +76,19 @@ test("each fault is reported as one problem", () => {
   }
 });
 
+test("without a quorum, the recoveries are ordered by the writes that they lose", () => {
+  const members = membersWith({ leader: "0" }).map(({ status, ...member }, at) =>
+    at === 0 && status ? { ...member, status } : { ...member, error: "refused" },
+  );
+  const [first, ...others] = diagnose(members).problems.map(({ remedy }) => remedy);
+  assert.match(
+    first ?? "",
+    /^First start .* newest log.* a backup .* only if no member has its data/,
+  );
+  assert.doesNotMatch(others.join(" "), /remove|replace/);
+  assert.match(others.join(" "), /Keep its data directory/);
+});
+
 test("a full store is reported for each member, with the compaction command only once", () => {
   const full = { quotaPercent: 100, compactableRevision: 9, errors: ["memberID:1 alarm:NOSPACE "] };
   const members = membersWith({}).map((member) => ({
