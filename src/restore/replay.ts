@@ -23,9 +23,8 @@ import type { StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import { etcdCommandOf } from "./etcdCommands.ts";
-import { writeBatch, writeRows } from "./writeRows.ts";
+import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
 
-const unflushedBytesMax = 4 << 20;
 /** Signals must end the process between two steps. */
 const stepRowsMax = 10_000;
 /** No member ever opens this store. */
@@ -91,21 +90,13 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
       if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
       releaseRows(outcome);
     }
-    if (applier.unflushedBytes > unflushedBytesMax) await flush(applier, engine);
+    if (applier.unflushedBytes > unflushedBytesMax) await flushState(applier, engine);
   }
   do {
     applier.store.sweep(stepRowsMax);
-    await flush(applier, engine);
+    await flushState(applier, engine);
   } while (!applier.store.compactionSettled);
   return deniedCount;
-}
-
-async function flush(applier: Applier, engine: Engine): Promise<void> {
-  while (applier.store.settle()) await nextTurn();
-  for (let batch = applier.takeBatch(); batch !== undefined; batch = applier.takeBatch()) {
-    await writeBatch(engine, batch);
-    applier.batchWritten();
-  }
 }
 
 async function writeDatabase(engine: Engine, file: string): Promise<void> {

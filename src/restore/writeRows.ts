@@ -1,10 +1,14 @@
-// Fills an engine with the rows of a file, in bounded memory.
+// Fills an engine with the rows of a file or the changes of a state machine, in bounded memory.
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { OnProgress } from "../base/ports.ts";
+import type { Applier } from "../state/apply/applier.ts";
 import type { Engine, EngineBatch, TableRow } from "../storage/engine.ts";
 
 /** Of one batch for the store. */
 const batchRowsMax = 4_096;
 const batchBytesMax = 4 << 20;
+/** Call `flushState` when a state machine has more. */
+export const unflushedBytesMax = 4 << 20;
 
 /** Writes one batch while it reads the next one. */
 export async function writeRows(
@@ -32,6 +36,15 @@ export function writeBatch(engine: Engine, batch: EngineBatch): Promise<void> {
   return new Promise((resolve, reject) => {
     engine.submit(batch, (error) => (error ? reject(error) : resolve()));
   });
+}
+
+/** Writes all changes that the state machine has in memory. */
+export async function flushState(applier: Applier, engine: Engine): Promise<void> {
+  while (applier.store.settle()) await nextTurn();
+  for (let batch = applier.takeBatch(); batch !== undefined; batch = applier.takeBatch()) {
+    await writeBatch(engine, batch);
+    applier.batchWritten();
+  }
 }
 
 function* batchesOf(rows: Iterable<TableRow>): Generator<readonly TableRow[], void> {

@@ -28,7 +28,7 @@ const readBytesMax = 4 << 20;
 
 type Fault = { readonly part: "log" | "store"; readonly reason: string };
 
-class IncompleteError extends Error {}
+export class IncompleteError extends Error {}
 
 /** Values that a fault hides are undefined, as are those of a member that has never started. */
 export type StoppedMember = {
@@ -140,7 +140,11 @@ async function readMember(
 }
 
 /** @throws if the store is missing, damaged or belongs to another member. */
-function openStore(directory: string, owner: StoreOwner, log: ReadOnlyLog | undefined): Engine {
+export function openStore(
+  directory: string,
+  owner: StoreOwner,
+  log: ReadOnlyLog | undefined,
+): Engine {
   const logBase = log?.base();
   const { file, bytes } = logBase
     ? currentStoreFile({ directory, logBase })
@@ -154,7 +158,10 @@ function openStore(directory: string, owner: StoreOwner, log: ReadOnlyLog | unde
 }
 
 /** @throws if the log lacks entries that this member has acknowledged. */
-function lastEntryOf(log: ReadOnlyLog, state: Applier | undefined): StoppedMember["lastEntry"] {
+export function lastEntryOf(
+  log: ReadOnlyLog,
+  state: Applier | undefined,
+): NonNullable<StoppedMember["lastEntry"]> {
   const [{ repair }, lastIndex] = [log.initialState(), log.lastIndex()];
   if (repair !== undefined) {
     throw new IncompleteError(

@@ -75,6 +75,41 @@ test("the revision includes the entries that only the log holds, and no file cha
   assert.deepEqual([host.dataDir, walDir].map(contentsOf), contents);
 });
 
+/** @returns the output of `snapshot save` for a directory, and then the exported keys. */
+async function savedFrom(dataDir: string): Promise<string> {
+  const file = join(tempDir(), "state.db");
+  const saved = await ownCtl({
+    tool: "quorlet",
+    args: ["snapshot", "save", file, `--data-dir=${dataDir}`],
+  });
+  const keys = await ownCtl({ tool: "quorlet", args: ["export", `--from-snapshot=${file}`] });
+  return `${saved.code} ${saved.stderr}${keys.stdout}`.replace(/\s+/g, " ");
+}
+
+const allWrites = /^0 .* has revision 7,.*"key":"a","value":"new"[^}]*} {"key":"c"/;
+
+test("a snapshot includes the entries that only the log holds, and no file changes", async () => {
+  const contents = [host.dataDir, walDir].map(contentsOf);
+  assert.match(await savedFrom(host.dataDir), allWrites);
+  assert.deepEqual([host.dataDir, walDir].map(contentsOf), contents);
+});
+
+test("a removed member's data can be saved, and doctor advises that first", async () => {
+  const dataDir = copy();
+  const edit = (name: string, change: (json: { members: object[] }) => object): void => {
+    const file = join(dataDir, name);
+    writeFileSync(file, JSON.stringify(change(JSON.parse(readFileSync(file, "utf8")))));
+  };
+  edit("quorlet-pki/member.json", (json) => ({ ...json, removed: true }));
+  edit("member/quorlet.json", (json) => ({
+    ...json,
+    members: [{ ...json.members[0], removed: true }],
+  }));
+  assert.match(await savedFrom(dataDir), allWrites);
+  const { problems } = await stoppedReport(dataDir);
+  assert.match(problems[0]?.remedy ?? "", /snapshot save FILE --data-dir .* empty data directory/);
+});
+
 test("a log that was moved is reported as missing, and is read from --wal-dir", async (t) => {
   renameSync(walDir, `${walDir}.moved`);
   t.after(() => renameSync(`${walDir}.moved`, walDir));
@@ -96,6 +131,7 @@ test("a damaged store and a damaged log are each named, and give no revision", a
   const store = await stoppedReport(dataDir);
   assert.match(store.problems[1]?.problem ?? "", /^The store of .* is damaged at page/);
   assert.deepEqual([store.members[0]?.revision, store.members[0]?.lastEntry?.term], [undefined, 2]);
+  assert.match(await savedFrom(dataDir), /^1 Error: cannot save .* is damaged at page/);
 
   const log = tempDir();
   cpSync(walDir, log, { recursive: true });
@@ -112,6 +148,7 @@ test("a missing store is rebuilt from a log that begins with the first entry", a
   rmSync(dirname(storeOf(dataDir)), { recursive: true });
   const [member] = (await stoppedReport(dataDir)).members;
   assert.deepEqual([member?.revision, member?.historyId], [revision, historyId]);
+  assert.match(await savedFrom(dataDir), allWrites);
 });
 
 test("a directory without its data or its keys is reported with its phase", async () => {
@@ -141,6 +178,7 @@ test("the files of running members are not read, and a member that fell behind h
   assert.deepEqual([phase, members.map((one) => one.revision)], ["unmanaged", [2, 2, 1]]);
   const [first = 0, , third = 0] = members.map(({ lastEntry }) => lastEntry?.index);
   assert.ok(first > third);
+  assert.match(await savedFrom(dataDir), /^0 The member m[12] .*"key":"a"/);
 });
 
 test("the member starts at the reported revision, and after a restore doctor asks for more voters", async () => {

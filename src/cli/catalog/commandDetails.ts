@@ -151,6 +151,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
   ],
   "snapshot save": [
+    "If the member in --data-dir is stopped, its files are read instead of connecting, unless --endpoints is given. This needs no quorum, keys or password, and changes nothing in the directory. The snapshot includes the whole log, also the last entries, which the member did not know to be committed: clients may have received an acknowledgement for them. Other members may have later writes. Of a directory of dev, the member with the newest log is saved. A damaged log or store is an error. The command temporarily needs twice the size of the data beside the file.",
     "An existing file is replaced only by a later snapshot of the same data. If the revision went back, the history differs, the cluster was restored, or the file is not a snapshot, it is kept as FILE.previous, followed by a number if that name is taken. A compaction can hide the difference between two clusters with the same members.",
   ],
   top: [

@@ -41,8 +41,8 @@ import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { parseTimeFlag } from "../input/timeFlag.ts";
+import { systemText } from "../output/snapshotOutput.ts";
 import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";
-import { systemText } from "./snapshot.ts";
 
 /** Retention can remove files between the reading of the manifest and that of the listing. */
 const listAttemptsMax = 5;

@@ -1,33 +1,50 @@
 // The commands snapshot save and status, which write and read files with a member's state.
 
 import { createHash } from "node:crypto";
-import { type FileHandle, open, rename, rm, stat, unlink } from "node:fs/promises";
-import { isError } from "../../base/builtins.ts";
+import type { FileHandle } from "node:fs/promises";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
-import { EtcdError } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
-import { keepIfNotSuperseded } from "../../restore/previousSnapshot.ts";
 import { SnapshotFile, SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { EtcdDatabase } from "../../state/etcdFormat/etcdDatabase.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import { command } from "../command.ts";
 import { callMethod } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import type { CommandIo } from "../environment.ts";
-import { ExitCode, Failure, onlyArgument } from "../failure.ts";
+import { badArguments, Failure, onlyArgument } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
 import { Message } from "../message.ts";
 import { fieldLine } from "../output/fieldLines.ts";
-import { ProgressLine } from "../output/progressLine.ts";
+import type { ProgressLine } from "../output/progressLine.ts";
+import { interrupted, systemText, writeSnapshotFile } from "../output/snapshotOutput.ts";
 
 /** Size of the hash after the database. */
 const sumBytes = 32;
 /** Messages are collected up to this size, since each write waits for another thread. */
 const writeBytes = 1 << 20;
 
-export const save = command({}, async ({ words, io, ...call }) => {
+/** With any of these, --data-dir only supplies the keys for a connection. */
+const connectionFlags = ["endpoints", "discovery-srv", "cacert", "cert", "key"];
+
+const saveFlags = {
+  "wal-dir": {
+    kind: "text",
+    help: "with --data-dir: the log of a stopped member, if it was moved",
+  },
+} as const satisfies FlagTable;
+
+export const save = command(saveFlags, async ({ words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot save expects one argument");
+  const { given } = call.line;
+  // Only the flag selects a directory's files. A variable must not replace a live snapshot with old data.
+  const dataDir = connectionFlags.some((flag) => given.has(flag)) ? "" : given.get("data-dir");
+  const walDir = call.flags["wal-dir"] || undefined;
+  if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
+  if (dataDir) {
+    const { saveStopped } = await import("./snapshotStopped.ts");
+    if (await saveStopped(path, { dataDir, walDir }, io)) return;
+  }
   const cluster = await call.cluster();
   if (cluster.endpoints.length === 1) await saveFrom(cluster, path, io);
   else if (call.tool === "quorlet") {
@@ -57,41 +74,10 @@ function currentMember(members: readonly ClusterConnection[]): Promise<ClusterCo
   });
 }
 
-async function saveFrom(cluster: ClusterConnection, path: string, io: CommandIo): Promise<void> {
-  const part = `${path}.part`;
-  const existing = await stat(path).catch(() => undefined);
-  if (existing && !existing.isFile() && !existing.isDirectory())
-    throw interrupted(`${path} must be a regular file, but is a device, pipe or socket`);
-  // A concurrent save to the same path must not write into this file.
-  await unlink(part).catch(() => {});
-  const file = await open(part, "wx", 0o600).catch((error: unknown) => {
-    throw interrupted(`could not open ${part} (${systemText(error)})`);
-  });
-  const { ino } = await file.stat({ bigint: true });
-  const isOwnPart = async (): Promise<boolean> =>
-    (await stat(part, { bigint: true }).catch(() => undefined))?.ino === ino;
-  try {
-    const parts = cluster.download("/etcdserverpb.Maintenance/Snapshot", emptyBytes);
-    const progress = new ProgressLine(io, "snapshot");
-    await receive(parts, file, progress).finally(() => progress.end());
-    await syncHandle(file);
-    if (!(await isOwnPart())) throw interrupted(`another process is saving a snapshot to ${path}`);
-    await file.close();
-    const kept = existing?.isFile() && (await keepIfNotSuperseded(path, part));
-    if (kept)
-      io.writeError(`Warning: ${kept.reason}, so the previous file was kept as ${kept.path}`);
-    await rename(part, path).catch((error: unknown) => {
-      throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
-    });
-    await syncParent(path);
-  } catch (error) {
-    const isOwn = await isOwnPart();
-    await file.close();
-    if (isOwn) await rm(part, { force: true });
-    if (error instanceof EtcdError) throw interrupted(error.message);
-    throw isError(error) && "syscall" in error ? interrupted(systemText(error, part)) : error;
-  }
-  io.write(`Snapshot saved at ${path}\n`);
+function saveFrom(cluster: ClusterConnection, path: string, io: CommandIo): Promise<void> {
+  return writeSnapshotFile(path, io, (file, progress) =>
+    receive(cluster.download("/etcdserverpb.Maintenance/Snapshot", emptyBytes), file, progress),
+  );
 }
 
 async function receive(
@@ -125,18 +111,6 @@ async function receive(
   if (!equalBytes(hash.digest(), last)) {
     throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
   }
-}
-
-const interrupted = (message: string): Failure => new Failure(message, ExitCode.interrupted);
-
-/**
- * Formats an error of the system as Go does: "open /a/b: no such file or directory".
- * @param inUse named if the error has no path, as after a read or a write.
- */
-export function systemText(error: unknown, inUse = ""): string {
-  const [, reason = "", call = "", path = inUse] =
-    /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(isError(error) ? error.message : "") ?? [];
-  return reason === "" ? String(error) : `${call}${path && ` ${path}`}: ${reason}`;
 }
 
 export const status = command({}, async ({ tool, words, io, ...call }) => {

@@ -15,11 +15,11 @@ import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
 import { quoted } from "../output/goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
+import { systemText } from "../output/snapshotOutput.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
 import { parseServerUrl, texts } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";
-import { systemText } from "./snapshot.ts";
 
 const flags = {
   "data-dir": {

@@ -178,14 +178,20 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     await on(members, "systemctl stop quorlet-backup quorlet");
     await on(members, "cp -a /var/lib/quorlet/member image; systemctl start quorlet");
     await hosts.run("host3", `quorlet put /app/undone value ${local}`);
-    // A member stores its commit index with the next write, or else only after a delay.
-    await hosts.run("host3", `quorlet put /app/next value ${local}`);
+    await hosts.run("host3", `quorlet put /app/both member ${local}`);
     await on(members, "systemctl stop quorlet");
     await on(restored, "rm -r /var/lib/quorlet/member; mv image /var/lib/quorlet/member");
     await on(restored, "systemctl start quorlet");
     await hosts.run("host1", `quorlet put /app/new value ${local}`);
+    await hosts.run("host1", `quorlet put /app/both cluster ${local}`);
     await on(members, "systemctl start quorlet quorlet-backup");
-    const output = await follow("recovery.md#members-with-different-data");
+    const steps = stepsOf("recovery.md#members-with-different-data");
+    const importAt = steps.findIndex(({ copiedFile }) => copiedFile === "keep.jsonl");
+    const output = await operator.follow(steps.slice(0, importAt));
+    const kept = await hosts.run("host3", "grep /app/both member.jsonl");
+    await hosts.run("host1", `echo '${kept.trim()}' > keep.jsonl`);
+    await operator.follow(steps.slice(importAt));
+    assert.match(await hosts.run("host1", `quorlet get /app/both ${local}`), /^member$/m);
     assert.match(output.replace(/\s+/g, " "), /history of host3 differs from that of host1, host2/);
     assert.match(output, /^< .*"\/app\/new"/m);
     assert.match(output, /^> .*"\/app\/undone"/m);

@@ -32,6 +32,7 @@ interface Pair {
  */
 interface Expected {
   readonly pairs: readonly string[];
+  readonly keyValues: readonly string[];
   readonly revision: string;
   readonly key: string;
   readonly value: string;
@@ -43,7 +44,8 @@ function expectedOf(file: string): Expected {
   const { kvs, revision }: { readonly kvs: readonly Pair[]; readonly revision: number } =
     JSON.parse(text.slice(0, end));
   const [key = "", value = ""] = text.slice(end).trim().split("\n").slice(-2);
-  return { pairs: kvs.map(textOf), revision: `${revision}`, key, value };
+  const keyValues = kvs.map((one) => `${one.key}=${one.value ?? ""}`);
+  return { pairs: kvs.map(textOf), keyValues, revision: `${revision}`, key, value };
 }
 
 const textOf = ({ key, value = "", ...pair }: Pair): string =>
@@ -97,6 +99,24 @@ async function checkQuotas(endpoint: string, credentials: string, prefix: string
   assert.match(await output("quota", "list"), new RegExp(` ${prefix}$`, "m"));
 }
 
+/** The keys and values in a snapshot of a stopped directory, in base64. */
+async function savedKeys(dataDir: string): Promise<readonly string[]> {
+  const file = join(mkdtempSync(join(folder, "snapshot-")), "state.db");
+  const saved = await ownCtl({
+    tool: "quorlet",
+    args: ["snapshot", "save", file, "--data-dir", dataDir],
+  });
+  assert.equal(saved.code, 0, saved.stderr);
+  const { stdout } = await ownCtl({ tool: "quorlet", args: ["export", "--from-snapshot", file] });
+  return stdout
+    .trim()
+    .split("\n")
+    .map((line) => {
+      const { key, value, keyBase64, valueBase64 } = JSON.parse(line);
+      return `${keyBase64 ?? base64(key)}=${valueBase64 ?? base64(value)}`;
+    });
+}
+
 const textIn = (file: string): string => readFileSync(file, "utf8").trim();
 
 const releases = join(projectRoot, "test/e2e/wire/released");
@@ -128,7 +148,8 @@ function testArchive(archive: string, position: number): void {
     const want = expectedOf(`${name}.expected`);
     const before = contentsOf(place);
     const { members } = await stoppedReport(dataDir);
-    assert.deepEqual(contentsOf(place), before, "doctor changes nothing");
+    assert.deepEqual(await savedKeys(dataDir), want.keyValues);
+    assert.deepEqual(contentsOf(place), before, "doctor and snapshot save change nothing");
     assert.deepEqual(
       members.map(({ revision, faults }) => [`${revision}`, faults]),
       Array.from({ length: verb === "dev" ? 3 : 1 }, () => [want.revision, []]),

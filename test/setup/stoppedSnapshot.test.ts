@@ -1,0 +1,99 @@
+// snapshot save --data-dir for a member with etcd's flags that runs, was killed, or has lost a file.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { withDatabase } from "../../src/cli/commands/snapshot.ts";
+import { connect } from "../../src/quorlet.ts";
+import { stateDirectory } from "../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { retryTransient } from "../support/turns.ts";
+import { contentsOf } from "./support.ts";
+
+/** @returns the exit code and all output, in one line. */
+async function quorlet(args: readonly string[], environment = {}): Promise<string> {
+  const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args, environment });
+  return `${code} ${stdout}${stderr}`.replace(/\s+/g, " ");
+}
+
+test("a stopped member's snapshot has its whole log, and its directory is unchanged", async () => {
+  // The leader must keep its role for a while after it has lost its follower.
+  await using cluster = await ProcessCluster.start({
+    members: 2,
+    flags: ["--election-timeout=2000"],
+  });
+  const folder = tempDir();
+  const file = join(folder, "state.db");
+  const on = (at: number, ...args: string[]): Promise<string> =>
+    quorlet([...args, `--endpoints=${cluster.endpoints[at]}`], { ETCDCTL_COMMAND_TIMEOUT: "60s" });
+  await using client = connect(cluster.endpoint);
+  const lease = await client.lease({ ttl: 600 });
+  await client.put("leased", "value", { lease: lease.id });
+  assert.match(await on(0, "user", "add", "alice", "--no-password"), /^0 /);
+  await client.put("acknowledged", "value");
+  const status = await on(0, "endpoint", "status", "-w", "json");
+  const leader = /"member_id":(\d+).*"leader":\1\b/.test(status) ? 0 : 1;
+  const dataDir = cluster.dataDir(leader);
+  const save = (...flags: string[]): Promise<string> =>
+    quorlet(["snapshot", "save", file, "--data-dir", dataDir, ...flags]);
+  assert.match(await save(), /^1 Error: a member is running in .*--endpoints/);
+
+  await cluster.kill9(1 - leader);
+  const unanswered = on(leader, "put", "unconfirmed", "value", "--command-timeout=2s");
+  const hasValue = (): boolean =>
+    readdirSync(logDirectory).some((name) =>
+      readFileSync(join(logDirectory, name)).includes("unconfirmed"),
+    );
+  const root = stateDirectory(dataDir);
+  const logDirectory = join(
+    root,
+    readdirSync(root).find((name) => name.startsWith("member-")) ?? "",
+    "log",
+  );
+  await retryTransient(async () => assert.ok(hasValue()), "the write is in the leader's log");
+  await cluster.kill9(leader);
+  assert.doesNotMatch(await unanswered, /^0 /);
+
+  const variables = {
+    ETCD_DATA_DIR: dataDir,
+    ETCDCTL_DATA_DIR: dataDir,
+    ETCDCTL_ENDPOINTS: cluster.endpoint,
+  };
+  assert.match(
+    await quorlet(["snapshot", "save", file, "--command-timeout=50ms"], variables),
+    /^5 /,
+  );
+  assert.match(
+    await save(`--endpoints=${cluster.endpoint}`),
+    /^1 .*directory of quorlet init or join/,
+  );
+
+  const before = contentsOf(dataDir);
+  assert.match(
+    await save(),
+    /^0 Snapshot saved .* revision 4,.* had not recorded whether the last/,
+  );
+  assert.deepEqual(contentsOf(dataDir), before);
+  assert.deepEqual(readdirSync(folder), ["state.db"]);
+  assert.match(
+    await quorlet(["export", "--from-snapshot", file]),
+    /^0 .*"acknowledged".*"leased".*"unconfirmed"/,
+  );
+  const counts = await withDatabase(file, (database) =>
+    ["lease", "authUsers", "members"].map((bucket) => [...database.rows(bucket)].length),
+  );
+  assert.deepEqual(counts, [1, 1, 2]);
+  assert.match(
+    await quorlet(["snapshot", "restore", file, "--data-dir", join(tempDir(), "new")]),
+    /^0 /,
+  );
+
+  const moved = `${logDirectory}.moved`;
+  renameSync(logDirectory, moved);
+  assert.match(await save(), /^1 Error: cannot save .* the log is missing.*--wal-dir/);
+  assert.deepEqual(readdirSync(folder), ["state.db"]);
+  assert.match(await save("--wal-dir", moved), /^0 .* revision 4,/);
+  assert.match(await quorlet(["snapshot", "save", file, "--data-dir", folder]), /^1 .* has none/);
+});
