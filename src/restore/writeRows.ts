@@ -32,7 +32,7 @@ export async function writeRows(
   await writing;
 }
 
-export function writeBatch(engine: Engine, batch: EngineBatch): Promise<void> {
+function writeBatch(engine: Engine, batch: EngineBatch): Promise<void> {
   return new Promise((resolve, reject) => {
     engine.submit(batch, (error) => (error ? reject(error) : resolve()));
   });
