@@ -190,7 +190,7 @@ class Commit {
     const { writes, signal, isIncomplete } = this.#transaction;
     // A late write may have come while the leases were granted.
     if (isIncomplete) throw notAwaited(false);
-    const conditions = writes.isEmpty ? [] : this.#transaction.conditions();
+    const conditions = writes.isEmpty ? [] : this.#transaction.finalConditions();
     const operations = writes.operations(this.#leases);
     const txn = this.#txnOf(conditions, operations);
     // Nesting distinguishes a false condition of the caller from a conflict.

@@ -23,6 +23,9 @@ const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
 /** Consecutive late reads for which a commit waits: as many as it may depend on by default. */
 const lateReadRoundsMax = 128;
 
+const hasEnded = (): TypeError =>
+  new TypeError("the transaction has ended; its function must await all of its work");
+
 /** One run of a transaction's function. It cannot be used after the function has ended. */
 export class Transaction {
   /** Aborts when the transaction times out or is aborted. */
@@ -45,6 +48,7 @@ export class Transaction {
   readonly #pendingReads = new Set<Promise<unknown>>();
   #state: "running" | "returned" | "ended" = "running";
   #hasLateWrites = false;
+  #hasFinalConditions = false;
 
   /** @internal */
   constructor(store: Pick<KeyStore, "getAll">, signal: AbortSignal) {
@@ -143,8 +147,8 @@ export class Transaction {
   }
 
   /**
-   * Whether the function returned before one of its writes. A late read is harmless, such as the
-   * loser of a `Promise.race`.
+   * Whether the function returned before one of its writes. A late read, such as the loser of a
+   * `Promise.race`, only adds a condition.
    * @internal
    */
   get isIncomplete(): boolean {
@@ -181,10 +185,12 @@ export class Transaction {
 
   /**
    * True while nothing that was read has changed. A comparison over a range sees only the keys that
-   * exist, so it detects insertions. To detect deletions, each key needs its own.
+   * exist, so it detects insertions. To detect deletions, each key needs its own. Reads that
+   * end after this call fail.
    * @internal
    */
-  conditions(): readonly Compare[] {
+  finalConditions(): readonly Compare[] {
+    this.#hasFinalConditions = true;
     const compareTo = (interval: Interval) => compare(rangeOfInterval(interval));
     return [
       ...Array.from(this.#readKeys, ([key, revision]) =>
@@ -197,8 +203,7 @@ export class Transaction {
   }
 
   #checkOpen(): void {
-    if (this.#state === "ended")
-      throw new TypeError("the transaction has ended; its function must await all of its work");
+    if (this.#state === "ended") throw hasEnded();
   }
 
   #beginWrite(): void {
@@ -213,8 +218,8 @@ export class Transaction {
   }
 
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
-    // The writes cannot depend on a read that ends after the function.
-    if (this.#state !== "running") return;
+    // The caller may still see a read that ends after the function, so it is a condition or fails.
+    if (this.#hasFinalConditions && !this.isIncomplete) throw hasEnded();
     if (isSingleKey(interval)) this.#readKeys.set(interval.from, 0);
     else this.#readRanges.set(JSON.stringify(interval), interval);
     for (const pair of stored) {

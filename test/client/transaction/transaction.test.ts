@@ -173,7 +173,7 @@ withEachServer(({ server, client: root }) => {
     assert.deepEqual([first?.keyText(), (await read)?.keyText()], ["a", "b"]);
   });
 
-  test("reads that the function leaves unused neither prevent a commit nor cause a conflict", async () => {
+  test("reads that end after the function are conditions of the commit", async () => {
     const client = await spaceWith("a", "b");
     const readForever = async (tx: Transaction): Promise<void> => {
       for (;;) await tx.get("b");
@@ -192,8 +192,37 @@ withEachServer(({ server, client: root }) => {
         if (++runs === 1) await client.put("b", "1");
         await read(tx);
       });
-      assert.deepEqual([await contentsOf(client), runs], [`a=${index} b=1`, 1], `${read}`);
+      assert.deepEqual([await contentsOf(client), runs], [`a=${index} b=1`, 2], `${read}`);
     }
+  });
+
+  test("only one transaction sees a key that each deletes and returns as a pending read", async () => {
+    const client = await spaceWith("job");
+    const take = async (): Promise<KeyValue | undefined> => {
+      const { job } = await client.transaction((tx) => {
+        const job = tx.get("job");
+        tx.delete("job");
+        return { job };
+      });
+      return await job;
+    };
+    assert.equal((await Promise.all([take(), take(), take()])).filter(Boolean).length, 1);
+  });
+
+  test("a read that is too late to become a condition fails", async (t) => {
+    const client = await spaceWith("a");
+    let last: Transaction | undefined;
+    let rejected: Promise<void> | undefined;
+    const start = client.txn.bind(client);
+    t.mock.method(client, "txn", () => {
+      rejected = assert.rejects(async () => last?.get("a"), /the transaction has ended/);
+      return start();
+    });
+    await client.transaction((tx) => {
+      last = tx;
+      tx.put("b", "1");
+    });
+    await (rejected ?? assert.fail("nothing was committed"));
   });
 
   test("onCommit receives the revision for which a view can wait", async () => {
