@@ -1,5 +1,8 @@
 // Keeps all leases of a client alive, with one stream and one timer. Keep-alives that are due at
 // the same time are sent together.
+//
+// A member ends the stream if the user may not renew one of its leases, and does not say which one.
+// Each lease without a response then uses a separate stream until it has been renewed.
 import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError, errLeaseNotFound, errMalformed, StatusCode } from "../../base/errors.ts";
@@ -14,7 +17,7 @@ import {
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
-import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
+import type { CallOptions, Channel, ClientStream, StreamReader } from "../connection/channel.ts";
 import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
 import { leaseIdOf } from "../kv/requests.ts";
 import { parsed, serializable } from "../kv/results.ts";
@@ -38,6 +41,8 @@ export class LeaseKeeper implements LeaseHost {
   readonly #sentMs = new Map<LeaseId, number[]>();
   readonly #backoff = new Backoff();
   #stream: ClientStream | undefined;
+  /** The leases that need a separate stream, with that stream while it is open. */
+  readonly #separate = new Map<LeaseId, ClientStream | undefined>();
   #reopenMs = 0;
   #timer: { stop(): void } | undefined;
 
@@ -153,6 +158,7 @@ export class LeaseKeeper implements LeaseHost {
   #forget(lease: Lease): boolean {
     if (!this.#leases.delete(lease.id)) return false;
     this.#sentMs.delete(lease.id);
+    this.#closeSeparate(lease.id);
     if (this.#leases.size === 0) this.#closeStream();
     return true;
   }
@@ -176,6 +182,7 @@ export class LeaseKeeper implements LeaseHost {
     this.#leases.clear();
     this.#releasedLeases.clear();
     this.#sentMs.clear();
+    for (const id of this.#separate.keys()) this.#closeSeparate(id);
     this.#closeStream();
     for (const lease of lost) lease.onLost(clientClosed());
   }
@@ -194,22 +201,44 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   #keepAlive(lease: Lease, nowMs: number): void {
-    this.#stream ??= this.#open();
+    const stream = this.#streamOf(lease.id);
     this.#sentMs.set(lease.id, [...(this.#sentMs.get(lease.id) ?? []), nowMs]);
     // Repeat it after a ninth of the TTL if no response comes.
     lease.nextKeepAliveMs = nowMs + (lease.ttl * 1_000) / 9;
-    this.#stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
+    stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
   }
 
-  #open(): ClientStream {
+  #streamOf(id: LeaseId): ClientStream {
+    if (!this.#separate.has(id)) {
+      this.#stream ??= this.#open(
+        () => this.#stream,
+        (error) => this.#onEnd(error),
+      );
+      return this.#stream;
+    }
+    const current = (): ClientStream | undefined => this.#separate.get(id);
+    // The keep-alive is repeated at its usual time, since the permission may be granted again.
+    const onEnd = (): void => {
+      this.#separate.set(id, undefined);
+      this.#sentMs.delete(id);
+    };
+    const stream = current() ?? this.#open(current, onEnd);
+    this.#separate.set(id, stream);
+    return stream;
+  }
+
+  /** @param current the stream's events are ignored once this returns another stream. */
+  #open(current: () => ClientStream | undefined, onEnd: StreamReader["onEnd"]): ClientStream {
     let stream: ClientStream | undefined;
-    const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
-    const reader = {
-      onMessage: (message: Uint8Array) => {
+    const isCurrent = (): boolean => stream !== undefined && stream === current();
+    const reader: StreamReader = {
+      onMessage: (message) => {
         if (isCurrent()) this.#onResponse(message);
       },
-      onEnd: () => {
-        if (isCurrent()) this.#onEnd();
+      onEnd: (error) => {
+        if (!isCurrent()) return;
+        if (this.#channel.closed) this.close();
+        else onEnd(error);
       },
     };
     stream = this.#channel.stream(keepAlivePath, reader, { followsLeader: true });
@@ -227,27 +256,28 @@ export class LeaseKeeper implements LeaseHost {
     if (response.ttlSec <= 0) this.#lose(lease);
     else {
       if (pending.length === 0) this.#sentMs.delete(response.id);
+      this.#closeSeparate(lease.id);
       lease.nextKeepAliveMs = 0;
       lease.onRenewed(response.ttlSec, sentMs);
       this.#onRenewal?.(message);
     }
   }
 
-  #onEnd(): void {
+  #onEnd(error: EtcdError | undefined): void {
     this.#stream = undefined;
-    if (this.#channel.closed) {
-      this.close();
-      return;
-    }
     // Even a rejected stream is opened again: giving up would lose the leases for certain.
     const nowMs = realTime.nowMs();
-    this.#reopenMs = nowMs + this.#backoff.failed();
+    const isDenied = error?.code === StatusCode.permissionDenied;
+    if (!isDenied) this.#reopenMs = nowMs + this.#backoff.failed();
     // Keep-alives may be lost with the stream, so send them again at once.
     for (const id of this.#sentMs.keys()) {
+      if (this.#separate.has(id)) continue;
+      this.#sentMs.delete(id);
       const lease = this.#leases.get(id);
-      if (lease !== undefined) lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
+      if (lease === undefined) continue;
+      lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
+      if (isDenied) this.#separate.set(id, undefined);
     }
-    this.#sentMs.clear();
     this.#arm();
   }
 
@@ -278,6 +308,13 @@ export class LeaseKeeper implements LeaseHost {
     const delayMs = Math.max(checkMsMin, Math.ceil(dueMs - realTime.nowMs()));
     const startTimer = this.#leases.size > 0 ? timer : quietTimer;
     this.#timer = startTimer(() => this.#checkLeases(), Math.min(delayMs, timerMsMax));
+  }
+
+  #closeSeparate(id: LeaseId): void {
+    const stream = this.#separate.get(id);
+    if (!this.#separate.delete(id)) return;
+    this.#sentMs.delete(id);
+    stream?.cancel();
   }
 
   #closeStream(): void {

@@ -1,22 +1,28 @@
 // A client must never believe that its lease lasts longer than the server does.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
+import { errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
 import type { StreamReader } from "../../../src/client/connection/channel.ts";
 import { realTime } from "../../../src/client/platform.ts";
 
-test("a delayed response extends the lease from its own request, not from a retry", async (t) => {
+/** @returns a function that advances the client's clock to a time. */
+function mockClock(t: TestContext): (endMs: number) => void {
   let nowMs = 0;
   t.mock.method(realTime, "nowMs", () => nowMs);
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(realTime, "start", setTimeout);
   t.mock.method(realTime, "stop", clearTimeout);
-  const advanceTo = (endMs: number): void => {
+  return (endMs) => {
     while (nowMs < endMs) {
       nowMs += 100;
       t.mock.timers.tick(100);
     }
   };
+}
+
+test("a delayed response extends the lease from its own request, not from a retry", async (t) => {
+  const advanceTo = mockClock(t);
   /** Lease 1 has a TTL of 9 seconds. */
   const response = Uint8Array.of(0x10, 1, 0x18, 9);
   const readers: StreamReader[] = [];
@@ -37,4 +43,45 @@ test("a delayed response extends the lease from its own request, not from a retr
   assert.equal(lease.lost.aborted, false);
   advanceTo(12_000);
   assert.equal(lease.lost.aborted, true);
+});
+
+test("a lease that may not be renewed does not end the other leases", async (t) => {
+  const advanceTo = mockClock(t);
+  const responseFor = (id: number): Uint8Array => Uint8Array.of(0x10, id, 0x18, 9);
+  /** The IDs that each open stream has sent since the member last responded. */
+  const streams = new Map<StreamReader, number[]>();
+  let lastId = 0;
+  const keeper = new LeaseKeeper({
+    closed: false,
+    unary: async () => responseFor(++lastId),
+    stream: (_path, reader) => {
+      streams.set(reader, []);
+      return {
+        send: (message) => void streams.get(reader)?.push(message[1] ?? 0),
+        cancel: () => void streams.delete(reader),
+        halfClose() {},
+        pause() {},
+        resume() {},
+      };
+    },
+    close() {},
+  });
+  const leases = await Promise.all([1, 2, 3, 4].map(() => keeper.grant({ ttl: 9 })));
+  for (let nowMs = 100; nowMs <= 30_000; nowMs += 100) {
+    advanceTo(nowMs);
+    // Lease 2 loses its permission for good, and lease 3 for a short time.
+    const isDenied = (id: number): boolean => id === 2 || (id === 3 && nowMs < 6_000);
+    for (const [reader, ids] of [...streams]) {
+      if (ids.some(isDenied)) {
+        streams.delete(reader);
+        reader.onEnd(errPermissionDenied);
+      } else for (const id of ids.splice(0)) reader.onMessage(responseFor(id));
+    }
+  }
+  assert.deepEqual(
+    leases.map(({ lost }) => lost.aborted),
+    [false, true, false, false],
+  );
+  assert.equal(streams.size, 1, "the remaining leases share a stream again");
+  keeper.close();
 });

@@ -173,6 +173,8 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   readonly #client: ClientId;
   #pendingRenewals = 0;
   #isHalfClosed = false;
+  /** Ends the call after the responses to the earlier requests, which may concern other leases. */
+  #denial: EtcdError | undefined;
   #isOver = false;
 
   constructor(
@@ -189,15 +191,15 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   }
 
   onMessage(message: Uint8Array): void {
-    if (this.#isOver) return;
+    if (this.#isOver || this.#denial !== undefined) return;
     const request = decodeLeaseIdRequest(message);
     if (request instanceof Malformed) {
       this.#end(errMalformed(request.reason));
       return;
     }
-    const denied = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
-    if (denied !== undefined) {
-      this.#end(denied);
+    this.#denial = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
+    if (this.#denial !== undefined) {
+      this.#endIfDone();
       return;
     }
     this.#pendingRenewals++;
@@ -234,9 +236,12 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   }
 
   #endIfDone(): void {
-    if (this.#isOver || !this.#isHalfClosed || this.#pendingRenewals > 0) return;
-    this.#isOver = true;
-    this.#call.end();
+    if (this.#isOver || this.#pendingRenewals > 0) return;
+    if (this.#denial !== undefined) this.#end(this.#denial);
+    else if (this.#isHalfClosed) {
+      this.#isOver = true;
+      this.#call.end();
+    }
   }
 
   #end(error: EtcdError): void {

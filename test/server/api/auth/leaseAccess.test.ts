@@ -50,6 +50,18 @@ test("every renewal of a stream needs the permission for the keys of its lease",
   assert.equal(call.result, denied);
 });
 
+test("a denied renewal ends its stream only after the responses to earlier renewals", () => {
+  const server = new SecuredServer(3);
+  attachForeignKey(server);
+  const { id } = followerOf(server.cluster);
+  const call = server.send("writer", `${service}/LeaseKeepAlive`, { ID: 404 }, id);
+  for (const lease of [ID, 404])
+    call.stream?.onMessage(encode("etcdserverpb.LeaseKeepAliveRequest", { ID: lease }));
+  server.cluster.settle();
+  assert.equal(call.result, denied);
+  assert.notEqual(call.received, "");
+});
+
 test("listing the keys of a large lease needs the permission for each of them", () => {
   const server = new SecuredServer();
   for (let i = 0; i <= listedPerStepMax; i++)
