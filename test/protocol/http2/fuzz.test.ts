@@ -167,7 +167,7 @@ function play(seed: number): { readonly written: number } {
   assert.equal(connection.streamCount, 0);
   assert.equal(host.memory.responses.budget.used, 0, "bytes of answers");
   assert.equal(host.memory.unfinishedRequests.used, 0, "bytes of unfinished requests");
-  assert.equal(timers.pending <= 1, true, "alarms");
+  assert.ok(timers.pending <= 2, "only the shared timers of deadlines and of held pings remain");
   return { written };
 }
 
