@@ -215,7 +215,8 @@ export class Connection {
   sweep(nowMs: number, elapsedMs: number): void {
     this.#idleFrames.refill(elapsedMs);
     this.#resets.refill(elapsedMs);
-    this.#requests.sweep(nowMs, elapsedMs);
+    // Nothing may be written after the end of the socket, not even a window update.
+    if (this.#phase !== "ending") this.#requests.sweep(nowMs, elapsedMs);
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
     this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
     const forMs = nowMs - this.#sinceMs;

@@ -10,8 +10,8 @@ export class ConnectionWindow {
   /** What the peer has sent or announced since the owner last reset this number. */
   demandBytes = 0;
 
-  get sizeBytes(): number {
-    return this.#sizeBytes;
+  get leftBytes(): number {
+    return this.#leftBytes;
   }
 
   /** The peer is about to send this much, and should not have to wait for the window halfway. */

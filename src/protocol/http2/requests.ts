@@ -262,12 +262,8 @@ export class Requests implements StreamHost {
   }
 
   settle(stream: Http2Stream): void {
-    const messageBytes = stream.bufferedBytes + stream.missingBytes;
     stream.bufferedBytes = stream.missingBytes = 0;
-    if (stream.creditBytes > 0 || stream.waitsForWindow) {
-      this.#windows.release(stream);
-      if (!stream.closed) this.#windows.advanceFor(messageBytes);
-    }
+    if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.unfinishedBytes === 0) return;
     this.#unfinished.release(stream.unfinishedBytes);
     stream.unfinishedBytes = 0;
@@ -412,7 +408,7 @@ export class Requests implements StreamHost {
 
   #onBody(stream: Http2Stream, frame: Frame, length: number, ended: boolean): void {
     stream.receiveWindow -= length;
-    if (stream.remoteEnded || stream.receiveWindow + this.#windows.advanceBytesMax < 0) {
+    if (stream.remoteEnded || stream.receiveWindow < 0) {
       const { streamClosed, flowControlError } = ErrorCode;
       this.#violation(stream, stream.remoteEnded ? streamClosed : flowControlError);
       return;

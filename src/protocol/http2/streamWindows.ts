@@ -7,8 +7,8 @@
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
 //
-// Credit costs a round trip. A connection that sends one long message at a time therefore gets an advance:
-// the announced initial window is larger than the one with which credit is computed.
+// Only the requests that a connection holds now can reduce its initial window. What it or another
+// connection has sent earlier never does, so on an idle member it is served like a new connection.
 
 import { type ClientMemory, reducedWindowBytes, streamWindowOf } from "./clientMemory.ts";
 import type { CreditWaiter } from "./creditPool.ts";
@@ -17,7 +17,6 @@ import { initialWindowBytes, Setting } from "./frames.ts";
 import type { Output } from "./output.ts";
 import type { Http2Stream } from "./stream.ts";
 import type { StreamTable } from "./streamTable.ts";
-import type { WindowHolder } from "./windowShares.ts";
 
 export interface StreamWindowsParts {
   readonly window: ConnectionWindow;
@@ -27,20 +26,18 @@ export interface StreamWindowsParts {
   readonly onOutput: () => void;
 }
 
-export class StreamWindows implements CreditWaiter, WindowHolder {
+/** A sweep refills a connection's window below this part of a new connection's, so not after every request. */
+const idleWindowShareMin = 15 / 16;
+
+export class StreamWindows implements CreditWaiter {
   readonly #parts: StreamWindowsParts;
   /** Longest-waiting first. */
   readonly #waiting = new Set<Http2Stream>();
   #creditBytes = 0;
-  /** Why the initial window is the least one, if the connection's share would allow more. */
-  #reducedAs: "heavy" | "withdrawn" | undefined;
-  /** As last announced, without the advance. */
+  /** Whether the initial window is the least one because the connection holds too much. */
+  #isHeavy = false;
+  /** As last announced. */
   initialBytes = initialWindowBytes;
-  #advanceBytes = 0;
-  /** The largest so far, since data may be on its way when an advance ends. */
-  advanceBytesMax = 0;
-  /** Whether its requests have used too much memory for an advance since the last sweep. */
-  #isBusy = false;
 
   constructor(parts: StreamWindowsParts) {
     this.#parts = parts;
@@ -115,51 +112,22 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
   /** Refills the connection's window, and enlarges it if the peer uses it quickly. */
   replenish(): void {
     const { memory, window, out } = this.#parts;
-    const equalBytes = Math.max(initialWindowBytes, memory.connectionWindowBytes);
+    const equalBytes = this.#equalBytes;
     const isSender = 2 * window.demandBytes >= equalBytes;
     const share = isSender ? memory.windows.addSender(this) : 0;
     const bytes = memory.hasSpareWindow ? Math.min(memory.limits.connectionWindowBytes, share) : 0;
     out.windowUpdate(0, window.replenish(Math.max(equalBytes, bytes)));
-    if (bytes <= equalBytes) return;
-    memory.windows.lend(this, window.sizeBytes);
-    memory.windows.withdrawExcess();
   }
 
   /** Raises the initial window if it is too small for the stream's message only because of idle connections. */
   raiseIfLimiting(stream: Http2Stream): void {
-    if (this.initialBytes === initialWindowBytes || this.#reducedAs === "heavy") return;
-    if (stream.bufferedBytes + stream.missingBytes < this.initialBytes / 2) return;
-    const { memory, window } = this.#parts;
-    const share = memory.windows.addSender(this);
-    const bytes = streamWindowOf(share);
-    if (bytes <= this.initialBytes || memory.isShort) return;
-    if (window.sizeBytes > share && !memory.windows.mayLend(window.sizeBytes)) return;
-    this.#reducedAs = undefined;
-    this.#setInitial(bytes);
-    memory.windows.lend(this, window.sizeBytes);
-  }
-
-  /** Call it when a message with credit is complete, so that the next one need not wait for credit. */
-  advanceFor(messageBytes: number): void {
-    if (this.#isBusy || this.#creditBytes > 0 || this.initialBytes < initialWindowBytes) return;
-    const { memory, window } = this.#parts;
-    const bytes = 2 ** Math.ceil(Math.log2(messageBytes));
-    if (bytes > Math.min(window.sizeBytes, memory.windows.addSender(this)) || memory.isShort)
-      return;
-    // An advance admits two connection windows without credit: one until it ends, and one in transit.
-    const countMax = Math.floor(
-      memory.credit.bytesMax() / (2 * memory.limits.connectionWindowBytes),
-    );
-    if (!memory.windows.takeAdvance(this, Math.max(1, countMax))) this.endAdvance();
-    else this.#setInitial(initialWindowBytes, Math.max(bytes, this.#advanceBytes));
-  }
-
-  endAdvance(): void {
-    this.#setInitial(this.initialBytes);
-  }
-
-  onWithdrawn(): void {
-    this.#reduce(this.#reducedAs ?? "withdrawn");
+    if (this.initialBytes === initialWindowBytes || this.#isHeavy) return;
+    const messageBytes = stream.bufferedBytes + stream.missingBytes;
+    // A message above the largest initial window needs credit in any case.
+    if (messageBytes < this.initialBytes / 2 || messageBytes > initialWindowBytes) return;
+    const { memory } = this.#parts;
+    const bytes = streamWindowOf(memory.windows.addSender(this));
+    if (bytes > this.initialBytes && !memory.isShort) this.#setInitial(bytes);
   }
 
   close(): void {
@@ -168,33 +136,32 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
 
   /** @param requestBytes the memory that the connection's requests use now. */
   reduceIfHeavy(requestBytes: number): void {
-    if (this.#reducedAs === "heavy" || requestBytes <= initialWindowBytes) return;
-    const { memory } = this.#parts;
-    this.#isBusy ||= requestBytes > memory.limits.connectionWindowBytes;
-    if (requestBytes > 2 * this.#creditBytesMax || memory.isShort) this.#reduce("heavy");
-    else if (this.#isBusy) this.endAdvance();
-  }
-
-  #reduce(reason: "heavy" | "withdrawn"): void {
-    this.#reducedAs = reason;
+    if (this.#isHeavy || requestBytes <= initialWindowBytes) return;
+    if (requestBytes <= 2 * this.#creditBytesMax && !this.#parts.memory.isShort) return;
+    this.#isHeavy = true;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
     for (const stream of this.#parts.streams.open.values())
       if (!stream.remoteEnded) this.update(stream);
   }
 
-  /** Restores the initial window if the connection holds little. Call it about once per second. */
+  /** Raises the windows to those of a new connection if this one holds little. Call it about once per second. */
   sweep(requestBytes: number): void {
     this.onTurn();
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
-    this.#isBusy = false;
-    if (this.initialBytes === initialWindowBytes || this.#waiting.size > 0) return;
-    if (requestBytes > (memory.isShort ? 0 : this.#creditBytesMax)) return;
-    const equalBytes = Math.max(initialWindowBytes, memory.connectionWindowBytes);
-    if (this.#reducedAs === "withdrawn" && window.sizeBytes > equalBytes) return;
-    this.#reducedAs = undefined;
+    if (this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax))
+      return;
+    this.#isHeavy = false;
     this.#setInitial(Math.max(this.initialBytes, memory.streamWindowBytes));
+    if (window.leftBytes >= idleWindowShareMin * this.#equalBytes) return;
+    window.isLow = true;
+    this.#parts.onOutput();
+  }
+
+  /** The window of a new connection. */
+  get #equalBytes(): number {
+    return Math.max(initialWindowBytes, this.#parts.memory.connectionWindowBytes);
   }
 
   /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
@@ -204,12 +171,10 @@ export class StreamWindows implements CreditWaiter, WindowHolder {
     return Math.min(limits.creditBytesPerConnectionMax, share);
   }
 
-  #setInitial(bytes: number, advanceBytes = 0): void {
-    if (bytes === this.initialBytes && advanceBytes === this.#advanceBytes) return;
+  #setInitial(bytes: number): void {
+    if (bytes === this.initialBytes) return;
     this.initialBytes = bytes;
-    this.#advanceBytes = advanceBytes;
-    this.advanceBytesMax = Math.max(this.advanceBytesMax, advanceBytes);
-    this.#parts.out.settings([[Setting.initialWindowSize, bytes + advanceBytes]]);
+    this.#parts.out.settings([[Setting.initialWindowSize, bytes]]);
     this.#parts.onOutput();
   }
 

@@ -170,33 +170,6 @@ test("a 2 MiB request is granted window automatically, and the windows are resto
   peer.destroy();
 });
 
-test("a lone large request earns a larger initial window, which ends when many requests use it", async (t) => {
-  const { port } = await openListener(t);
-  const peer = await RawPeer.start(port);
-  const announced = async (): Promise<number> => {
-    const frame = await peer.next(
-      ({ type, payload }) => type === FrameType.settings && payload.length === 6,
-      "the initial window",
-    );
-    return frame.payload.readUInt32BE(2);
-  };
-  const message = grpcMessage(pattern(500_000));
-  await sendWithin(peer, 1, message);
-  assert.equal(await announced(), 65_535 + mib / 2);
-  let id = 1;
-  const sendUnfinished = (): void => {
-    id += 2;
-    peer.headers(id, grpcHeaders("/test.T/Hang"));
-    for (let at = 0; at < 480_000; at += 16_000) peer.data(id, message.subarray(at, at + 16_000));
-  };
-  // Seven fit into the connection's window.
-  for (let i = 0; i < 7; i++) sendUnfinished();
-  await peer.next(({ type, streamId }) => type === windowUpdate && streamId === 0, "more window");
-  for (let i = 0; i < 3; i++) sendUnfinished();
-  assert.equal(await announced(), 65_535);
-  peer.destroy();
-});
-
 /** Sends one Echo request as fast as the server's windows allow. */
 async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<void> {
   peer.headers(id, grpcHeaders("/test.T/Echo"));

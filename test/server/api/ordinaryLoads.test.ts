@@ -2,6 +2,8 @@
 // round trips, writes to the socket, responses and bytes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "../../../src/base/prng.ts";
+import { scaled } from "../../support/scale.ts";
 import {
   type LockstepClient,
   LockstepNetwork,
@@ -49,7 +51,7 @@ const send = (
 const distantWrites = [
   { count: 1, bytes: 50_000, roundTrips: 1 },
   { count: 50, bytes: 10_000, roundTrips: 1 },
-  { count: 1, bytes: 1_000_000, roundTrips: 1 },
+  { count: 1, bytes: 1_000_000, roundTrips: 2 },
 ] as const;
 
 /** A new connection may need a second round trip once, in which it shows that it has much to send. */
@@ -99,8 +101,7 @@ const loads: Readonly<Record<string, Load>> = {
   ) => {
     const clients = await network.connect(16);
     for (const client of clients) {
-      await send(network, [client], [upload(500_000)]);
-      assert.equal(await send(network, [client], [upload(500_000)]), 1);
+      assert.equal(await send(network, [client], [upload(500_000)]), 2);
       await network.pass(3_000);
     }
     await send(
@@ -199,6 +200,50 @@ for (const [name, pauseMs] of [
       await network.pass(pauseMs);
     }
     await send(network, clients, Array(6).fill(upload(80_000)));
+  });
+}
+
+const seed = Number(process.env.QUORLET_SEED ?? 1);
+
+for (const [budgetMib, idleCount] of [
+  [64, 150],
+  [256, 400],
+  [1_024, 150],
+] as const) {
+  test(`on an idle member with ${budgetMib} MiB, a connection with any history is served like a new one`, async (t) => {
+    t.diagnostic(`QUORLET_SEED=${seed}`);
+    const random = new Prng(seed + budgetMib);
+    const below = (end: number): number => random.integer(end);
+    /** From 100 bytes to 800 kB, with small sizes as likely as large ones. */
+    const anySize = (): number => Math.floor((100 + below(100)) * 2 ** below(13));
+    const network = new LockstepNetwork(budgetMib * mib);
+    const idle = await network.connect(below(idleCount));
+    const clients = await network.connect(30);
+    for (let round = 0; round < scaled(2); round++) {
+      for (let step = 0; step < 40; step++) {
+        if (below(8) === 0) idle.push(...(await network.connect(below(idleCount >> 1))));
+        if (below(16) === 0)
+          for (const { socket } of idle.splice(0, below(idle.length + 1))) socket.destroy();
+        const first = below(clients.length);
+        const requests = Array(1 + below(2) * below(6)).fill(upload(anySize()));
+        await send(network, clients.slice(first, first + 1 + below(3)), requests);
+        await network.pass(below(3) * below(600));
+      }
+      for (const [index, client] of clients.entries()) {
+        const bytes = below(2) === 0 ? anySize() : below(60_000);
+        const measure = async (sender: LockstepClient): Promise<number> => {
+          for (let i = 0; i < 3; i++) await network.pass(1_000);
+          return await send(network, [sender], [upload(bytes + 1)]);
+        };
+        const newcomer = await connectOne(network);
+        const [old, fresh] = [await measure(client), await measure(newcomer)];
+        newcomer.socket.destroy();
+        assert.ok(
+          old <= fresh,
+          `client ${index} took ${old} round trips for ${bytes} bytes, not ${fresh}`,
+        );
+      }
+    }
   });
 }
 
