@@ -2,12 +2,16 @@
 // everything else.
 import { parentPort, workerData } from "node:worker_threads";
 import { AssertionFailure } from "../src/base/assert.ts";
+import { ThreadGate } from "../src/base/threadGate.ts";
 import type { MemberThreadData, ToMember } from "../src/server/host/control.ts";
 import { MemberHost } from "../src/server/host/memberHost.ts";
 
 if (parentPort === null) throw new AssertionFailure("this file runs as a member thread");
 const main = parentPort;
 const data = workerData as MemberThreadData;
+const gate = new ThreadGate(data.gate);
+ThreadGate.current = gate;
+process.on("exit", () => gate.end());
 const host = new MemberHost(data, {
   post: (message) => main.postMessage(message),
   exit: (code) => process.exit(code),

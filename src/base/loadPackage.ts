@@ -2,8 +2,10 @@
 // require an ES module, and would initialize a native package again for each test file.
 import type { createRequire } from "node:module";
 import { runInThisContext } from "node:vm";
+import { uninterrupted } from "./threadGate.ts";
 
-export const loadPackage = <Exports>(name: string): Exports => nodeRequire()(name);
+export const loadPackage = <Exports>(name: string): Exports =>
+  uninterrupted(() => nodeRequire()(name));
 
 /** The path of the file that `loadPackage` loads. */
 export const resolvePackage = (name: string): string => nodeRequire().resolve(name);

@@ -6,6 +6,9 @@ const idle = 0;
 const closed = -1;
 
 export class ThreadGate {
+  /** The gate of this thread, if it is a member thread. */
+  static current: ThreadGate | undefined;
+
   /** Shared by both sides. */
   readonly cell: Int32Array<SharedArrayBuffer>;
 
@@ -31,11 +34,39 @@ export class ThreadGate {
     Atomics.sub(this.cell, 0, 1);
   }
 
+  /** The thread's side: the thread is exiting, and runs no more work. */
+  end(): void {
+    Atomics.store(this.cell, 0, closed);
+    Atomics.notify(this.cell, 0);
+  }
+
+  /**
+   * The other side: blocks until the thread calls `end`, at most for `ms`.
+   * @returns whether the gate is closed.
+   */
+  waitForEnd(ms: number): boolean {
+    for (;;) {
+      const seen = Atomics.load(this.cell, 0);
+      if (seen === closed) return true;
+      if (Atomics.wait(this.cell, 0, seen, ms) === "timed-out") return false;
+    }
+  }
+
   /**
    * The other side: prevents new work.
    * @returns false if work is in progress.
    */
   close(): boolean {
     return Atomics.compareExchange(this.cell, 0, idle, closed) <= idle;
+  }
+}
+
+/** Runs native code that would abort the process if this thread were terminated meanwhile. */
+export function uninterrupted<T>(run: () => T): T {
+  ThreadGate.current?.enter();
+  try {
+    return run();
+  } finally {
+    ThreadGate.current?.leave();
   }
 }

@@ -9,7 +9,9 @@ import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
 import { memoryBudgetOf } from "../server/host/memory/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
+import { openGate } from "../server/host/pauseGate.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
+import { endBeforeExit } from "./processExit.ts";
 import { threadFile } from "./threadFile.ts";
 
 /** A thread that has not ended after this time is terminated. */
@@ -32,6 +34,8 @@ export class MemberThread {
   #onDrained: (() => void) | undefined;
   #onWaitersEnded: (() => void) | undefined;
   #error: Error | undefined;
+  /** The gate of the latest pause, which must not delay the exit of the process. */
+  #pauseGate: Int32Array | undefined;
 
   constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
     this.#drainMs = handOverMsMax + drainMsMax(data.settings.timing);
@@ -65,8 +69,16 @@ export class MemberThread {
     this.#worker.on("error", (error: unknown) => {
       this.#error = isError(error) ? error : new Error(String(error));
     });
+    const onEnded = endBeforeExit({
+      gate: this.#gate,
+      requestEnd: () => {
+        this.post({ kind: "crash" });
+        if (this.#pauseGate !== undefined) openGate(this.#pauseGate);
+      },
+    });
     this.#exited = new Promise((resolve) => {
       this.#worker.on("exit", () => {
+        onEnded();
         releaseFiles(files);
         hooks.onExit(this.#error);
         resolve();
@@ -76,6 +88,7 @@ export class MemberThread {
 
   /** Sends a message; ports in it are transferred. */
   post(message: ToMember): void {
+    if (message.kind === "pause") this.#pauseGate = message.gate;
     const ports = message.kind === "peer" || message.kind === "client" ? [message.port] : [];
     this.#worker.postMessage(message, ports);
   }

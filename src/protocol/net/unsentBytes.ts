@@ -4,6 +4,7 @@
 import type { Socket } from "node:net";
 import type * as Koffi from "koffi";
 import { loadPackage } from "../../base/loadPackage.ts";
+import { uninterrupted } from "../../base/threadGate.ts";
 import { descriptorOf } from "./directIo.ts";
 
 /** The default maximum of net.ipv4.tcp_wmem. */
@@ -22,6 +23,10 @@ let setOption: ((...values: unknown[]) => unknown) | Error | undefined;
 export function limitUnsentBytes(socket: Socket, bytes: number): Error | undefined {
   const descriptor = descriptorOf(socket);
   if (process.platform !== "linux" || descriptor < 0) return undefined;
+  return uninterrupted(() => setLimit(descriptor, bytes));
+}
+
+function setLimit(descriptor: number, bytes: number): Error | undefined {
   try {
     setOption ??= loadPackage<typeof Koffi>("koffi")
       .load(null)

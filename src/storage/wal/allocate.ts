@@ -2,6 +2,7 @@
 import { promisify } from "node:util";
 import type * as Koffi from "koffi";
 import { loadPackage } from "../../base/loadPackage.ts";
+import { ThreadGate } from "../../base/threadGate.ts";
 
 type Fallocate = (fd: number, mode: number, offset: number, bytes: number) => Promise<unknown>;
 
@@ -14,8 +15,14 @@ let fallocate: Fallocate | false | undefined;
 export async function allocate(fd: number, bytes: number): Promise<boolean> {
   // The width of an offset differs between the C libraries of 32-bit systems.
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return false;
-  fallocate ??= loadFallocate();
-  return fallocate !== false && (await fallocate(fd, 0, 0, bytes).catch(() => -1)) === 0;
+  // Terminating the thread before the call has returned could abort the process.
+  ThreadGate.current?.enter();
+  try {
+    fallocate ??= loadFallocate();
+    return fallocate !== false && (await fallocate(fd, 0, 0, bytes).catch(() => -1)) === 0;
+  } finally {
+    ThreadGate.current?.leave();
+  }
 }
 
 /** Node has no API for it, so this needs the optional package `koffi`. */
