@@ -1,4 +1,5 @@
-// `npm start`: builds, then runs the server in the same process, so that it receives signals.
+// `npm start`: builds, then runs the server in this process. Ctrl-C reaches it, but a signal that is
+// sent only to npm may end at the shell in which npm runs this script.
 import { spawnSync } from "node:child_process";
 
 const { status } = spawnSync(process.execPath, [".config/build.mjs"], { stdio: "inherit" });

@@ -1,12 +1,34 @@
 // Lets a command outlive its terminal under nohup. Node resets the ignored SIGHUP before any script
-// runs, so nohup is recognized by its other effect: no standard stream is a terminal.
+// runs, so nohup is recognized by the standard streams that it leaves. A command whose output goes
+// to the pipes of a task runner must end with that runner.
+import { fstatSync, readSync, statSync } from "node:fs";
 
 /** Call it at startup, since a closed terminal is no longer recognized as one. */
 export function ignoresHangup(): boolean {
   if (process.platform === "win32") return false;
   // The nohup of BSD and macOS does not redirect the input.
   const descriptors = process.platform === "linux" ? [0, 1, 2] : [1, 2];
-  return !descriptors.some(process.getBuiltinModule("node:tty").isatty);
+  if (descriptors.some(process.getBuiltinModule("node:tty").isatty)) return false;
+  return [1, 2].every((output) => fstatSync(output).isFile() || isNull(output)) || hasNohupInput();
+}
+
+function isNull(descriptor: number): boolean {
+  const stats = fstatSync(descriptor);
+  return (
+    stats.isCharacterDevice() &&
+    stats.rdev === statSync("/dev/null", { throwIfNoEntry: false })?.rdev
+  );
+}
+
+/** GNU nohup replaces a terminal's input with /dev/null, opened only for writing, also in a pipeline. */
+function hasNohupInput(): boolean {
+  if (!isNull(0)) return false;
+  try {
+    readSync(0, new Uint8Array(1));
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 /** The signals that request the end of a command. */

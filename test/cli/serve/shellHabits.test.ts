@@ -18,25 +18,33 @@ function spawn(t: TestContext, ...args: readonly string[]): Child {
   return child;
 }
 
-async function startDev(t: TestContext, program: string, storage: string) {
-  const dev = spawn(t, program, "dev", "--members=1", "--client-ports=0", storage);
+/** Gives the program the input that GNU nohup leaves in a pipeline. */
+function spawnAsNohup(t: TestContext, ...args: readonly string[]): Child {
+  const script = 'exec "$@" 0>/dev/null';
+  const child = new Child({ command: "sh", args: ["-c", script, "sh", process.execPath, ...args] });
+  t.after(() => child.kill9());
+  return child;
+}
+
+async function startDev(t: TestContext, program: string, storage: string, start = spawn) {
+  const dev = start(t, program, "dev", "--members=1", "--client-ports=0", storage);
   const [, endpoint = ""] = await dev.line({ pattern: /^ready \w+=(.*)/, timeoutMs });
   return { dev, endpoint };
 }
 
-test("without a terminal, a server and a watch survive a hangup", async (t) => {
+test("under nohup, a server and a watch survive a hangup", async (t) => {
   const link = "./quorlet";
   const previous = process.cwd();
   process.chdir(tempDir());
   t.after(() => process.chdir(previous));
   symlinkSync(serverEntry, link);
-  const { dev, endpoint } = await startDev(t, link, "--memory");
+  const { dev, endpoint } = await startDev(t, link, "--memory", spawnAsNohup);
   const status = await fetch(`http://${endpoint}/v3/maintenance/status`, {
     method: "POST",
     body: "{}",
   });
   assert.match(await status.text(), /"dbSize":"[1-9]/);
-  const watch = spawn(t, link, "watch", "k", "--rev=1", `--endpoints=${endpoint}`);
+  const watch = spawnAsNohup(t, link, "watch", "k", "--rev=1", `--endpoints=${endpoint}`);
   for (const value of ["before", "after"]) {
     await ownCtl({ args: ["put", "k", value, `--endpoints=${endpoint}`, "--command-timeout=1m"] });
     await watch.line({ pattern: new RegExp(`^${value}$`), timeoutMs });
@@ -45,6 +53,28 @@ test("without a terminal, a server and a watch survive a hangup", async (t) => {
   if (process.platform !== "linux") return;
   assert.equal(readFileSync(`/proc/${dev.pid}/comm`, "utf8"), "quorlet\n");
   assert.match(readFileSync(`/proc/${dev.pid}/cmdline`, "utf8"), /^\.\/quorlet dev .* --memory/);
+});
+
+test("a hangup ends a command whose output goes to pipes, but not one whose output goes to files", async (t) => {
+  const { dev, endpoint } = await startDev(t, serverEntry, "--memory");
+  const lock = ["lock", "job", `--endpoints=${endpoint}`];
+  const piped = spawn(t, serverEntry, ...lock);
+  await piped.line({ pattern: /^job\//, timeoutMs });
+  process.kill(piped.pid, "SIGHUP");
+  assert.match(await piped.ended({ timeoutMs }), /SIGHUP/);
+
+  // The command of the lock sends the hangup to its parent.
+  const script = 'exec "$@" sh -c \'kill -HUP $PPID\' >"$0" 2>/dev/null';
+  const line = [process.execPath, serverEntry, ...lock.with(1, "other"), "--"];
+  const logged = new Child({
+    command: "sh",
+    args: ["-c", script, join(tempDir(), "log"), ...line],
+  });
+  t.after(() => logged.kill9());
+  assert.equal(await logged.ended({ timeoutMs }), "ended with 0");
+
+  process.kill(dev.pid, "SIGHUP");
+  assert.match(await dev.ended({ timeoutMs }), /SIGHUP/);
 });
 
 test(".quorlet ignores itself in git, and dev fails if it disappears", async (t) => {
