@@ -45,6 +45,8 @@ export interface ClusterOptions {
   readonly memoryBudgetBytes?: number;
   /** Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the members' own. */
   readonly cors?: readonly string[];
+  /** Host names that HTTP requests without TLS may use, as in `["localhost", "127.0.0.1"]`. Default: all. */
+  readonly hostWhitelist?: readonly string[];
   /**
    * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
    * Default: no TLS.
@@ -151,6 +153,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   clientConnectionsMax: true,
   memoryBudgetBytes: true,
   cors: true,
+  hostWhitelist: true,
   ui: true,
   leaseReads: true,
   warmUp: true,

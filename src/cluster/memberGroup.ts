@@ -64,6 +64,7 @@ export class MemberGroup {
       ui,
       ...(clientConnectionsMax && { connectionsMax: clientConnectionsMax }),
       ...(cors && { cors }),
+      ...(options.hostWhitelist && { hostWhitelist: options.hostWhitelist }),
       ...(tls && { tls: clientTlsOf(tls, host) }),
     };
     this.seed = seed;

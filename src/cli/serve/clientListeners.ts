@@ -4,7 +4,7 @@ import type { ClientListeners } from "../../server/host/control.ts";
 import type { Address } from "../../server/host/listeners/address.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
-import { corsOf } from "./sharedOptions.ts";
+import { corsOf, hostWhitelistOf } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
@@ -52,9 +52,7 @@ export function clientListeners(settings: Settings): ClientSettings {
         .map(({ at, secure, serves: what }) => ({ at, secure, serves: what })),
       // Many configuration files spell out etcd's default, *, which must not open /v1/ws.
       ...(settings.list("cors").join() !== "*" && corsOf(settings)),
-      ...(settings.isChanged("host-whitelist") && {
-        hostWhitelist: settings.list("host-whitelist"),
-      }),
+      ...hostWhitelistOf(settings),
       ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
       ...(settings.bool("socket-reuse-port") && { reusePort: checkReusePort(settings) }),
       ...(settings.isChanged("ui") && { ui: settings.choice("ui") }),

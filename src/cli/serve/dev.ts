@@ -9,7 +9,7 @@ import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";
 import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
-import { corsOf, sharedOptions } from "./sharedOptions.ts";
+import { corsOf, hostWhitelistOf, sharedOptions } from "./sharedOptions.ts";
 
 /** What to do with the cluster once it has started. */
 export interface DevScenario {
@@ -53,6 +53,7 @@ export function devConfig(args: readonly string[]): DevConfig {
   return {
     ...sharedOptions(settings),
     ...corsOf(settings),
+    ...hostWhitelistOf(settings),
     ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),

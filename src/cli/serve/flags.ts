@@ -349,6 +349,7 @@ export const devFlags: ServerFlagTable = {
     ...access.cors,
     help: "origins whose web pages may connect, or * for all. If unset, the JSON API accepts all origins and the typed client only the origin of the member",
   },
+  "host-whitelist": access["host-whitelist"],
   "log-level": { ...monitoring["log-level"], fallback: "warn" },
   "wal-dir": member["wal-dir"],
   "store-engine": extensions["store-engine"],

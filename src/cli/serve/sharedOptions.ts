@@ -35,6 +35,11 @@ export function sharedOptions(settings: Settings): SharedOptions {
 export const corsOf = (settings: Settings): { readonly cors?: readonly string[] } =>
   settings.isChanged("cors") ? { cors: settings.list("cors") } : {};
 
+export const hostWhitelistOf = (
+  settings: Settings,
+): { readonly hostWhitelist?: readonly string[] } =>
+  settings.isChanged("host-whitelist") ? { hostWhitelist: settings.list("host-whitelist") } : {};
+
 const hourMs = 3_600_000;
 const nsPerMs = 1_000_000;
 

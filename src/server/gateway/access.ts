@@ -2,6 +2,7 @@
 // web pages.
 import { isFromOtherPage } from "./clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
+import { isOwnOrigin } from "./ownOrigin.ts";
 
 export interface AccessRules {
   /** Origins that browsers may call from; all if it contains `*` or is empty. */
@@ -42,6 +43,14 @@ export class SiteAccess {
     return isFromOtherPage((name) => request.header(name));
   }
 
+  /** Whether a page that `--cors` excludes has sent the request. A browser sends a simple POST without asking. */
+  hasUnlistedOrigin(request: HttpRequest): boolean {
+    if (allows(this.#origins, "*")) return false;
+    const origin = request.header("origin");
+    if (origin === undefined || this.#origins.has(origin)) return false;
+    return !isOwnOrigin(origin, (name) => request.header(name));
+  }
+
   /** Headers for every response to the request. */
   corsFields(request: HttpRequest): Fields {
     if (allows(this.#origins, "*")) return this.#anyOriginHeaders;
@@ -52,6 +61,9 @@ export class SiteAccess {
 
 export const disallowedOriginText =
   "A page of another origin may use a client certificate only if --cors lists that origin.\n";
+
+export const unlistedOriginText =
+  "A page of another origin may call this API only if --cors lists that origin.\n";
 
 export const disallowedHostText = (host: string): string =>
   [

@@ -12,6 +12,7 @@ import {
   disallowedHostText,
   disallowedOriginText,
   SiteAccess,
+  unlistedOriginText,
 } from "./access.ts";
 import { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
@@ -160,6 +161,10 @@ export class Gateway {
   }
 
   #call(request: HttpRequest, reply: HttpReply): BodyConsumer {
+    if (this.#access.hasUnlistedOrigin(request)) {
+      reply.respond(403, plainType, unlistedOriginText);
+      return noBody;
+    }
     const route = this.#routes.get(request.path);
     if (route === undefined) {
       this.#unknown(request, reply, () => rejectRequest(reply, errNotFound));

@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
+import { isOwnOrigin } from "./ownOrigin.ts";
 
 export interface WebSocketsOptions {
   /** Origins whose pages may connect, besides the member's own; "*": all. */
@@ -93,9 +94,9 @@ export class WebSockets {
 
   // Check the origin, since browsers let any page open a WebSocket to any address.
   #isOriginAllowed({ headers }: IncomingMessage): boolean {
-    const { origin, host } = headers;
+    const { origin } = headers;
     if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
-    return URL.canParse(origin) && new URL(origin).host === host;
+    return isOwnOrigin(origin, (name) => headers[name]?.toString());
   }
 }
 

@@ -181,6 +181,7 @@ test("every flag that dev shares with the server produces the same option", () =
     "data-dir": ["d", "dataDir"],
     ui: ["read", "ui"],
     cors: ["http://page.example", "cors"],
+    "host-whitelist": ["a,b", "hostWhitelist"],
     "log-level": ["FATAL", "logLevel"],
     "wal-dir": ["w", "walDir"],
     "store-engine": ["lmdb", "storeEngine"],

@@ -35,9 +35,17 @@ async function start(t: TestContext, command: "dev" | "serve", flags: readonly s
 }
 
 for (const command of ["dev", "serve"] as const) {
-  test(`${command} applies --cors and the request limits`, { timeout }, async (t) => {
+  test(`${command} applies --cors, --host-whitelist and the request limits`, {
+    timeout,
+  }, async (t) => {
     const page = "http://page.example";
-    const flags = ["--cors", page, "--max-txn-ops=1", "--max-request-bytes=200"];
+    const flags = [
+      "--cors",
+      page,
+      "--max-txn-ops=1",
+      "--max-request-bytes=200",
+      "--host-whitelist=127.0.0.1",
+    ];
     const { child, endpoint, post } = await start(t, command, flags);
     process.kill(child.pid, "SIGUSR1");
     for (const origin of [page, "http://other.example"]) {
@@ -48,7 +56,13 @@ for (const command of ["dev", "serve"] as const) {
       assert.equal(outcome, origin === page ? "served" : 1008);
       const { headers } = await fetch(`http://${endpoint}/version`, { headers: { origin } });
       assert.equal(headers.get("access-control-allow-origin"), origin === page ? page : null);
+      const put = { method: "POST", headers: { origin }, body: '{"key":"YQ=="}' };
+      const { status } = await fetch(`http://${endpoint}/v3/kv/put`, put);
+      assert.equal(status, origin === page ? 200 : 403);
     }
+    assert.match(await post("kv/range", { key: "YQ==" }), /"version":"1"/);
+    const rebound = new WebSocket(`ws://${endpoint}/v1/ws`, { headers: { host: "other.example" } });
+    assert.match(`${await once(rebound, "error")}`, /421/);
     const get = { request_range: { key: "YQ==" } };
     assert.match(await post("kv/txn", { success: [get, get] }), /too many operations/);
     assert.match(await post("kv/put", { key: "AAAA".repeat(100) }), /request is too large/);

@@ -50,6 +50,30 @@ test("another page may use a certificate only if its origin is listed by name", 
   }
 });
 
+test("a list of origins excludes other pages, but not the member's own, also behind a proxy", () => {
+  const access = new SiteAccess({ cors: ["https://listed"], hostWhitelist: [] });
+  const origin = "https://site";
+  for (const [headers, isRejected] of [
+    [{}, false],
+    [{ origin: "https://listed" }, false],
+    [{ origin: "http://member:2379" }, false],
+    [{ origin, host: "site:443" }, false],
+    [{ origin, "sec-fetch-site": "same-origin" }, false],
+    [{ origin, "x-forwarded-host": "site, inner" }, false],
+    [{ origin, forwarded: 'for=a;host="site";proto=https, host=inner' }, false],
+    [{ origin }, true],
+    [{ origin: "null" }, true],
+    [{ origin: "http://member:8080", "sec-fetch-site": "same-site" }, true],
+    [{ origin, "x-forwarded-for": "10.0.0.1", "x-forwarded-host": "proxy" }, true],
+    [{ origin, forwarded: "host=proxy, for=a;host=site" }, true],
+  ] as const) {
+    const request = requestOf({ host: "member:2379", ...headers });
+    assert.equal(access.hasUnlistedOrigin(request), isRejected, JSON.stringify(headers));
+    for (const cors of [[], ["*"]])
+      assert.equal(new SiteAccess({ cors, hostWhitelist: [] }).hasUnlistedOrigin(request), false);
+  }
+});
+
 test("a WebSocket has its certificate's user, unless it comes from another page or a proxy", () => {
   const socket = new PassThrough();
   certificateUsers.set(socket, "ann");

@@ -179,7 +179,7 @@ test("hosts and origins are checked against their allow lists", async (t) => {
     },
     {
       headers: "host: good.example\r\norigin: https://evil.example",
-      status: 200,
+      status: 403,
       origin: undefined,
     },
   ];
