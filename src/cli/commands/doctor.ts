@@ -3,6 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type Call, command } from "../command.ts";
 import { agreementNotes, isComparing } from "../doctor/agreement.ts";
+import { authenticationNotes } from "../doctor/authentication.ts";
 import { backupNotes } from "../doctor/backup.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
@@ -54,7 +55,8 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     return failOn(problems);
   }
   const members = clusters.flatMap((one) => one.members);
-  const [backup, space, policies] = await Promise.all([
+  const [access, backup, space, policies] = await Promise.all([
+    authenticationNotes(inquiry, members, call.commandText),
     backupNotes(inquiry, members),
     surveySpace(inquiry, members),
     policyProblems(inquiry, members, call.commandText),
@@ -64,6 +66,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
+    ...access,
     ...agreementNotes(members, call.commandText),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),

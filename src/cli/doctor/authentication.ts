@@ -1,0 +1,25 @@
+// Finds out whether authentication is off.
+import { callMethod } from "../connection/callMethod.ts";
+import { Failure } from "../failure.ts";
+import type { CommandText } from "../output/printedCommand.ts";
+import type { Inquiry } from "./inquiry.ts";
+import type { MemberState } from "./memberState.ts";
+
+/** Says nothing if the request is rejected: only root may ask while it is on, and etcd 3.4 cannot tell. */
+export async function authenticationNotes(
+  inquiry: Inquiry,
+  members: readonly MemberState[],
+  commandText: CommandText,
+): Promise<readonly string[]> {
+  // etcd needs a leader for this request.
+  const url = members.find(
+    ({ status, isLearner }) =>
+      status && status.leader !== "0" && !status.agreement?.isIsolated && !isLearner,
+  )?.status?.url;
+  if (url === undefined) return [];
+  const result = await inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Auth/AuthStatus"));
+  if (result instanceof Failure || result.message.flag("enabled")) return [];
+  return [
+    `Authentication is off, so every client that can connect has full access. Once the user root and your clients' users exist, run "${commandText("auth enable")}".`,
+  ];
+}
