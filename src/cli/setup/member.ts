@@ -151,6 +151,7 @@ async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: numb
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);
   }
-  const prefix = line.given.has("production") ? " --prefix PREFIX" : "";
-  printInfo(`To connect a client:\n  ${quorlet} credentials NAME${prefix}${own} --out DIR\n`);
+  printInfo(
+    `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${own} --out DIR\n`,
+  );
 }

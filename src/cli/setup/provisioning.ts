@@ -84,9 +84,30 @@ export class Provisioner {
     this.#report(`The user ${name} can read and write the keys under ${prefix}.`);
     if (granted.length > 1 || roles.some((role) => role !== name))
       this.#report("Warning: this user also has other permissions; see user get --detail.");
+    await this.#warnOfOverlaps(name, prefix);
     if (!(await this.#auth("AuthStatus")).flag("enabled"))
       this.#report("Warning: authentication is off, so every certificate has full access.");
     return !roles.includes(name);
+  }
+
+  /** A prefix such as /shop also includes /shop2/, whichever is granted first. */
+  async #warnOfOverlaps(name: string, prefix: string): Promise<void> {
+    for (const role of (await this.#auth("RoleList")).texts("roles")) {
+      if (role === name) continue;
+      for (const perm of (await this.#auth("RoleGet", { role })).parts("perm")) {
+        const key = perm.bytes("key");
+        const other = Buffer.from(key).toString();
+        if (other === prefix) continue;
+        if (other.startsWith(prefix)) {
+          this.#report(`Warning: ${prefix} includes ${other} of the role ${role}.`);
+          break;
+        }
+        // A role for all keys, or for a parent directory, is meant to include others.
+        const isPrefix = Buffer.compare(perm.bytes("range_end"), prefixEnd(key)) === 0;
+        if (isPrefix && prefix.startsWith(other) && !other.endsWith("/"))
+          this.#report(`Warning: ${other} of the role ${role} includes ${prefix}.`);
+      }
+    }
   }
 
   async #addUserWithRole(name: string): Promise<void> {
