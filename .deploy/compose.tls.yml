@@ -53,7 +53,8 @@ services:
     pull_policy: never
     profiles: [renew]
     restart: unless-stopped
-    command: [quorlet, credentials, renew, /app, --daemon]
+    # The folder may list the ports that are published on the host.
+    command: [quorlet, credentials, renew, /app, --daemon, "--endpoints=m0:2379,m1:2379,m2:2379"]
     # The image's health check is for members.
     healthcheck: { disable: true }
     volumes: ["../app:/app"]

@@ -28,6 +28,8 @@ export interface Credentials {
 
 const parts = ["ca", "key", "cert"] as const;
 const currentName = ".current";
+/** The endpoints as Quorlet last listed them; empty if the user has chosen them. */
+const membersName = ".members";
 const reloadedName = ".reloaded";
 const versionPrefix = ".version-";
 /** A younger version may be one that another process is writing. */
@@ -53,15 +55,48 @@ export class CredentialFiles {
     return { ca: text("ca"), key: text("key"), cert: text("cert") };
   }
 
-  /** The members' client URLs as last reported, separated by commas; "" if unknown. */
+  /** The addresses to connect to, separated by commas; "" if unknown. */
   get endpoints(): string {
     const file = path.join(this.path, "endpoints");
     return existsSync(file) ? parseEndpoints(readTextFile(file)) : "";
   }
 
-  async saveEndpoints(endpoints: string): Promise<void> {
-    if (endpoints === "" || endpoints === this.endpoints) return;
+  /**
+   * Lists the members' client URLs, unless the user has written other addresses.
+   * @returns false if those were kept.
+   */
+  async saveEndpoints(members: string): Promise<boolean> {
+    if (members === "") return true;
+    const listed = this.endpoints;
+    const recorded = await this.#recordedMembers();
+    // A directory of an earlier release has no record, and neither has a copy of its visible files.
+    const isGenerated =
+      recorded === undefined
+        ? listed.split(",").every((url) => members.split(",").includes(url))
+        : recorded === listed || (recorded !== "" && listed === members);
+    if (listed !== "" && !isGenerated) return false;
+    if (listed !== members) await this.#writeNote("endpoints", members);
+    if (recorded !== members) await this.#recordMembers(members);
+    return true;
+  }
+
+  /** Lists addresses that no renewal replaces. */
+  async chooseEndpoints(endpoints: string): Promise<void> {
+    await this.#recordMembers("");
     await this.#writeNote("endpoints", endpoints);
+  }
+
+  #recordedMembers(): Promise<string | undefined> {
+    const text = fs.readFile(path.join(this.path, membersName), "utf8");
+    return text.then(parseEndpoints, () => undefined);
+  }
+
+  /** Everyone may read it, because `chown DIR/*` omits it. */
+  #recordMembers(members: string): Promise<void> {
+    const file = path.join(this.path, membersName);
+    return writeFileDurably(file, `${members}\n`, (handle) =>
+      handle.chmod(0o644).catch(unlessForbidden),
+    );
   }
 
   /** The serial number of the certificate for which the daemon's command last succeeded. */
@@ -87,11 +122,17 @@ export class CredentialFiles {
     );
   }
 
+  /** Files that exist keep their access rights. */
   async write(credentials: Credentials): Promise<void> {
     await makeDirectoryDurably(this.path);
-    const isComplete = parts.every((part) => existsSync(this.file(part)));
-    if (this.wasRenewed && isComplete) return this.replace(credentials);
-    for (const part of parts) await writeFileDurably(this.file(part), credentials[part]);
+    const existing = parts.filter((part) => existsSync(this.file(part)));
+    if (existing.length === parts.length) return this.replace(credentials);
+    for (const part of parts) {
+      const file = this.file(part);
+      await writeFileDurably(file, credentials[part], async (handle) => {
+        if (existing.includes(part)) await copyAccess(file, handle);
+      });
+    }
   }
 
   /** @throws {StartError} if `replace` would fail, as on a read-only or full volume. */

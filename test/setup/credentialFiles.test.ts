@@ -219,3 +219,35 @@ test(
     }
   },
 );
+
+test("writing credentials again keeps the access rights of the files", needsLinks, async () => {
+  const files = await written();
+  const modeOfKey = (): number => statSync(files.file("key")).mode & 0o777;
+  chmodSync(files.file("key"), 0o604);
+  await files.write(version(2));
+  assert.deepEqual([files.read(), modeOfKey()], [version(2), 0o604]);
+  await fs.rm(files.file("cert"));
+  await files.write(version(3));
+  assert.deepEqual([files.read(), modeOfKey()], [version(3), 0o604]);
+});
+
+test("the endpoints follow the members unless the user has written them", async () => {
+  const edit = (text: string) => (files: CredentialFiles) =>
+    fs.writeFile(join(files.path, "endpoints"), text);
+  const generate = (files: CredentialFiles) => files.saveEndpoints("a,b");
+  const choose = (files: CredentialFiles) => files.chooseEndpoints("a");
+  for (const [steps, expected] of [
+    [[generate], "a,c"],
+    [[generate, edit("lb\n")], "lb"],
+    [[generate, edit("a\n")], "a"],
+    [[choose], "a"],
+    // As from an earlier release.
+    [[edit("a\n")], "a,c"],
+    [[edit("a,lb\n")], "a,lb"],
+  ] as const) {
+    const files = await written();
+    for (const step of steps) await step(files);
+    await files.saveEndpoints("a,c");
+    assert.equal(files.endpoints, expected);
+  }
+});
