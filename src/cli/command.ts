@@ -25,6 +25,8 @@ export interface Call<Table extends FlagTable = FlagTable> {
   /** The arguments that are not flags, without the name of the command. */
   readonly words: readonly string[];
   readonly io: CommandIo;
+  /** Runs a program, in which `quorlet` does not mistake the host's member for this command's cluster. */
+  readonly execute: CommandIo["execute"];
   /**
    * Reads the variables at the first call, so that errors in the command's own arguments are
    * reported first.

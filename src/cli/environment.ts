@@ -5,6 +5,8 @@ export interface CommandIo {
   readonly input: AsyncIterable<Uint8Array>;
   /** Whether the output goes to a terminal, which supports colours and progress lines. */
   readonly isTerminal: boolean;
+  /** Whether errors and warnings go to a terminal. */
+  readonly isErrorTerminal?: boolean;
   /** The width of the terminal, if known. */
   readonly columns?: number | undefined;
   readonly rows?: number | undefined;

@@ -38,7 +38,7 @@ export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
-const credentialsFlag = {
+export const credentialsFlag = {
   credentials: { kind: "text", help: "connect with a directory from quorlet credentials" },
 } as const satisfies FlagTable;
 

@@ -20,6 +20,9 @@ export function processIo(stdout: StandardOutput): CommandIo {
     get isTerminal() {
       return stdout.isTerminal;
     },
+    get isErrorTerminal() {
+      return process.stderr.isTTY === true;
+    },
     get rows() {
       return process.stdout.rows;
     },

@@ -8,7 +8,13 @@ import type { ClientLine } from "./clientLine.ts";
 import type { Call, Tool } from "./command.ts";
 import { ClusterConnection } from "./connection/clusterConnection.ts";
 import { type LocalFlags, settingsOf } from "./connection/clusterSettings.ts";
-import { findHostMember, withCredentials } from "./connection/target.ts";
+import {
+  findHostMember,
+  hostMemberNotice,
+  namesTarget,
+  withCredentials,
+  withoutHostMember,
+} from "./connection/target.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { type ParsedLine, parseLine, UsageError, warnOfRepeated } from "./flags/clientSyntax.ts";
@@ -63,7 +69,7 @@ export async function run(
       // `check`, which `bench` also runs, must not put load on a production cluster by accident.
       const findsMember = tool === "quorlet" && !found.name.startsWith("check ");
       const context = { tool, io, open, isLinked, dataDir, findsMember, failures };
-      await runCommand(callOf(withCredentials(line), context));
+      await runCommand(callOf({ ...line, given: withCredentials(line.given) }, context));
     }
     return ExitCode.success;
   } catch (error) {
@@ -122,6 +128,12 @@ interface Context {
   readonly failures: Map<string, string>;
 }
 
+async function findAndAnnounce({ given }: ParsedLine, io: CommandIo): Promise<string | undefined> {
+  const dataDir = await findHostMember(given, io.environment);
+  if (dataDir !== undefined && io.isErrorTerminal) io.writeError(hostMemberNotice(dataDir));
+  return dataDir;
+}
+
 function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
   const { tool, io, open, isLinked, failures } = context;
   let hostMember: Promise<string | undefined> | undefined;
@@ -148,12 +160,11 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     const chosen = await settingsOf(globals, { tool, io, local });
     const mayLackKeys = tool === "quorlet" && globals === typed && !local && globals.cert === "";
     const opened = new ClusterConnection({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
-    opened.followCertificates();
     open.push(opened);
     return opened;
   };
   const memberDirectory = async (): Promise<string | undefined> => {
-    if (context.findsMember) hostMember ??= findHostMember(line.given, io.environment);
+    if (context.findsMember) hostMember ??= findAndAnnounce(line, io);
     return context.dataDir ?? (await hostMember);
   };
   const ownCluster = (): Promise<ClusterConnection> => {
@@ -167,6 +178,8 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     line,
     words: line.words,
     io,
+    execute: (program, variables) =>
+      io.execute(program, { ...variables, ...(namesTarget(line.given) && withoutHostMember) }),
     globals: settings,
     memberDirectory,
     cluster: ownCluster,

@@ -1,43 +1,68 @@
 // Selects the cluster of a `quorlet` command from a directory: a client's, or that of this host's member.
 import { existsSync } from "node:fs";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments } from "../failure.ts";
-import type { ParsedLine } from "../flags/clientSyntax.ts";
-import { variableOf } from "../globals.ts";
+import { globalFlags, variableOf } from "../globals.ts";
+
+type GivenFlags = ReadonlyMap<string, string>;
 
 /** The directory of the systemd unit and of the image. */
 export const serviceDataDir = "/var/lib/quorlet";
 
 const accessFlags = ["cacert", "cert", "key", "discovery-srv"];
-const targetFlags = [...accessFlags, "endpoints", "user", "password", "auth-jwt-token"];
+const targetFlags = [
+  ...accessFlags,
+  "endpoints",
+  "user",
+  "password",
+  "auth-jwt-token",
+  "credentials",
+  "data-dir",
+];
+/** These have no flag, and select no cluster. */
+const otherVariables = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
+
+/** For the programs of a command that has its own target. They inherit variables, but not flags. */
+export const withoutHostMember = { QUORLET_NO_HOST_MEMBER: "1" } as const;
+
+export const namesTarget = (given: GivenFlags): boolean =>
+  targetFlags.some((flag) => given.has(flag));
 
 /** Adds the flags that --credentials stands for. */
-export function withCredentials(line: ParsedLine): ParsedLine {
-  const { given } = line;
+export function withCredentials(given: GivenFlags): GivenFlags {
   const directory = given.get("credentials");
-  if (directory === undefined) return line;
+  if (directory === undefined) return given;
   if (directory === "") throw badArguments("--credentials must not be empty");
   const other = [...accessFlags, "data-dir"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --credentials`);
-  const flags = Object.entries(directoryFlags(directory, given.get("endpoints")));
-  return { ...line, given: new Map([...given, ...flags]) };
+  return new Map([...given, ...Object.entries(directoryFlags(directory, given.get("endpoints")))]);
 }
 
 /**
  * Finds the member of a command without endpoints and credentials. An empty flag or variable counts
- * as given, since a script may have meant another cluster.
+ * as given, and so does an unknown variable, since a script may have meant another cluster.
  * @returns its data directory, only if it serves the endpoint that the command would use anyway.
  */
 export async function findHostMember(
-  given: ReadonlyMap<string, string>,
+  given: GivenFlags,
   environment: CommandIo["environment"],
 ): Promise<string | undefined> {
-  const isGiven = (flag: string): boolean =>
-    given.has(flag) || environment[variableOf(flag)] !== undefined;
-  if (given.has("data-dir") || targetFlags.some(isGiven)) return undefined;
+  if (namesTarget(given) || environment.QUORLET_NO_HOST_MEMBER) return undefined;
   const dataDir = environment.ETCD_DATA_DIR || serviceDataDir;
-  if (!existsSync(dataDir)) return undefined;
+  if (!existsSync(dataDir) || Object.keys(environment).some(maySelectCluster)) return undefined;
   const { servesDefaultEndpoint } = await import("../setup/localAccess.ts");
   return (await servesDefaultEndpoint(dataDir)) ? dataDir : undefined;
 }
+
+const maySelectCluster = (variable: string): boolean =>
+  variable.startsWith("ETCDCTL_") &&
+  !otherVariables.includes(variable) &&
+  !Object.keys(globalFlags).some(
+    (flag) => variableOf(flag) === variable && !targetFlags.includes(flag),
+  );
+
+/** For a terminal. */
+export const hostMemberNotice = (dataDir: string): string =>
+  `Using the member on this host (--data-dir ${shellWord(dataDir)}).`;

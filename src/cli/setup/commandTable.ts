@@ -8,6 +8,7 @@ const directory = { "data-dir": flag("", "data directory of the member on this h
 
 /** For `credentials` without a data directory. The ETCDCTL_ variables can also set them. */
 export const connectionFlags = {
+  credentials: flag("", "connect with a directory from quorlet credentials, instead of --data-dir"),
   endpoints: flag("", "comma-separated member addresses, instead of --data-dir"),
   cacert: flag("", "with --endpoints: CA file for verifying the members"),
   cert: flag("", "with --endpoints: client certificate file"),
@@ -114,6 +115,10 @@ export const setupCommands = {
     flags: {
       ...anyMember,
       out: flag("", "directory for ca.crt, client.crt and client.key (required)"),
+      "out-endpoints": flag(
+        "",
+        "addresses to list in that directory, instead of the members' URLs",
+      ),
       prefix: flag("", "also create the user, with a role that can read and write these keys"),
       ttl: flag("8760h", "lifetime of the certificate"),
       renewable: flag(true, "whether credentials renew can extend the access beyond --ttl"),

@@ -4,20 +4,20 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
-import { shellWord } from "../../base/text/shellWord.ts";
-import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";
+import { parseAddress } from "../../server/host/listeners/address.ts";
 import { completeBlocks } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { CredentialFiles } from "../../setup/credentialFiles.ts";
+import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember, voterUrls } from "../../setup/localMember.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { variableOf } from "../globals.ts";
 import { printWarning } from "../serve/print.ts";
+import { printVariables } from "./loginVariables.ts";
 import { isRemote, withLocal, withRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
@@ -49,6 +49,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   // An unset variable in a script must not grant all keys.
   if (prefix === "") throw usageError("--prefix must not be empty");
   if (prefix && name === "root") throw usageError("--prefix cannot restrict the user root");
+  const chosen = chosenEndpoints(line);
   const files = new CredentialFiles(required(settings, "out"));
   const order = {
     name,
@@ -59,19 +60,30 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   const { endpoints, user } = isRemote(line)
     ? await withRemote(line, (remote) => issueRemotely(remote, order, files))
     : await issueLocally(new LocalMember(settings.text("data-dir")), order, files);
-  await files.saveEndpoints(endpoints);
+  if (chosen !== undefined) await files.chooseEndpoints(chosen);
+  else if (!(await files.saveEndpoints(endpoints)) && files.endpoints !== endpoints) {
+    printWarning(
+      `${files.path} keeps its own endpoints; to list the members' URLs, delete its file "endpoints" and repeat the command`,
+    );
+  }
   if (user.isUnknownUser === true) {
     const when = user.isAuthEnabled === false ? " once authentication is enabled" : "";
     printWarning(
       `no user is named ${JSON.stringify(name)}, so the cluster rejects this certificate${when}: check the spelling, or run quorlet user add`,
     );
   }
-  printVariables(files.path, endpoints);
+  printVariables(files.path);
 }
 
-export function printVariables(directory: string, endpoints: string | undefined): void {
-  for (const [flag, value] of Object.entries(directoryFlags(directory, endpoints)))
-    process.stdout.write(`export ${variableOf(flag)}=${shellWord(value)}\n`);
+/** @returns the URLs of --out-endpoints, if it is given. */
+function chosenEndpoints({ given }: SetupLine): string | undefined {
+  const text = given.get("out-endpoints");
+  if (text === undefined) return undefined;
+  const urls = text.split(",").map((one) => (parseAddress(one) ? `https://${one}` : one));
+  if (urls.every(isHttpsUrl)) return urls.join();
+  throw usageError(
+    `--out-endpoints must be a list of HOST:PORT or https URLs; received ${JSON.stringify(text)}`,
+  );
 }
 
 async function grant(remote: RemoteCredentials, name: string, prefix: string): Promise<void> {

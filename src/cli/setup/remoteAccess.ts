@@ -1,4 +1,5 @@
-// Chooses between --data-dir and --endpoints for `credentials`, and loads the client for the latter.
+// Chooses between --data-dir and a connection for `credentials`, and loads the client for the latter.
+import { withCredentials } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { connectionFlags } from "./commandTable.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
@@ -11,7 +12,8 @@ export function isRemote({ given, settings }: SetupLine): boolean {
     throw usageError(`--${flag} cannot be used with --data-dir`);
   }
   if (flag === undefined && settings.isSet("data-dir")) return false;
-  if (given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS) return true;
+  if (given.has("credentials") || given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS)
+    return true;
   throw usageError(`${flag === undefined ? "--data-dir or " : ""}--endpoints is required`);
 }
 
@@ -22,7 +24,7 @@ export async function withRemote<T>(
   { given }: SetupLine,
   use: (remote: RemoteCredentials) => Promise<T>,
 ): Promise<T> {
-  const flags = new Map([...given].filter(([flag]) => flag in connectionFlags));
+  const flags = withCredentials(new Map([...given].filter(([flag]) => flag in connectionFlags)));
   const remote = await openRemote(flags, process.env);
   return use(remote).finally(() => remote.close());
 }

@@ -56,7 +56,9 @@ export class RemoteCredentials {
     const io = processIo(new StandardOutput());
     const dataDir = flags.get("data-dir");
     const local = dataDir === undefined ? undefined : { dataDir, given: flags };
-    return new RemoteCredentials(await settingsOf(globals, { tool: "quorlet", io, local }));
+    const settings = await settingsOf(globals, { tool: "quorlet", io, local });
+    // `obtain` must sign with the key of the connection. The daemon opens changed files again.
+    return new RemoteCredentials({ ...settings, reloadTls: undefined });
   }
 
   provisioner(report: (message: string) => void): Provisioner {

@@ -12,6 +12,7 @@ import { readCertificates } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
+import { withoutHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { openRemote } from "./remoteAccess.ts";
@@ -244,6 +245,7 @@ async function runCommand(command: string, timeoutMs: number): Promise<void> {
   if (command === "") return;
   const child = spawn(command, {
     shell: true,
+    env: { ...process.env, ...withoutHostMember },
     stdio: ["ignore", "inherit", "inherit"],
     timeout: Math.ceil(Math.min(timeoutMs, commandMsMax)),
     killSignal: "SIGKILL",

@@ -12,7 +12,7 @@ import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
 import { groupHelp, unknownCommand } from "../catalog/commandGroups.ts";
 import type { ServerRow } from "../command.ts";
-import { findHostMember } from "../connection/target.ts";
+import { findHostMember, hostMemberNotice } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { usageOf } from "../serve/help.ts";
@@ -20,7 +20,8 @@ import { printInfo, printWarning, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
-import { printVariables, writeCredentials } from "./credentials.ts";
+import { writeCredentials } from "./credentials.ts";
+import { printFailedLogin, printVariables } from "./loginVariables.ts";
 import { initMember, joinMember } from "./member.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
@@ -70,22 +71,31 @@ export async function runSetup(
   word: string,
   args: readonly string[],
 ): Promise<ServerCommand | undefined> {
+  // Until the line has been parsed, this is the best guess.
+  let name = `${word} ${args[0]}`;
   try {
     const line = parseSetupLine(word, args, process.env);
-    const name = nameOf(word, line);
+    const found = nameOf(word, line);
+    name = found;
     const operands = line.operands.slice(name === word ? 0 : 1);
-    const row: ServerRow = setupCommands[name];
+    const row: ServerRow = setupCommands[found];
     const expected = row.usage?.split(" ") ?? [];
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
     if (operands.length < countMin || operands.length > expected.length)
-      throw usageError(`invalid arguments; usage: ${usageOf(name)}`);
+      throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
     if (callsMember && !line.settings.isSet("data-dir")) {
       const text = (await findHostMember(line.given, process.env)) ?? "";
+      if (text !== "" && process.stderr.isTTY) process.stderr.write(`${hostMemberNotice(text)}\n`);
       line.settings.set("data-dir", { text, source: "--data-dir" });
     }
-    return (await handlers[name]({ ...line, operands })) ?? undefined;
+    return (await handlers[found]({ ...line, operands })) ?? undefined;
   } catch (error) {
+    if (
+      word === "credentials" &&
+      (name === "credentials env" || !isSetupName(name) || name === word)
+    )
+      printFailedLogin();
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);

@@ -56,6 +56,38 @@ test("a production cluster gives an application access with one command", async 
     assert.equal(existsSync(join(folder, "shared")), false);
   });
 
+  await t.test("credentials warns if a prefix overlaps that of another role", async () => {
+    await succeeds(issue("shop2", "/shop2/"));
+    assert.match(
+      await succeeds(issue("shop", "/shop")),
+      /\/shop includes \/shop2\/ of the role shop2/,
+    );
+    assert.match(await succeeds(issue("shop3", "/shop3/")), /\/shop of the role shop includes/);
+  });
+
+  await t.test(
+    "credentials accepts --credentials, and lists the addresses of --out-endpoints",
+    async () => {
+      const [admin, out] = [join(folder, "admin"), join(folder, "public")];
+      await succeeds(host.quorlet(["credentials", "root", "--out", admin]));
+      const asAdmin = (line: string): Child =>
+        host.spawn([
+          process.execPath,
+          serverEntry,
+          "credentials",
+          ...line.split(" "),
+          `--credentials=${admin}`,
+        ]);
+      await fails(asAdmin(`shop --out ${out} --out-endpoints=http://lb:1`), /or https URLs/);
+      const printed = await succeeds(
+        asAdmin(`shop --out ${out} --out-endpoints=lb:1,https://lb:2`),
+      );
+      assert.equal(exportedVariables(printed).ETCDCTL_ENDPOINTS, "https://lb:1,https://lb:2");
+      assert.match(await succeeds(asAdmin(`shop --out ${out}`)), /keeps its own.*=https:..lb:1,/s);
+      await succeeds(asAdmin("revoke shop"));
+    },
+  );
+
   await t.test("the directory serves every client after it is moved", async () => {
     renameSync(join(folder, "app"), moved);
     await runPrinted(`quorlet --credentials ${moved} put /app/a 1`);
@@ -88,7 +120,11 @@ test("a production cluster gives an application access with one command", async 
   await t.test(
     "credentials warns of earlier certificates, and without authentication",
     async () => {
+      const doctor = async (): Promise<string> =>
+        (await ownCtl({ tool: "quorlet", args: ["doctor", "--data-dir", host.dataDir] })).stdout;
+      assert.doesNotMatch(await doctor(), /Authentication is off/);
       for (const line of ["user delete app", "auth disable"]) await asRoot(line);
+      assert.match(await doctor(), /Authentication is off/);
       assert.match(
         await succeeds(issue("app", "/app/")),
         /authentication is off.*earlier certificates/s,
@@ -121,6 +157,21 @@ test("a command finds this host's member only at the default endpoint", {
   ])
     await fails(run(line, soon), /deadline exceeded|no response/);
   await fails(run("get where", { ...soon, ETCDCTL_ENDPOINTS: "" }), /no response/);
+  for (const name of ["ETCDCTL_ENDPOINT", "QUORLET_NO_HOST_MEMBER"])
+    await fails(run("get where", { ...soon, [name]: "1" }), /no response/);
+  assert.equal(await succeeds(run("get missing", { ETCDCTL_API: "3" })), "");
+  const inShell = (...words: readonly string[]): Child =>
+    host.spawn(words, {
+      ...soon,
+      ETCD_DATA_DIR: host.dataDir,
+      Q: `${process.execPath} ${serverEntry}`,
+    });
+  for (const login of ["env missing", "env", "env ''", "env --typo", "app --ttl=x"]) {
+    const script = `eval "$($Q credentials ${login})" || $Q get where`;
+    await fails(inShell("sh", "-c", script), /no response from .*credentials-failed/);
+  }
+  const atTerminal = inShell("script", "-qec", "$Q member list --command-timeout=1m", "/dev/null");
+  assert.match(await succeeds(atTerminal), /^Using the member on this host/);
 
   await member.stop();
   const etcd = join(tempDir(), "etcd");

@@ -31,7 +31,7 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
         io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
       if (held.lost.aborted) warn();
       held.lost.addEventListener("abort", warn);
-      await io
+      await call
         .execute([program, ...args], variables)
         .finally(() => held.lost.removeEventListener("abort", warn));
       return;

@@ -49,7 +49,7 @@ const watchFlags = {
 } as const satisfies FlagTable;
 
 type WatchFlags = FlagValues<typeof watchFlags>;
-type WatchOutput = Pick<Call, "globals" | "print" | "io">;
+type WatchOutput = Pick<Call, "globals" | "print" | "io" | "execute">;
 
 const retryMs = 100;
 
@@ -245,7 +245,7 @@ class Watch {
     const { program } = this.#wanted;
     if (program.length === 0) return;
     for (const { type, kv } of events) {
-      const failure = await io
+      const failure = await this.#output
         .execute(program, {
           ETCD_WATCH_REVISION: `${header.revision}`,
           ETCD_WATCH_EVENT_TYPE: quoted(nameOf(type)),
