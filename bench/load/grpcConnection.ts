@@ -5,7 +5,6 @@ import { unescape as percentDecode } from "node:querystring";
 import { parseEndpoint } from "../../src/cli/connection/endpoints.ts";
 import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
-import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 import {
   ConnectionFault,
   connectionPreface,
@@ -22,15 +21,15 @@ import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 import { dial } from "../../src/protocol/net/dial.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
+import { currentTls, type FollowedTls } from "./currentTls.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
 import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
 import { chargeRequest } from "./writeMeter.ts";
 
 /** How to connect to a cluster. It is plain data, so that threads can receive it. */
-export interface Access {
+export interface Access extends FollowedTls {
   /** Whether endpoints without a scheme use TLS. */
   readonly isSecure?: boolean;
-  readonly tls?: TlsOptions;
   readonly token?: string | undefined;
   /** For a new token after a reconnection. */
   readonly credentials?: Credentials | undefined;
@@ -114,7 +113,7 @@ export class GrpcConnection implements Caller {
   /** @param endpoint in any form that the CLI accepts. Resolves on the server's settings. */
   static async open(endpoint: string, access: Access = {}): Promise<GrpcConnection> {
     const { url, socketPath } = addressOf(endpoint, access);
-    const tls = { ALPNProtocols: ["h2"], ...access.tls };
+    const tls = { ALPNProtocols: ["h2"], ...(await currentTls(access)) };
     const timeoutMs = access.dialTimeoutMs || defaultDialTimeoutMs;
     const socket = await dial(url, { socketPath, tls, timeoutMs }).catch((cause: Error) => {
       throw new Error(`${endpoint}: ${cause.message}`, { cause });

@@ -3,16 +3,19 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { settingsOf } from "../../src/cli/connection/clusterSettings.ts";
+import { withCredentials } from "../../src/cli/connection/target.ts";
 import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
-import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
+import { credentialsFlag, globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
 import { processIo } from "../../src/cli/processIo.ts";
 import { isInUse, nestedName, pkiName } from "../../src/storage/directory/dataDir.ts";
 import { type ConnectionSettings, conditionFlags, inGroup, pidList } from "../options.ts";
 
-const listed = ["endpoints", "user", "cacert", "cert", "key"];
+const listed = ["credentials", "endpoints", "user", "cacert", "cert", "key"];
 const outputFlags = ["write-out", "hex", "debug"];
-const cliFlags = Object.entries(globalFlags).filter(([name]) => !outputFlags.includes(name));
+const cliFlags = Object.entries({ ...globalFlags, ...credentialsFlag }).filter(
+  ([name]) => !outputFlags.includes(name),
+);
 /** Options that ask for a new cluster. They take priority over ETCDCTL_ENDPOINTS. */
 const startOptions = [
   ..."peer peerOnly members memory durable dataDir embedded transport processes tls auth users".split(
@@ -41,7 +44,7 @@ export async function resolveConnection(command: Command): Promise<void> {
   command.setOptionValue("connection", { access: {} } satisfies ConnectionSettings);
   const memberDir = takeMemberDirectory(command);
   if (command.getOptionValue("keyPrefix") === undefined) return;
-  const given = new Map<string, string>();
+  const typed = new Map<string, string>();
   for (const [name, flag] of cliFlags) {
     const key = new Option(`--${name}`).attributeName();
     const value: unknown = command.getOptionValue(key);
@@ -49,10 +52,13 @@ export async function resolveConnection(command: Command): Promise<void> {
     const problem = valueErrorOf(flag, `${value}`);
     if (problem !== undefined)
       throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
-    given.set(name, `${value}`);
+    typed.set(name, `${value}`);
     // Results include the options, and must not include a password.
     command.setOptionValue(key, undefined);
   }
+  if (memberDir !== undefined && typed.has("credentials"))
+    throw new Error("--data-dir cannot be used with --credentials");
+  const given = withCredentials(typed);
   command.setOptionValue("endpoints", []);
   const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];
   const startsCluster = startOptions.some((key) => command.getOptionValueSource(key) === "cli");
@@ -72,9 +78,20 @@ export async function resolveConnection(command: Command): Promise<void> {
   });
   const { endpoints, isSecure, tls, token, credentials } = settings;
   if (endpoints.length === 0) throw new Error("--endpoints must name at least one member");
+  const { cacert, cert, key } = globals;
+  const hasFiles = memberDir === undefined && tls.cert !== undefined;
   const access = {
     isSecure,
     tls,
+    ...(hasFiles && {
+      tlsFiles: {
+        cacert,
+        cert,
+        key,
+        "insecure-skip-tls-verify": false,
+        "insecure-transport": false,
+      },
+    }),
     token,
     // The CLI's default timeouts are too short for a saturated cluster.
     ...(isSet("dial-timeout") && { dialTimeoutMs: settings.dialTimeoutMs }),

@@ -8,15 +8,16 @@ import { shellWord } from "../../src/base/text/shellWord.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
+import { currentTls } from "../load/currentTls.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { revokeIfPresent } from "../load/lease.ts";
 import { callMethod, inParallel, keysUnder, paths, range } from "../load/requests.ts";
 import { closeScope, type Scope, ScopeCounter, untilDrained } from "../load/scope.ts";
 import { newWriteMeter } from "../load/writeMeter.ts";
-import { metricsPage } from "../measure/counters.ts";
 import type { ConnectionSettings } from "../options.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
 import { wrap } from "../report/table.ts";
+import { withConnection } from "./advertised.ts";
 import { logIn } from "./auth.ts";
 import { existingSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
@@ -48,9 +49,12 @@ export async function existingTarget(
     {
       endpoints,
       call: (endpoint, path) => callMethod(monitors[endpoints.indexOf(endpoint)] ?? monitor, path),
-      // An advertised URL may lead to another server, which must not get the token.
       metrics: (url) =>
-        metricsPage(url, endpoints.includes(url) ? access : { ...access, token: undefined }),
+        withConnection(
+          endpoints,
+          access,
+          async (named) => (await named.at(url).page("/metrics"))?.text,
+        ),
     },
     { prefix: Buffer.from(scope.prefix), mayCompact: scope.mayCompact },
     "--compact",
@@ -110,7 +114,7 @@ export async function existingTarget(
       const { token, credentials } = await endpoints
         .slice(1)
         .reduce((login, next) => login.catch(() => logInAt(next)), logInAt(endpoints[0] ?? ""));
-      return { ...access, scope: metered, token, credentials };
+      return { ...access, tls: await currentTls(access), scope: metered, token, credentials };
     },
     [Symbol.asyncDispose]: dispose,
   };

@@ -1,5 +1,8 @@
 // The cluster that a benchmark measures.
+import { errorMessage } from "../../src/base/builtins.ts";
 import type { Footprint } from "../../src/cli/commands/check/footprint.ts";
+import { callMethod as callMember, headerOf } from "../../src/cli/connection/callMethod.ts";
+import type { ClusterConnection } from "../../src/cli/connection/clusterConnection.ts";
 import type { Profiler } from "../explain/threadProfiler.ts";
 import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
@@ -7,6 +10,7 @@ import { callMethod, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
+import { withConnection } from "./advertised.ts";
 import type { Setup } from "./setup.ts";
 
 export interface Target extends AsyncDisposable {
@@ -57,7 +61,7 @@ export async function connectTo(target: Target, count: number): Promise<readonly
 export async function leaderOnly(target: Target): Promise<Target> {
   if (target.generator) throw new Error(`${target.name} does not support --target-leader`);
   const access = await target.access();
-  let advertised: string | undefined;
+  let advertised: readonly string[] | undefined;
   for (const endpoint of target.endpoints) {
     using connection = await GrpcConnection.open(endpoint, access);
     const status = await callMethod(connection, paths.status);
@@ -65,10 +69,30 @@ export async function leaderOnly(target: Target): Promise<Target> {
     if (leader === status.part("header")?.id("member_id"))
       return { ...target, endpoints: [endpoint] };
     const members = (await callMethod(connection, paths.members)).parts("members");
-    advertised ??= members.find((one) => one.id("ID") === leader)?.texts("clientURLs")[0];
+    advertised ??= members.find((one) => one.id("ID") === leader)?.texts("clientURLs");
   }
   if (advertised === undefined) throw new Error(`${target.name} has no leader`);
-  return { ...target, endpoints: [advertised] };
+  const urls = advertised;
+  const url = await withConnection(target.endpoints, access, (cluster) => leaderUrl(cluster, urls));
+  return { ...target, endpoints: [url] };
+}
+
+async function leaderUrl(cluster: ClusterConnection, urls: readonly string[]): Promise<string> {
+  const reasons: string[] = [];
+  for (const url of cluster.usableUrls(urls)) {
+    const member = cluster.at(url);
+    try {
+      const { message } = await callMember(member, paths.status);
+      if (message.id("leader") === headerOf(message).memberId) return url;
+      reasons.push(`${url}: it leads to another member`);
+    } catch (error) {
+      reasons.push(`${url}: ${errorMessage(error)}`);
+    } finally {
+      member.close();
+    }
+  }
+  const advice = "--target-leader cannot reach the leader; add its address to --endpoints";
+  throw new Error([advice, ...reasons].join("\n"));
 }
 
 /** Undefined if the processes are unknown. */

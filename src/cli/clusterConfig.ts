@@ -15,6 +15,7 @@ import type { Malformed } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { callMethod } from "./connection/callMethod.ts";
 import type { ClusterConnection } from "./connection/clusterConnection.ts";
+import { advertisedUrls } from "./connection/eachEndpoint.ts";
 import { ExitCode, Failure } from "./failure.ts";
 
 export type ConfigList = Exclude<ReturnType<typeof configListResponse.decode>, Malformed>;
@@ -84,10 +85,7 @@ export async function surveyConfig(cluster: ClusterConnection): Promise<readonly
   const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
   const members = message.parts("members");
   // The given endpoints may be reachable from here when the advertised ones are not.
-  const urls = new Set([
-    ...cluster.endpoints,
-    ...members.flatMap((one) => one.texts("clientURLs")),
-  ]);
+  const urls = new Set([...cluster.endpoints, ...advertisedUrls(cluster, message)]);
   const configs = await Promise.all(
     [...urls].map((url) => readAt(cluster, url, (member) => listConfig(member, true))),
   );

@@ -7,6 +7,7 @@ import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
 import { type Call, type Command, command } from "../command.ts";
+import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
 import { settingsOf } from "../connection/clusterSettings.ts";
 import { parseEndpoint } from "../connection/endpoints.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
@@ -129,10 +130,11 @@ async function execute(
   call: Omit<Call, "flags">,
   order: DashboardAction | undefined,
 ): Promise<ActiveFaults> {
-  const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = await settingsOf(
-    call.globals(),
-    call,
-  );
+  const { given } = call.line;
+  const dataDir = given.get("data-dir");
+  const local = dataDir === undefined ? undefined : { dataDir, given };
+  const settings = await settingsOf(call.globals(), { ...call, local });
+  const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = settings;
   const urlsOf = (addresses: readonly string[]): string[] =>
     addresses.map((text) => {
       const endpoint = parseEndpoint(text, isSecure);
@@ -168,17 +170,33 @@ async function execute(
       channel.close();
     }
   }
-  const isDefault = !call.line.given.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
+  const isDefault = !local && !given.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
   const known = isDefault ? [...endpoints, ...otherDevEndpoints] : endpoints;
   let active = await request(known);
   if (order !== undefined) {
     const resolved = withIds(order, active);
-    active = await request(
-      endpointsFor(resolved, active, urlsOf(known)[0] ?? "") ?? known,
-      resolved,
-    );
+    const others = endpointsFor(resolved, active, urlsOf(known)[0] ?? "");
+    const addresses = others ? [await confirmed({ ...settings, endpoints: known }, others)] : known;
+    active = await request(addresses, resolved);
   }
   return active;
+}
+
+/** @returns one of the URLs that leads to the cluster of the settings. */
+async function confirmed(settings: ClusterSettings, urls: readonly string[]): Promise<string> {
+  const cluster = new ClusterConnection({ ...settings, credentials: undefined });
+  const members = urls.map((url) => ({ url, member: cluster.at(url) }));
+  try {
+    return await Promise.any(
+      members.map(({ url, member }) => member.connect(settings.commandTimeoutMs).then(() => url)),
+    );
+  } catch (error) {
+    const reasons = (error as AggregateError).errors.map(({ message }: Error) => message);
+    throw new Failure(`no other member is reachable: ${[...new Set(reasons)].join("; ")}`);
+  } finally {
+    for (const { member } of members) member.close();
+    cluster.close();
+  }
 }
 
 /** The member at the default endpoint may be the one that was killed. */

@@ -1,9 +1,8 @@
 // The commands alarm list and disarm, defrag and move-leader.
 
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { EtcdError } from "../../base/errors.ts";
 import { type Command, command } from "../command.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { clusterFlag, endpointsOf } from "../connection/eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -71,7 +70,6 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   for (const endpoint of await endpointsOf(cluster, flags)) {
     const member = cluster.at(endpoint);
     try {
-      if (flags.cluster) await requireSameCluster(cluster, member);
       const path = "/etcdserverpb.Maintenance/Defragment";
       await callWithProgress(member, { tool, io }, { kind: "defragment", path });
       io.write(`Finished defragmenting etcd member[${endpoint}]\n`);
@@ -91,23 +89,6 @@ async function hasKeys(dataDir: string): Promise<boolean> {
   const { isSecured } = await import("../../cluster/securedDirectory.ts");
   // The attempt to connect reports why the keys are unreadable.
   return await isSecured(dataDir).catch(() => true);
-}
-
-/** An advertised URL such as localhost:2379 may lead to a different cluster from this machine. */
-async function requireSameCluster(
-  cluster: ClusterConnection,
-  member: ClusterConnection,
-): Promise<void> {
-  const idOf = async (target: ClusterConnection): Promise<string> =>
-    hexId(
-      headerOf((await callMethod(target, "/etcdserverpb.Maintenance/Status")).message).clusterId,
-    );
-  const [expected, actual] = [await idOf(cluster), await idOf(member)];
-  if (actual === expected) return;
-  throw new EtcdError(
-    StatusCode.failedPrecondition,
-    `the advertised URL must lead to cluster ${expected}, but leads to cluster ${actual}`,
-  );
 }
 
 export const moveLeader = command({}, async ({ words, ...call }) => {

@@ -1,6 +1,7 @@
 // Applies the command line's timeouts and error messages to the typed client's channel, which
-// implements failover and login.
+// implements failover and login. Commands reach single members only through `at`.
 import { unreachable } from "../../base/assert.ts";
+import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../../base/errors.ts";
 import { durationText } from "../../base/time/duration.ts";
 import { CallError, deadlineExceeded } from "../../client/callError.ts";
@@ -11,17 +12,18 @@ import { finalUntilMemberResponds } from "../../client/connection/proxyErrors.ts
 import { retryWithin, type WaitOptions, within } from "../../client/connection/retry.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
-import type { Dial } from "../../client/connection/transport.ts";
+import type { Dial, TransportListener } from "../../client/connection/transport.ts";
 import { messagesOf } from "../../client/messages.ts";
 import { timeoutMsOf, timerMsMax } from "../../client/numbers.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
 import { ExitCode, Failure } from "../failure.ts";
+import { Certificates } from "./certificates.ts";
+import type { ClusterIdentity } from "./clusterIdentity.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import type { Page, PageLimits } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */
 const staggerMs = 100;
-const tlsReloadIntervalMs = 1_000;
 const pageConnectMs = 2_000;
 
 export interface ClusterSettings {
@@ -30,7 +32,7 @@ export interface ClusterSettings {
   readonly isSecure: boolean;
   readonly tls: TlsOptions;
   /** Reads the certificates again. */
-  readonly reloadTls?: () => Promise<TlsOptions>;
+  readonly reloadTls?: (() => Promise<TlsOptions>) | undefined;
   /** Time without a response after which reads and streams move to another connection. */
   readonly idleTimeoutMs: number;
   readonly credentials: Credentials | undefined;
@@ -54,6 +56,13 @@ export interface ExplicitTimeouts {
   readonly dialMs?: number | undefined;
 }
 
+interface Derivation {
+  /** The connection to the endpoints that the user has named. */
+  readonly named: ClusterConnection;
+  /** Whether each new connection must first be confirmed to lead to their cluster. */
+  readonly needsConfirmation: boolean;
+}
+
 export class ClusterConnection {
   readonly #settings: ClusterSettings;
   readonly #explicit: ExplicitTimeouts;
@@ -65,16 +74,26 @@ export class ClusterConnection {
   #channel: Channel | undefined;
   /** The channel's own timers do not keep the process running while it reconnects. */
   #keepRunning: NodeJS.Timeout | undefined;
-  #tls: TlsOptions;
-  #tlsReloadDueMs = Number.POSITIVE_INFINITY;
+  readonly #named: ClusterConnection;
+  readonly #needsConfirmation: boolean;
+  readonly #certificates: Certificates;
+  #identity: ClusterIdentity | undefined;
+  /** The connection of a confirmation that is in progress. */
+  #probe: ClusterConnection | undefined;
+  /** Set while the URL leads to another cluster. */
+  #rejection: EtcdError | undefined;
 
   /** @throws {Failure} if there are no endpoints. */
-  constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}) {
+  constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}, from?: Derivation) {
     const { endpoints, isSecure } = settings;
     if (endpoints.length === 0)
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
     this.#settings = settings;
-    this.#tls = settings.tls;
+    this.#named = from?.named ?? this;
+    this.#needsConfirmation = from?.needsConfirmation ?? false;
+    this.#certificates = from
+      ? from.named.#certificates
+      : new Certificates(settings.tls, settings.reloadTls);
     this.#explicit = explicit;
     this.#parsed = new Map(endpoints.map((text) => [text, parseEndpoint(text, isSecure)]));
     this.#firstConnection = new Promise((resolve) => {
@@ -101,9 +120,74 @@ export class ClusterConnection {
     return this.#channel;
   }
 
-  /** The same settings for a single endpoint. */
-  at(endpoint: string): ClusterConnection {
-    return new ClusterConnection({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
+  /**
+   * Connects to a single member, with the current certificates. Unless the user has named the URL,
+   * requests fail if it would leave TLS or leads to another cluster, before credentials are sent.
+   */
+  at(url: string): ClusterConnection {
+    return this.#derive(url, {}, !this.#isNamed(url));
+  }
+
+  /** Like `at`, but without a password or token, and to whichever cluster the URL leads. */
+  anonymousAt(url: string): ClusterConnection {
+    return this.#derive(url, { credentials: undefined, token: "" }, false);
+  }
+
+  /** Selects from one member's URLs. If none is usable, all remain, so that `at` reports the reason. */
+  usableUrls(advertised: readonly string[]): readonly string[] {
+    const usable = advertised.filter((url) => !this.#leavesTls(url));
+    return usable.length > 0 ? usable : advertised;
+  }
+
+  #derive(
+    url: string,
+    changes: Partial<ClusterSettings>,
+    needsConfirmation: boolean,
+  ): ClusterConnection {
+    const named = this.#named;
+    const settings = { ...named.#settings, ...changes, endpoints: [url] };
+    return new ClusterConnection(settings, this.#explicit, { named, needsConfirmation });
+  }
+
+  #isNamed(url: string): boolean {
+    const { origin, socketPath } = parseEndpoint(url, this.#settings.isSecure) ?? {};
+    return [...this.#named.#parsed.values()].some(
+      (one) => one?.origin === origin && one?.socketPath === socketPath,
+    );
+  }
+
+  #leavesTls(url: string): boolean {
+    const isPlain = parseEndpoint(url, this.#settings.isSecure)?.isSecure === false;
+    return isPlain && this.#named.usesTls && !this.#isNamed(url);
+  }
+
+  #tlsError(): EtcdError | undefined {
+    const [url = ""] = this.endpoints;
+    if (this.#named === this || !this.#leavesTls(url)) return undefined;
+    const message = `the advertised URL must use TLS, as the endpoints do, but is ${url}`;
+    return new EtcdError(StatusCode.failedPrecondition, message);
+  }
+
+  /** It precedes every connection, because another cluster may take over a port at any time. */
+  async #confirm(url: string, signal: AbortSignal): Promise<void> {
+    const { ClusterIdentity, OtherClusterError } = await import("./clusterIdentity.ts");
+    if (signal.aborted) return;
+    const named = this.#named;
+    named.#identity ??= new ClusterIdentity(named);
+    const probe = this.anonymousAt(url);
+    this.#probe = probe;
+    signal.addEventListener("abort", () => probe.close());
+    try {
+      await named.#identity.confirm(probe, () => this.#derive(url, {}, false));
+      this.#rejection = undefined;
+    } catch (error) {
+      this.#rejection = error instanceof OtherClusterError ? error : undefined;
+      if (this.#rejection) this.#onConnected();
+      throw this.#rejection ?? new Error(probe.connectionErrors || errorMessage(error));
+    } finally {
+      this.#probe = undefined;
+      probe.close();
+    }
   }
 
   /**
@@ -119,6 +203,7 @@ export class ClusterConnection {
       await within(this.#firstConnection, { timeoutMs }).catch(() => {
         throw this.timeoutError(timeoutMs);
       });
+      if (this.#rejection) throw this.#rejection;
       const loginMs = Math.min(
         this.#settings.dialTimeoutMs || timerMsMax,
         endMs - performance.now(),
@@ -130,7 +215,8 @@ export class ClusterConnection {
       }
       return channel;
     } catch (error) {
-      if (!(channel instanceof UserChannel && error instanceof EtcdError)) throw error;
+      const isOfLogin = channel instanceof UserChannel && error !== this.#rejection;
+      if (!(isOfLogin && error instanceof EtcdError)) throw error;
       throw new Failure(error.message, ExitCode.badConnection, { cause: error });
     }
   }
@@ -195,8 +281,10 @@ export class ClusterConnection {
   async pageOrFailure(path: string, limits: PageLimits): Promise<Page | Failure> {
     const [endpoint] = this.#parsed.values();
     if (endpoint === undefined) return new Failure(this.connectionErrors);
+    const tlsError = this.#tlsError();
+    if (tlsError) return new Failure(tlsError.message);
     const { readPage } = await import("./page.ts");
-    return await readPage(endpoint, path, { ...limits, tls: this.#settings.tls });
+    return await readPage(endpoint, path, { ...limits, tls: await this.#certificates.current() });
   }
 
   close(): void {
@@ -206,33 +294,23 @@ export class ClusterConnection {
     this.#channel?.close();
   }
 
-  /**
-   * For a command that outlives its certificates. From now on, each attempt to connect reads them
-   * again for the next attempt.
-   */
-  followCertificates(): void {
-    this.#tlsReloadDueMs = performance.now() + tlsReloadIntervalMs;
-  }
-
-  async #reloadTlsIfDue(): Promise<void> {
-    if (performance.now() < this.#tlsReloadDueMs) return;
-    this.followCertificates();
-    // Files may be incomplete while they are replaced, and a pipe is empty the second time.
-    const tls = await this.#settings.reloadTls?.().catch(() => undefined);
-    if (tls !== undefined && !Object.values(tls).includes("")) this.#tls = tls;
-  }
-
   #openChannel(): Channel {
     const { credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } = this.#settings;
+    const tlsError = this.#tlsError();
+    if (tlsError) throw tlsError;
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
     if (valid.length === 0) throw this.timeoutError(commandTimeoutMs);
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
     const filter = finalUntilMemberResponds();
-    const dial: Dial = (text, listener) => {
+    const open = async (text: string, listener: TransportListener): Promise<void> => {
       const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
-      dialGrpc(origin, listener, { socketPath, tls: this.#tls, timeoutMs, filter });
-      void this.#reloadTlsIfDue();
+      if (this.#needsConfirmation) await this.#confirm(text, listener.signal);
+      const tls = await this.#certificates.current();
+      if (!listener.signal.aborted)
+        dialGrpc(origin, listener, { socketPath, tls, timeoutMs, filter });
     };
+    const dial: Dial = (text, listener) =>
+      void open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
     const { commandMs = 0 } = this.#explicit;
     const options = {
       retryForMs: commandTimeoutMs,
@@ -251,7 +329,7 @@ export class ClusterConnection {
   get connectionErrors(): string {
     const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
       const reason = endpoint
-        ? this.#sockets?.errors.get(text)
+        ? this.#probe?.connectionErrors || this.#sockets?.errors.get(text)
         : "an endpoint must be host:port or an http, https, unix or unixs URL";
       if (!reason) return [];
       return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];

@@ -1,6 +1,7 @@
 // For commands that call members one by one: the given endpoints, or all members of the cluster.
 
 import type { FlagTable } from "../flags/clientSyntax.ts";
+import type { Message } from "../message.ts";
 import { callMethod } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 
@@ -15,5 +16,9 @@ export async function endpointsOf(
   if (!isAll) return cluster.endpoints;
   const path = "/etcdserverpb.Cluster/MemberList";
   const { message } = await callMethod(cluster, path, { linearizable: true });
-  return message.parts("members").flatMap((member) => member.texts("clientURLs"));
+  return advertisedUrls(cluster, message);
 }
+
+/** @param list a response to MemberList. */
+export const advertisedUrls = (cluster: ClusterConnection, list: Message): readonly string[] =>
+  list.parts("members").flatMap((member) => cluster.usableUrls(member.texts("clientURLs")));

@@ -40,10 +40,9 @@ export class MemberLocator {
   onSample({ roster, raft }: ActivitySample): void {
     if (raft.applied < this.#applied) return;
     this.#applied = raft.applied;
-    this.#advertised = roster
-      .flatMap(({ id, clientUrls }) => clientUrls.map((url) => ({ id, url })))
-      // Credentials that the user sends over TLS must never be sent without it.
-      .filter(({ url }) => url.startsWith("https:") || !this.#cluster.usesTls);
+    this.#advertised = roster.flatMap(({ id, clientUrls }) =>
+      this.#cluster.usableUrls(clientUrls).map((url) => ({ id, url })),
+    );
     const urls = new Set([...this.#cluster.endpoints, ...this.#advertised.map(({ url }) => url)]);
     for (const [url, connection] of this.#connections) {
       if (urls.has(url)) continue;
@@ -64,6 +63,7 @@ export class MemberLocator {
       throw new Error(`${url} runs etcd or a release of Quorlet without quorlet ui`);
     });
     const hello: Hello = JSON.parse(utf8Text(response));
+    // The user may have named endpoints of several clusters, but the page shows only one.
     this.#clusterId ??= hello.clusterId;
     if (hello.clusterId !== this.#clusterId) throw new Error(`${url} leads to another cluster`);
     if (id !== undefined && hello.id !== id) throw new Error(`${url} leads to another member`);

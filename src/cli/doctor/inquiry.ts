@@ -3,7 +3,9 @@
 import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { timerMsMax } from "../../client/numbers.ts";
+import type { ClusterIds } from "../../setup/clusterIds.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { OtherClusterError } from "../connection/clusterIdentity.ts";
 import { ExitCode, Failure } from "../failure.ts";
 
 /** Checks that could not be made. */
@@ -24,6 +26,8 @@ const totalMsDefault = 60_000;
 export class Inquiry {
   readonly cluster: ClusterConnection;
   readonly skipped: Skipped[] = [];
+  /** By URL: the advertised URLs that lead to a cluster that the user has not named. */
+  readonly otherClusters = new Map<string, ClusterIds>();
   readonly #requestMs: number;
   readonly #endMs: number;
   readonly #connections = new Map<string, ClusterConnection>();
@@ -47,7 +51,7 @@ export class Inquiry {
   }
 
   /**
-   * Reads from one URL.
+   * Reads from one URL. Another cluster is asked without the password or token.
    * @param options.isLast no other request waits for this one, so it may use all the remaining time.
    * @returns the result, or a failure whose `cause` is the member's error, if it has sent one.
    */
@@ -66,6 +70,12 @@ export class Inquiry {
       });
     } catch (error) {
       if (error instanceof Failure) return error;
+      if (error instanceof OtherClusterError) {
+        this.otherClusters.set(url, error.found);
+        this.connectionTo(url).close();
+        this.#connections.set(url, this.cluster.anonymousAt(url));
+        return this.at(url, read, { isLast });
+      }
       // A proxy may damage a response in JSON.
       if (!(error instanceof EtcdError || (isError(error) && error.name === "SyntaxError")))
         throw error;

@@ -5,6 +5,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { differ } from "../../setup/clusterIds.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { advertisedUrls } from "../connection/eachEndpoint.ts";
 import type { Page } from "../connection/page.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
@@ -56,7 +57,7 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
   const { cluster, skipped } = inquiry;
   const samples: Samples = new Map();
   const sampleAll = async (list: Message): Promise<void> => {
-    const advertised = list.parts("members").flatMap((one) => one.texts("clientURLs"));
+    const advertised = advertisedUrls(cluster, list);
     // The given endpoints may be reachable from here when the advertised ones are not.
     const urls = [...new Set([...cluster.endpoints, ...advertised])].filter(
       (url) => !samples.has(url),
@@ -77,9 +78,19 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     else if (groups.length === 1) throw new Failure(list.message);
     else skipped.push({ checks: `the members of the cluster at ${url}`, reason: list.message });
     const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
-    const members = list instanceof Failure ? [] : statesOf(list, own, { samples, skipped });
+    const members = list instanceof Failure ? [] : statesOf(list, own, samples, inquiry);
     const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
+  }
+  for (const [url, { clusterId, historyId }] of inquiry.otherClusters) {
+    const reason = samples.get(url);
+    const ids = { clusterId, historyId };
+    if (typeof reason !== "string" || clusters.some((one) => !differ(one, ids))) continue;
+    skipped.push({
+      checks: `the members of the cluster at ${url}`,
+      reason: `${reason} (it receives credentials only if it is in --endpoints)`,
+    });
+    clusters.push({ ...ids, urls: [url], members: [] });
   }
   // An unreachable member explains an endpoint that fails. Otherwise it may lead to another cluster.
   if (clusters.every(({ members }) => members.every((one) => one.status || one.isArbiter))) {
@@ -125,7 +136,8 @@ function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample
 function statesOf(
   list: Message,
   own: readonly Sample[],
-  { samples, skipped }: { readonly samples: Samples; readonly skipped: Skipped[] },
+  samples: Samples,
+  { cluster, skipped }: Inquiry,
 ): readonly MemberState[] {
   const members = list.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));
@@ -166,7 +178,7 @@ function statesOf(
     const id = member.id("ID").toString(16);
     const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
-    const [url] = member.texts("clientURLs");
+    const [url] = cluster.usableUrls(member.texts("clientURLs"));
     // The initial members have a name before they have started, and publish their URLs through a leader.
     const hasStarted = member.text("name") !== "" && reachesLeader(id);
     return {

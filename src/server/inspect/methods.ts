@@ -117,6 +117,7 @@ function callsOf(
   return new Map([
     method("Hello", () => ({
       clusterId: member.service.clusterId.toString(16),
+      historyId: member.service.status().historyId,
       id: member.id.toString(16),
       mayWrite,
       hasFaults: requestAction !== undefined,

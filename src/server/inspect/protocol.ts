@@ -47,6 +47,8 @@ export interface Slice<Item, Cursor> {
 
 export interface Hello {
   readonly clusterId: string;
+  /** Distinguishes clusters that were started with the same flags. */
+  readonly historyId?: string | undefined;
   readonly id: Id;
   readonly mayWrite: boolean;
   /** Whether all members run in one process, which can inject faults. */

@@ -4,9 +4,15 @@ import { once } from "node:events";
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
+import { withConnection } from "../../../bench/targets/advertised.ts";
+import { leaderOnly, type Target } from "../../../bench/targets/target.ts";
 import { encode } from "../../../src/cli/message.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
+import { Cluster } from "../../../src/quorlet.ts";
+import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
+
+const denied = { "grpc-status": 7, "grpc-message": "etcdserver: permission denied" };
 
 /** A gRPC server that records each method and token. If `respond` returns nothing, the call fails. */
 async function mockMember(
@@ -20,7 +26,7 @@ async function mockMember(
     const response = respond(method, stream);
     stream.on("error", () => {}).resume();
     stream.respond({ ":status": 200 }, { waitForTrailers: true });
-    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": response ? 0 : 7 }));
+    stream.on("wantTrailers", () => stream.sendTrailers(response ? { "grpc-status": 0 } : denied));
     stream.end(response && framed(response));
   });
   t.after(() => void server.close());
@@ -31,14 +37,89 @@ async function mockMember(
 test("defrag --cluster skips an advertised URL that leads to another cluster", async (t) => {
   const status = (id: bigint) =>
     encode("etcdserverpb.StatusResponse", { header: { cluster_id: id } });
-  const other = await mockMember(t, () => status(2n));
+  const other = await mockMember(t, (method) => ({ Status: status(2n) })[method]);
   const members = encode("etcdserverpb.MemberListResponse", {
     members: [{ clientURLs: [other.url] }],
   });
-  const named = await mockMember(t, (method) => (method === "Status" ? status(1n) : members));
+  const named = await mockMember(
+    t,
+    (method) => ({ Status: status(1n), MemberList: members })[method],
+  );
   const { stderr } = await ownCtl({ args: ["defrag", "--cluster", "--endpoints", named.url] });
   assert.match(stderr, /must lead to cluster 1, but leads to cluster 2/);
-  assert.deepEqual(other.calls, ["Status"]);
+  assert.deepEqual(other.calls, ["Hello", "Status"]);
+});
+
+test("a server that reports its status only to root is identified before it gets the token", async (t) => {
+  const watch = (id: bigint) =>
+    encode("etcdserverpb.WatchResponse", { header: { cluster_id: id } });
+  const other = await mockMember(t, (method) => ({ Watch: watch(2n) })[method]);
+  const own = await mockMember(t, (method) => ({ Watch: watch(1n) })[method]);
+  const MemberList = encode("etcdserverpb.MemberListResponse", {
+    members: [{ clientURLs: [other.url] }, { clientURLs: [own.url] }],
+  });
+  const named = await mockMember(t, (method) => ({ Watch: watch(1n), MemberList })[method]);
+  const args = ["endpoint", "hashkv", "--cluster", "--auth-jwt-token=secret"];
+  await ownCtl({ args: [...args, "--endpoints", named.url] });
+  assert.deepEqual(other.calls, ["Hello", "Status", "Watch"]);
+  assert.deepEqual(own.calls, ["Hello", "Status", "Watch", "HashKV secret"]);
+});
+
+test("a URL is confirmed again for each connection, also by its history ID", async (t) => {
+  const hello = (historyId: string) => Buffer.from(JSON.stringify({ clusterId: "1", historyId }));
+  const named = await mockMember(t, () => hello("a"));
+  let historyId = "a";
+  const advertised = await mockMember(t, (method, stream) => {
+    if (method === "Hello") return hello(historyId);
+    // Another cluster with the same flags takes over the port.
+    historyId = "b";
+    stream.session?.goaway();
+    return new Uint8Array();
+  });
+  await withConnection([named.url], { token: "secret", timeoutMs: 60_000 }, async (cluster) => {
+    const member = cluster.at(advertised.url);
+    t.after(() => member.close());
+    await member.call("/etcdserverpb.KV/Put", new Uint8Array());
+    await retryTransient(() => assert.rejects(member.connect(), /history b$/), "the rejection");
+  });
+  assert.deepEqual(new Set(advertised.calls), new Set(["Hello", "Put secret"]));
+});
+
+test("bench --target-leader rejects a leader's URL that leads to another cluster or member", async (t) => {
+  const memberOf = (cluster_id: bigint, member_id: bigint, MemberList?: Uint8Array) => {
+    const Status = encode("etcdserverpb.StatusResponse", {
+      header: { cluster_id, member_id },
+      leader: 2n,
+    });
+    return mockMember(t, (method) => ({ Status, MemberList })[method]);
+  };
+  const [other, follower, leader] = [
+    await memberOf(9n, 2n),
+    await memberOf(1n, 3n),
+    await memberOf(1n, 2n),
+  ];
+  const leaderAmong = async (...clientURLs: readonly string[]): Promise<readonly string[]> => {
+    const list = encode("etcdserverpb.MemberListResponse", { members: [{ ID: 2n, clientURLs }] });
+    const { url } = await memberOf(1n, 1n, list);
+    const target: Partial<Target> = { endpoints: [url], access: async () => ({}) };
+    return (await leaderOnly(target as Target)).endpoints;
+  };
+  await assert.rejects(leaderAmong(other.url), /leads to cluster 9/);
+  assert.deepEqual(await leaderAmong(other.url, follower.url, leader.url), [leader.url]);
+});
+
+test("the program of lock does not search for the host's member if lock has its own target", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const markers: (string | undefined)[] = [];
+  for (const flags of [[`--endpoints=${cluster.endpoints}`], []]) {
+    await ownCtl({
+      tool: "quorlet",
+      args: ["lock", ...flags, "a", "program"],
+      environment: { ETCDCTL_ENDPOINTS: cluster.endpoints.join() },
+      onExecute: async (_, variables) => void markers.push(variables.QUORLET_NO_HOST_MEMBER),
+    });
+  }
+  assert.deepEqual(markers, ["1", undefined]);
 });
 
 test("make-mirror does not send the source's token to the destination", async (t) => {

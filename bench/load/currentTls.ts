@@ -1,0 +1,22 @@
+// Follows the certificate files of an existing cluster, which may be renewed during a benchmark.
+import { Certificates } from "../../src/cli/connection/certificates.ts";
+import { type TlsFlags, tlsOf } from "../../src/cli/connection/endpoints.ts";
+import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
+
+export interface FollowedTls {
+  readonly tls?: TlsOptions;
+  /** Where `tls` was read from, if it has a client certificate. */
+  readonly tlsFiles?: TlsFlags;
+}
+
+/** By the path of the certificate. Each thread has its own. */
+const followed = new Map<string, Certificates>();
+
+export async function currentTls({ tls = {}, tlsFiles }: FollowedTls): Promise<TlsOptions> {
+  if (tlsFiles === undefined) return tls;
+  const certificates =
+    followed.get(tlsFiles.cert) ??
+    new Certificates(tls, async () => ({ ...tls, ...(await tlsOf(tlsFiles)) }));
+  followed.set(tlsFiles.cert, certificates);
+  return await certificates.current();
+}

@@ -1,0 +1,106 @@
+// Confirms that an advertised URL leads to the cluster that the user has named. From another host or
+// through a tunnel, a URL such as localhost:2379 may belong to any other cluster.
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { parsed } from "../../client/kv/results.ts";
+import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
+import { inspectPath } from "../../server/inspect/protocol.ts";
+import { type ClusterIds, differ, idsIn, idsText } from "../../setup/clusterIds.ts";
+import { encode, Message } from "../message.ts";
+
+/** The part of a `ClusterConnection` that is needed here. */
+interface Server {
+  readonly endpoints: readonly string[];
+  at(url: string): Server;
+  call(path: string, message: Uint8Array): Promise<Uint8Array>;
+  download(path: string, request: Uint8Array): AsyncIterable<Uint8Array>;
+  close(): void;
+}
+
+export class OtherClusterError extends EtcdError {
+  readonly found: ClusterIds;
+
+  constructor(expected: ClusterIds, found: ClusterIds) {
+    super(
+      StatusCode.failedPrecondition,
+      `the advertised URL must lead to ${idsText(expected)}, but leads to ${idsText(found)}`,
+    );
+    this.found = found;
+  }
+}
+
+export class ClusterIdentity {
+  readonly #named: Server;
+  /** Kept, because the named endpoints may fail while the other members are still in use. */
+  #known: Promise<readonly [ClusterIds, ...ClusterIds[]]> | undefined;
+
+  constructor(named: Server) {
+    this.#named = named;
+  }
+
+  /**
+   * @param anonymous a connection to the URL without a password or token.
+   * @param withCredentials opens one with them, for a server that says nothing without them.
+   * @throws {OtherClusterError | EtcdError | Failure}
+   */
+  async confirm(anonymous: Server, withCredentials: () => Server): Promise<void> {
+    this.#known ??= identityOf(this.#named).then((ids) => [ids]);
+    this.#known.catch(() => {
+      this.#known = undefined;
+    });
+    const [known, found] = await Promise.all([
+      this.#known,
+      identityOf(anonymous).catch(ifRejected(() => identifyAndClose(withCredentials()))),
+    ]);
+    if (known.some((ids) => !differ(ids, found))) return;
+    // The endpoints may lead to several clusters, or to one that has been restored meanwhile.
+    const results = await Promise.allSettled(
+      this.#named.endpoints.map((endpoint) => identifyAndClose(this.#named.at(endpoint))),
+    );
+    const current = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+    const [expected = known[0], ...others] = current;
+    this.#known = Promise.resolve([expected, ...others]);
+    if (current.every((ids) => differ(ids, found))) throw new OtherClusterError(expected, found);
+  }
+}
+
+const rejections: readonly StatusCode[] = [
+  StatusCode.invalidArgument,
+  StatusCode.permissionDenied,
+  StatusCode.unauthenticated,
+  StatusCode.unimplemented,
+];
+
+const ifRejected =
+  (next: () => Promise<ClusterIds>) =>
+  (error: unknown): Promise<ClusterIds> =>
+    error instanceof EtcdError && rejections.includes(error.code) ? next() : Promise.reject(error);
+
+const identifyAndClose = (server: Server): Promise<ClusterIds> =>
+  identityOf(server).finally(() => server.close());
+
+/** Needs neither a user nor a quorum. */
+const identityOf = (server: Server): Promise<ClusterIds> =>
+  fromHello(server)
+    .catch(ifRejected(() => fromStatus(server)))
+    .catch(ifRejected(() => fromWatch(server)));
+
+async function fromHello(server: Server): Promise<ClusterIds> {
+  return idsIn(JSON.parse(utf8Text(await server.call(inspectPath("Hello"), utf8Bytes("{}")))));
+}
+
+async function fromStatus(server: Server): Promise<ClusterIds> {
+  const response = await server.call("/etcdserverpb.Maintenance/Status", new Uint8Array());
+  const { header, historyId } = parsed(decodeStatusResponse(response));
+  return { clusterId: header.clusterId.toString(16), historyId };
+}
+
+/** etcd 3.5 reports its status only to root, but even its rejection of a watch has a header. */
+async function fromWatch(server: Server): Promise<ClusterIds> {
+  const request = encode("etcdserverpb.WatchRequest", { create_request: { key: "health" } });
+  for await (const bytes of server.download("/etcdserverpb.Watch/Watch", request)) {
+    const header = Message.decode("etcdserverpb.WatchResponse", bytes).part("header");
+    if (header !== undefined) return { clusterId: header.id("cluster_id").toString(16) };
+  }
+  throw new EtcdError(StatusCode.unimplemented, "the server does not report its cluster ID");
+}
