@@ -20,7 +20,7 @@ import { LockChecker } from "./locks.ts";
 import { LogMatching } from "./logMatching.ts";
 import { OneLeader } from "./oneLeader.ts";
 import { PermissionChecker } from "./permissions.ts";
-import { QuotaLimits, withConfig } from "./quotas.ts";
+import { QuotaLimits } from "./quotas.ts";
 import { ResponseChecker } from "./responses.ts";
 import { Serializable } from "./serializable.ts";
 import { TimeChecker } from "./times.ts";
@@ -167,12 +167,7 @@ export class CheckerSet {
   }
 
   #compareStates(id: MemberId, applier: Applier): void {
-    const { applied, revision } = applier;
-    this.#equalState.record(id, {
-      applied,
-      revision,
-      hash: withConfig(applier.store.stateHash(), applier),
-    });
+    this.#equalState.record(id, applier);
     this.#historyId.record(id, applier);
   }
 }

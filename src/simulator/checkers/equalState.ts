@@ -1,34 +1,91 @@
-// Members that applied the same entries hold the same state: hash and revision at each applied index.
-import type { LogIndex, MemberId } from "../../base/brand.ts";
+// Members that have applied the same entries hold the same replicated records. A member is also compared
+// after it has loaded its store or a snapshot, which reveals a change that was applied but not stored.
+//
+// The history ID and the times of revisions have their own checkers.
+import type { MemberId } from "../../base/brand.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+import { finished, mixInteger, mixWord, recordDigest } from "../../state/mvcc/checksums/digest.ts";
 import { Violation } from "./violation.ts";
 
 const name = "equalState";
 
-export interface StateMark {
-  readonly applied: LogIndex;
-  readonly revision: number;
-  readonly hash: number;
+/** For each part of the state, a number that changes with any of its records. */
+const parts = {
+  revision: ({ revision }) => revision,
+  keys: ({ store }) => store.stateHash(),
+  compaction: ({ store }) => store.compactedRevision,
+  leases: ({ lessor }) =>
+    digestOfAll(lessor.all(), ({ id, ttlSec, remainingSec, changedIndex }) =>
+      numbersDigest(id, ttlSec, remainingSec, changedIndex, lessor.keyCountOf(id)),
+    ),
+  members: ({ members }) =>
+    digestOfAll(members.all(), ({ id, logId, name, peerUrls, clientUrls }) =>
+      recordDigest(`${id}`, logId, name, `${peerUrls}`, `${clientUrls}`),
+    ),
+  "removed members": ({ members }) => digestOfAll(members.removedIds(), numbersDigest),
+  memberships: ({ members }) =>
+    digestOfAll(members.configurations, ({ index, membership: { voters, outgoing, learners } }) =>
+      [voters, outgoing, learners].reduce<number>(
+        (digest, ids) => mixWord(digest, digestOfAll(ids, numbersDigest)),
+        index,
+      ),
+    ),
+  "last membership changes": ({ members }) =>
+    digestOfAll(members.all(), ({ id }) => {
+      const { incarnation = 0, sequence = 0 } = members.lastChange(id) ?? {};
+      return numbersDigest(id, incarnation, sequence);
+    }),
+  "last batches": (state) =>
+    digestOfAll(state.lastBatches(), ({ member, incarnation, sequence }) =>
+      numbersDigest(member, incarnation, sequence),
+    ),
+  alarms: ({ alarms }) =>
+    digestOfAll(alarms.list(), ({ memberId, kind }) => numbersDigest(memberId, kind)),
+  "users and roles": ({ auth }) =>
+    numbersDigest(0n, Number(auth.isEnabled), auth.revision, auth.digest, auth.tokens.count),
+  settings: ({ config, store }) =>
+    numbersDigest(0n, store.featureLevel, config.version, config.digest),
+  "quota use": ({ store }) =>
+    digestOfAll(store.quotas.all, ({ prefix, keys, usedBytes, countedEpoch }) =>
+      recordDigest(prefix, keys, usedBytes, countedEpoch),
+    ),
+} satisfies Record<string, (state: Applier) => number>;
+
+const partList = Object.entries(parts);
+
+/** The result does not depend on the order, which a restart can change. */
+function digestOfAll<T>(records: Iterable<T>, digestOf: (record: T) => number): number {
+  let sum = 0;
+  for (const record of records) sum = (sum + digestOf(record)) >>> 0;
+  return sum;
 }
 
-interface Known extends StateMark {
-  readonly id: MemberId;
+function numbersDigest(id: bigint, ...values: readonly number[]): number {
+  const ofId = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
+  return finished(values.reduce(mixInteger, ofId));
 }
 
 export class EqualState {
-  /** Position is the applied index; a turn may leave some out. */
-  readonly #known: (Known | undefined)[] = [];
+  /** By applied index: the first member that was seen there. A turn may skip indexes. */
+  readonly #known: ({ readonly id: MemberId; readonly values: readonly number[] } | undefined)[] =
+    [];
+  /** The index at which each state was last compared. */
+  readonly #comparedIndexes = new WeakMap<Applier, number>();
 
-  record(id: MemberId, { applied, revision, hash }: StateMark): void {
+  record(id: MemberId, state: Applier): void {
+    const { applied } = state;
+    if (this.#comparedIndexes.get(state) === applied) return;
+    this.#comparedIndexes.set(state, applied);
+    const values = partList.map(([, read]) => read(state));
+    this.#known[applied] ??= { id, values };
     const known = this.#known[applied];
-    if (known === undefined) {
-      this.#known[applied] = { id, applied, revision, hash };
-      return;
-    }
-    if (known.hash === hash && known.revision === revision) return;
+    const differences = partList.flatMap(([part], i) =>
+      values[i] === known.values[i] ? [] : `${part} (${values[i]} and ${known.values[i]})`,
+    );
+    if (differences.length === 0) return;
     throw new Violation(
       name,
-      `at entry ${applied} m${id} holds revision ${revision} hash ${hash}, ` +
-        `m${known.id} revision ${known.revision} hash ${known.hash}`,
+      `at entry ${applied}, m${id} and m${known.id} differ in: ${differences.join(", ")}`,
     );
   }
 }

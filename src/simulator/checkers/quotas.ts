@@ -1,22 +1,12 @@
 // The use of a quota equals that in the history, and no write takes it beyond a limit.
 import type { MemberId } from "../../base/brand.ts";
 import type { Applier } from "../../state/apply/applier.ts";
-import { mixInteger } from "../../state/mvcc/checksums/digest.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import type { History } from "./history.ts";
 import { countsByKey } from "./usage.ts";
 import { check } from "./violation.ts";
 
 const name = "quotas";
-
-/** Adds the settings and quotas to the hash of a state. */
-export function withConfig(hash: number, { config, store }: Applier): number {
-  if (store.featureLevel === 0) return hash;
-  let mixed = mixInteger(hash, config.version);
-  for (const { keys, usedBytes, countedEpoch } of store.quotas.all)
-    mixed = mixInteger(mixInteger(mixInteger(mixed, keys), usedBytes), countedEpoch);
-  return mixed;
-}
 
 /** @returns whether there was a counted quota to check. */
 export function checkQuotaUse(id: MemberId, { store }: Applier, history: History): boolean {

@@ -188,6 +188,11 @@ export class Applier {
     return new Applier(engine, options);
   }
 
+  /** The last applied batch of every origin, including the records in originRecords/. */
+  lastBatches(): Iterable<BatchOrigin> {
+    return this.#origins.all();
+  }
+
   /** The last applied batch of this member. */
   lastBatchOf(member: MemberId): BatchOrigin | undefined {
     return this.#origins.last(member);

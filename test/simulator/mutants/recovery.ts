@@ -112,6 +112,14 @@ const leases: readonly Mutant[] = [
     focus: renewalsAtOldLeader,
   },
   {
+    name: "a cleared checkpoint is not stored",
+    trap: "own",
+    file: "src/state/apply/leases.ts",
+    find: `{ remainingSec, index });\n    store.stage(`,
+    replace: `{ remainingSec, index });\n    if (remainingSec > 0) store.stage(`,
+    focus: checkpointedLeases,
+  },
+  {
     name: "a new leader counts leases from zero",
     trap: "own",
     file: "src/member/leases/leaseTerm.ts",
