@@ -262,7 +262,7 @@ export class LocalCluster {
     }
   }
 
-  /** Time passes while a member is at something. */
+  /** Advances the clock without running a turn, as if a member were busy for that long. */
   pass(ms: number): void {
     this.#nowMs += ms;
     for (const [id, dueMs] of this.#timersMs) {

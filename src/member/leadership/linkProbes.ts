@@ -1,13 +1,14 @@
-// Measures how well this member reaches a quorum. All voters do so while the leader requests it,
-// which lets the leader compare its links with theirs. A healthy local cluster sends no probes.
+// Measures the round trip from this member to a quorum. A member sends a small probe to every voter in
+// each tick, and each voter responds with an echo. Large probes test whether a link carries large frames.
+// Voters probe only while the leader requests it, so that it can compare its links with theirs. A healthy
+// local cluster sends no probes.
 //
-// An echo stands for an acknowledgement of entries, so it counts only if one could be given.
-// Otherwise a second fault could hide the first. These members do not count towards the quorum of a
-// probe, not even of their own:
-// - For a large probe, a member whose disk is full, or has completed no write for an election
-//   timeout.
-// - For a small probe, a member whose syncs take longer than a tick, unless every quorum includes
-//   such a member.
+// The result must predict how fast this member could commit entries. A voter that echoes quickly but could
+// not acknowledge entries would make it too good, so these voters are left out of a probe's quorum, even
+// if they have sent the probe themselves:
+// - For a large probe, a voter whose disk is full, or has completed no write for an election timeout.
+// - For a small probe, a voter whose syncs take longer than a tick, unless every quorum includes
+//   such a voter.
 // - For a small probe of the leader, a peer that has lacked committed entries for an election
 //   timeout without acknowledging any.
 // A member of a release before 0.4.0 does not report the state of its disk.
@@ -20,8 +21,9 @@ import { encodeProbeFrame, isLarge, type ProbeFrame } from "./probeFrames.ts";
 
 /** Election timeouts for which probing continues after the last request. */
 const lingerTimeouts = 3;
-/** Election timeouts of measurements that are kept, and that a report requires. */
+/** Measurements are kept for this many election timeouts. */
 const windowTimeouts = 8;
+/** A delay is reported only after measurements of this many election timeouts. */
 const reportTimeoutsMin = 3;
 const largeProbesPerTimeout = 3;
 /** Sequence numbers are 32 bits on the wire; measurement restarts when they run out. */
@@ -86,7 +88,10 @@ export class LinkProbes {
     return this.#parts.raft.isDiskSlow || !this.#storesEntries;
   }
 
-  /** Whether a fast commit could include this voter. Slow disks count if every quorum has one. */
+  /**
+   * Whether the voter's echoes count towards a quorum. A voter with a slow disk counts only if the
+   * other voters are not a quorum.
+   */
   counts(id: MemberId): boolean {
     if (this.stuckPeers.includes(id)) return false;
     if (!this.#slowDisks.has(id)) return true;
@@ -133,7 +138,7 @@ export class LinkProbes {
     return delays;
   }
 
-  /** @param allowanceMs is subtracted from the round trip of this tick's probe. */
+  /** @param localDelayMs this member's own delay, which is subtracted from the next probe's round trip. */
   tick(localDelayMs: number): void {
     const { self, raft, clock, electionTicks } = this.#parts;
     this.#tick++;
@@ -175,7 +180,7 @@ export class LinkProbes {
     const { raft } = this.#parts;
     const isFromLeader = from === raft.leader;
     if (isFromLeader) this.request({ large });
-    // A member that could not take over reports no measurements.
+    // A member that could not become the leader reports no measurements, so that it is not chosen.
     const report =
       isFromLeader && raft.mayCampaign && this.#storesEntries
         ? { large: this.largeReachesQuorum, delayMs: this.delayMs() }

@@ -1,5 +1,12 @@
 // Proof that this member is still the leader: a recent quorum round shows that no other member
 // renews leases.
+//
+// Without it, a deposed leader would renew leases:
+// 1. Leader A is partitioned from the other members, but not from a client.
+// 2. The others elect B, which receives no renewals and expires the client's lease.
+// 3. A still confirms each renewal, so the client keeps using a lock that another client now holds.
+//
+// The age of a proof counts from the start of its round, because B may be elected at any time after that.
 import type { Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 

@@ -1,7 +1,13 @@
-// Writes the remaining time of long leases to the log, so that it survives a change of leader. A
-// renewal restores the whole TTL. It must therefore first clear a recorded remainder, from which
-// the next leader would otherwise count.
+// Writes the remaining time of long leases to the log, so that it survives a change of leader.
+//
+// A renewal waits until the lease's checkpoint has been cleared in the log. Otherwise:
+// 1. The leader checkpoints a lease of 600 s that has 20 s left.
+// 2. It confirms a renewal, which changes only its own deadline, and then fails.
+// 3. The next leader counts from the checkpoint, and expires the lease after 20 s.
+//
+// The same applies while a checkpoint is only proposed, because it can be applied after the renewal.
 
+import { assert } from "../../base/assert.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { encodeCheckpoints, type LeaseCommandHeader } from "../../state/apply/leaseCommands.ts";
@@ -109,6 +115,10 @@ export class LeaseCheckpoints {
   #proposeClears(): void {
     const ids = [...this.#checkpointsToClear].slice(0, checkpointsPerCommandMax);
     for (const id of ids) {
+      assert(
+        !this.#checkpointsBeingCleared.has(id),
+        "a checkpoint is cleared by one command at a time",
+      );
       this.#checkpointsToClear.delete(id);
       this.#checkpointsBeingCleared.add(id);
     }

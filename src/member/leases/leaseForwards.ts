@@ -34,6 +34,11 @@ export class LeaseForwards {
     this.#lastRequest = (options.incarnation % incarnationsMax) * idsPerIncarnation;
   }
 
+  /** The queries that wait for a reply. */
+  get count(): number {
+    return this.#waiting.size;
+  }
+
   /** Sends queries to `leader`, each with a new id even if it is repeated. */
   request(leader: MemberId, queries: readonly LocalQuery[], nowMs: number): void {
     const records = queries.map((query) => {

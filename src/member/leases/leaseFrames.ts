@@ -5,21 +5,21 @@
 //   | u8 = 1 | u8 = 3 | direction  | count    | count × record
 //                     | u16   | u32      |
 //
-//   asking (direction 1):    | request u48 | what u8 | lease i64                       |
-//   answering (direction 2): | request u48 | led u8  | TTL s f64   | granted TTL s f64 |
+//   request (direction 1):  | request u48 | type u8      | lease i64                     |
+//   response (direction 2): | request u48 | is leader u8 | TTL s f64 | granted TTL s f64 |
 import { LeaseId } from "../../base/brand.ts";
 import { FrameKind } from "../peer/frame.ts";
 
 /** Most records in one frame; further ones go into the next frame. */
 export const leaseRecordsMax = 4_096;
 
-export const LeaseRequestFrame = { renew: 1, timeToLive: 2 } as const;
-export type LeaseRequestFrame = (typeof LeaseRequestFrame)[keyof typeof LeaseRequestFrame];
+export const LeaseRequestType = { renew: 1, timeToLive: 2 } as const;
+export type LeaseRequestType = (typeof LeaseRequestType)[keyof typeof LeaseRequestType];
 
 export interface LeaseRecord {
   /** New for every attempt, and below 2^48. */
   readonly request: number;
-  readonly requestType: LeaseRequestFrame;
+  readonly requestType: LeaseRequestType;
   readonly id: LeaseId;
 }
 
@@ -109,13 +109,13 @@ function frameOf(direction: number, count: number, recordBytes: number): Buffer 
 function readQuery(frame: Buffer, at: number): LeaseRecord {
   return {
     request: frame.readUIntLE(at, 6),
-    requestType: frame.readUInt8(at + 6) as LeaseRequestFrame,
+    requestType: frame.readUInt8(at + 6) as LeaseRequestType,
     id: LeaseId(frame.readBigInt64LE(at + 7)),
   };
 }
 
 const isKnown = ({ requestType }: LeaseRecord): boolean =>
-  requestType === LeaseRequestFrame.renew || requestType === LeaseRequestFrame.timeToLive;
+  requestType === LeaseRequestType.renew || requestType === LeaseRequestType.timeToLive;
 
 function readReply(frame: Buffer, at: number): LeaseReply {
   return {

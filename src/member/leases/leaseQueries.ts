@@ -2,12 +2,12 @@
 // clients.
 import type { LeaseId, MemberId, Revision } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { LeaseRequestFrame } from "./leaseFrames.ts";
+import { LeaseRequestType } from "./leaseFrames.ts";
 import type { RenewSink, TimeToLiveCompletion } from "./leaseRequests.ts";
 
 interface Query {
   readonly id: LeaseId;
-  readonly requestType: LeaseRequestFrame;
+  readonly requestType: LeaseRequestType;
   readonly createdTick: number;
 }
 
@@ -49,4 +49,4 @@ export function rejectLocal(query: LocalQuery, error: EtcdError): void {
 }
 
 export const isRenewal = ({ requestType }: Query): boolean =>
-  requestType === LeaseRequestFrame.renew;
+  requestType === LeaseRequestType.renew;

@@ -5,7 +5,13 @@
 //
 // The size and number of expiry commands are limited. That bounds the delay for other writes, so
 // expiries need not be spread over time as in etcd.
+//
+// A lease cannot be renewed once its expiry is proposed, even if that proposal has timed out. Otherwise:
+// 1. The leader proposes the expiry, and a slow disk delays the commit.
+// 2. A renewal arrives, and the leader confirms it.
+// 3. The expiry is committed, and removes the lease that was just renewed.
 
+import { assert } from "../../base/assert.ts";
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import { CommandKind } from "../../state/apply/command.ts";
@@ -58,8 +64,9 @@ export class LeaseTerm implements LeaseSink {
   #ended = false;
   /** Times of the ticks of the last election timeout, oldest first. */
   readonly #recentTickTimesMs: number[] = [];
-  /** Ticks that the present command has taken, and the tick until which leases are spared for it. */
+  /** The ticks that the command in progress has taken. */
   #busyTicks = 0;
+  /** Until this tick, expiry is delayed, because a long command has kept renewals from being read. */
   #graceEndsAtTick = 0;
   #pausedTicks = 0;
 
@@ -98,6 +105,7 @@ export class LeaseTerm implements LeaseSink {
    * @returns the TTL, or 0 if the lease does not exist.
    */
   renew(id: LeaseId): number | "wait" {
+    assert(!this.#ended, "a lease is renewed only during the leader's term");
     const lease = this.lessor.get(id);
     if (lease === undefined) return 0;
     if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";
@@ -121,15 +129,18 @@ export class LeaseTerm implements LeaseSink {
     this.#deadlines.set(id, this.#parts.clock.nowMs() + ttlSec * 1_000);
   }
 
-  onExited(id: LeaseId): void {
+  onRemoved(id: LeaseId): void {
     this.#deadlines.remove(id);
     this.#expiring.delete(id);
     this.#checkpoints.forget(id);
   }
 
   /**
-   * Called once per heartbeat within a long command, during which renewals wait unread. They get an
-   * election timeout after it, as they would from a new leader.
+   * Called once per heartbeat within a long command. Clients get an election timeout after that
+   * command to renew their leases, as they would from a new leader. Otherwise:
+   * 1. A command blocks the member for longer than a lease has left.
+   * 2. The client's renewal arrives in time, but waits unread in a socket.
+   * 3. The tick after the command expires the lease before the socket is read.
    */
   onBusy(): void {
     const { heartbeatTicks, electionTicks, tickMs } = this.#parts.timing;
@@ -138,7 +149,10 @@ export class LeaseTerm implements LeaseSink {
       this.#graceEndsAtTick = this.#tick + electionTicks;
   }
 
-  /** Call it before `tick`. Renewals wait during a long pause in applying, so they go first after it. */
+  /**
+   * Call it before `tick`. Renewals wait while applying is paused, so expiry is delayed until they
+   * have been handled.
+   */
   setPaused(isPaused: boolean): void {
     this.#pausedTicks = isPaused ? this.#pausedTicks + 1 : 0;
     if (this.#pausedTicks * this.#parts.timing.tickMs > this.#graceMs / 2)
@@ -147,6 +161,11 @@ export class LeaseTerm implements LeaseSink {
 
   tick(): void {
     const { clock, timing } = this.#parts;
+    assert(
+      this.#deadlines.count === this.lessor.count,
+      "the leader has one deadline for each lease",
+    );
+    assert(this.#expiring.size <= this.lessor.count, "only existing leases are expiring");
     this.#tick++;
     this.#busyTicks = 0;
     if (this.#recentTickTimesMs.push(clock.nowMs()) > timing.electionTicks)
@@ -180,7 +199,8 @@ export class LeaseTerm implements LeaseSink {
   }
 
   #takeDue(): readonly LeaseId[] {
-    // Leases in a grace period use an earlier tick, so they expire even if long commands continue.
+    // During the delay, deadlines are compared with the time of an earlier tick. Abandoned leases
+    // therefore expire even if long commands follow each other.
     const nowMs =
       this.#tick < this.#graceEndsAtTick
         ? (this.#recentTickTimesMs[0] ?? 0)

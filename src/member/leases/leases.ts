@@ -1,8 +1,15 @@
-// Handles requests about leases. A leader with a valid proof of its leadership answers renewals at
-// once; all other requests wait for the quorum round of the turn. A follower sends the requests of
-// a turn to the leader in one frame. It repeats a renewal whose response arrives too late to
-// guarantee the TTL.
-import { unreachable } from "../../base/assert.ts";
+// Handles renewals and time-to-live requests, which are both called queries. Only the leader knows the
+// time of a lease. It responds to a renewal at once while its proof of leadership is valid, and to every
+// other query after a quorum round. A follower forwards the queries of a turn to the leader in one frame.
+//
+// An unanswered query is in exactly one place, and `count` is their total:
+// - in `#queuedQueries`, until the next turn or until a leader is known;
+// - in a quorum round that `#confirm` has started;
+// - in `#waitingRenewals`, until an expiry or the clearing of a checkpoint is applied;
+// - in `#forwards`, until the leader replies.
+//
+// The files of this folder explain the races that src/docs/internals/leases.md lists.
+import { assert, unreachable } from "../../base/assert.ts";
 import { LeaseId, type MemberId, noLease, noMember } from "../../base/brand.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import { SortSteps } from "../../base/collections/sortSteps.ts";
@@ -20,7 +27,7 @@ import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
-import { decodeLeaseFrame, type LeaseReply, LeaseRequestFrame } from "./leaseFrames.ts";
+import { decodeLeaseFrame, type LeaseReply, LeaseRequestType } from "./leaseFrames.ts";
 import { graceMsOf, leaseTtlSecMinOf } from "./leaseProposals.ts";
 import {
   isRenewal,
@@ -40,7 +47,7 @@ import {
 } from "./leaseRequests.ts";
 import { LeaseTerm } from "./leaseTerm.ts";
 
-/** Time before a silent leader is asked again, as for linearizable reads. */
+/** A query is forwarded again if the leader has not replied for this long. */
 const retryMs = 500;
 const notLeaderReply = { isLeader: false, ttlSec: 0, grantedTtlSec: 0 };
 
@@ -105,7 +112,7 @@ export class Leases implements LeaseRequests {
     else
       this.#addLocal({
         kind: "renew",
-        requestType: LeaseRequestFrame.renew,
+        requestType: LeaseRequestType.renew,
         id,
         createdTick: this.#tick,
         revision,
@@ -114,7 +121,7 @@ export class Leases implements LeaseRequests {
   }
 
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
-    const requestType = LeaseRequestFrame.timeToLive;
+    const requestType = LeaseRequestType.timeToLive;
     const wanted = keys ? this.#withKeys(id, completion) : completion;
     this.#addLocal({
       kind: "timeToLive",
@@ -135,8 +142,10 @@ export class Leases implements LeaseRequests {
 
   list(): readonly LeaseId[] {
     const ids = Array.from(this.#lessor.all(), ({ id }) => id);
-    const counted = this.#leadership();
-    return counted === undefined ? ids : ids.sort((a, b) => counted.endMs(a) - counted.endMs(b));
+    const leadership = this.#leadership();
+    return leadership === undefined
+      ? ids
+      : ids.sort((a, b) => leadership.endMs(a) - leadership.endMs(b));
   }
 
   longList(): (() => SortSteps<LeaseEnd>) | undefined {
@@ -145,10 +154,10 @@ export class Leases implements LeaseRequests {
 
   #sortedByEnd(): SortSteps<LeaseEnd> {
     const ids = Array.from(this.#lessor.all(), ({ id }) => id);
-    const counted = this.#leadership();
+    const leadership = this.#leadership();
     const at = (i: number): LeaseEnd => {
-      const id = ids[i] ?? unreachable("a lease that was counted");
-      return { id, endMs: counted?.endMs(id) ?? 0 };
+      const id = ids[i] ?? unreachable("every position has a lease");
+      return { id, endMs: leadership?.endMs(id) ?? 0 };
     };
     return new SortSteps({ count: ids.length, at, order: (a, b) => a.endMs - b.endMs });
   }
@@ -202,10 +211,13 @@ export class Leases implements LeaseRequests {
   /** @returns whether requests are waiting, or this member leads and has leases. */
   tick(): boolean {
     this.#tick++;
-    const counted = this.#leadership();
-    counted?.setPaused(this.#context.state.isPaused);
-    counted?.tick();
-    if (this.#count === 0) return counted !== undefined && counted.lessor.count > 0;
+    const waitingCount =
+      this.#queuedQueries.length + this.#waitingRenewals.length + this.#forwards.count;
+    assert(this.#count >= waitingCount, "every waiting lease query is counted");
+    const leadership = this.#leadership();
+    leadership?.setPaused(this.#context.state.isPaused);
+    leadership?.tick();
+    if (this.#count === 0) return leadership !== undefined && leadership.lessor.count > 0;
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
     for (const query of silent) this.#queuedQueries.push(query);
     this.#queuedQueries = this.#dropTimedOut(this.#queuedQueries);
@@ -237,17 +249,24 @@ export class Leases implements LeaseRequests {
   }
 
   /**
-   * The state of the current term if this member leads. It is started or ended here when raft's
-   * role has changed.
+   * The state of the current term if this member leads. This method creates or ends that state when
+   * raft's role has changed.
+   *
+   * A new leader waits until it has applied an entry of its own term. Otherwise:
+   * 1. The old leader commits the expiry of a lease.
+   * 2. The new leader has that entry in its log, but has not applied it.
+   * 3. It confirms a renewal, and then applies the entry, which removes the renewed lease.
    */
   #leadership(): LeaseTerm | undefined {
     const { raft, state } = this.#context;
-    // Once an entry of its term is applied, a leader knows all decisions of earlier leaders.
     const isInformed = raft.role === "leader" && state.current.appliedTerm === raft.term;
     const term = isInformed ? raft.term : undefined;
-    const counted = this.#leaderTermState;
-    if (counted?.term === term && (counted === undefined || counted.lessor === this.#lessor)) {
-      return counted;
+    const leadership = this.#leaderTermState;
+    if (
+      leadership?.term === term &&
+      (leadership === undefined || leadership.lessor === this.#lessor)
+    ) {
+      return leadership;
     }
     this.#endTerm();
     if (term === undefined || this.#isStopped) return undefined;
@@ -259,7 +278,7 @@ export class Leases implements LeaseRequests {
       checkpointPeriodSec: this.#context.settings.leaseCheckpointSec,
       applied: () => state.current.applied,
       propose: this.#admission.propose,
-      onSettled: () => this.#unpark(),
+      onSettled: () => this.#requeueWaitingRenewals(),
       onExpired: this.#context.ports.onLeaseExpired,
     });
     return this.#leaderTermState;
@@ -277,20 +296,24 @@ export class Leases implements LeaseRequests {
    * lease.
    */
   #renewImmediately(id: LeaseId): number | undefined {
-    const counted = this.#leadership();
-    if (counted === undefined || !this.#proof.holds(counted.term)) return undefined;
-    const ttlSec = this.#counted(counted.renew(id));
-    // The lease may be granted but not applied here yet; only a new round can tell.
+    const leadership = this.#leadership();
+    if (leadership === undefined || !this.#proof.holds(leadership.term)) return undefined;
+    const ttlSec = this.#renewAsLeader(leadership, id);
+    // An unknown lease is reported only after a new round. Otherwise:
+    // 1. A follower applies a grant and responds to its client, while the leader's applying is paused.
+    // 2. The client renews the lease, and the leader reports that it does not exist.
     return ttlSec === "wait" || ttlSec === 0 ? undefined : ttlSec;
   }
 
-  #counted(ttlSec: number | "wait"): number | "wait" {
+  /** Renews the lease, and counts a successful renewal for the metrics. */
+  #renewAsLeader(leadership: LeaseTerm, id: LeaseId): number | "wait" {
+    const ttlSec = leadership.renew(id);
     if (ttlSec !== "wait" && ttlSec > 0) this.#renewedCount++;
     return ttlSec;
   }
 
   #addLocal(query: LocalQuery): void {
-    // Queries must not displace other clients' renewals.
+    // Time-to-live requests may use only half of the limit, so that they cannot displace renewals.
     const { waitingRequests } = this.#context.limits;
     const countMax = query.kind === "renew" ? waitingRequests : waitingRequests / 2;
     if (this.#isStopped) rejectLocal(query, errStopped);
@@ -307,14 +330,14 @@ export class Leases implements LeaseRequests {
     const onRejected = (error: EtcdError): void => completion.onRejected(error);
     return {
       onRejected,
-      onResponse: (respond) => {
-        if (respond.ttlSec < 0) return completion.onResponse(respond);
+      onResponse: (response) => {
+        if (response.ttlSec < 0) return completion.onResponse(response);
         // Read the keys from the local state once it is as new as the leader's response.
         const onReady = (): void => {
           const lessor = this.#lessor;
           if (this.hasManyKeys(id)) {
-            completion.onResponse({ ...respond, manyKeys: () => this.#manyKeysOf(id) });
-          } else completion.onResponse({ ...respond, keys: lessor.keysOf(id).map(fromLatin1) });
+            completion.onResponse({ ...response, manyKeys: () => this.#manyKeysOf(id) });
+          } else completion.onResponse({ ...response, keys: lessor.keysOf(id).map(fromLatin1) });
         };
         this.#admission.readIndex({ onReady, onRejected });
       },
@@ -334,8 +357,8 @@ export class Leases implements LeaseRequests {
     this.#admission.readIndex({
       onReady: () => {
         this.#proof.onRoundEnded();
-        const counted = this.#leadership();
-        if (counted?.term === term) this.#proof.onConfirmed(counted.term, beganMs);
+        const leadership = this.#leadership();
+        if (leadership?.term === term) this.#proof.onConfirmed(leadership.term, beganMs);
         for (const query of queries) this.#onConfirmed(query, term);
       },
       onRejected: (error) => {
@@ -346,16 +369,16 @@ export class Leases implements LeaseRequests {
   }
 
   #onConfirmed(query: LeaseQuery, term: number): void {
-    const counted = this.#leadership();
-    if (counted === undefined || counted.term !== term) this.#onLeadershipLost(query);
-    else if (!isRenewal(query)) this.#respond(query, counted.timeToLive(query.id));
-    // The confirmation is too old: another member may lead since then.
-    else if (!this.#proof.holds(counted.term)) this.#collectAgain(query);
-    else this.#renew(counted, query);
+    const leadership = this.#leadership();
+    if (leadership === undefined || leadership.term !== term) this.#onLeadershipLost(query);
+    else if (!isRenewal(query)) this.#respond(query, leadership.timeToLive(query.id));
+    // The round took so long that its proof has expired, and another member may have been elected.
+    else if (!this.#proof.holds(leadership.term)) this.#requeue(query);
+    else this.#renew(leadership, query);
   }
 
-  #renew(counted: LeaseTerm, query: LeaseQuery): void {
-    const ttlSec = this.#counted(counted.renew(query.id));
+  #renew(leadership: LeaseTerm, query: LeaseQuery): void {
+    const ttlSec = this.#renewAsLeader(leadership, query.id);
     if (ttlSec !== "wait") this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
     else {
       this.#waitingRenewals.push(query);
@@ -365,21 +388,21 @@ export class Leases implements LeaseRequests {
   }
 
   /**
-   * Repeats a renewal at the next leader. Rejects a time to live, which the client can request
-   * again.
+   * A local renewal is sent to the next leader. Other queries are rejected, and the client or the
+   * peer repeats them.
    */
   #onLeadershipLost(query: LeaseQuery): void {
-    if (query.kind === "renew") this.#collectAgain(query);
+    if (query.kind === "renew") this.#requeue(query);
     else this.#reject(query, errLeaderChanged);
   }
 
-  #collectAgain(query: LeaseQuery): void {
+  #requeue(query: LeaseQuery): void {
     this.#queuedQueries.push(query);
     this.#context.ports.requestTurn();
   }
 
-  #unpark(): void {
-    for (const query of this.#waitingRenewals.splice(0)) this.#collectAgain(query);
+  #requeueWaitingRenewals(): void {
+    for (const query of this.#waitingRenewals.splice(0)) this.#requeue(query);
   }
 
   #forward(): void {
@@ -388,7 +411,7 @@ export class Leases implements LeaseRequests {
     this.#forwards.request(this.#leader, queries, this.#context.ports.clock.nowMs());
   }
 
-  /** Drops the query above the limit, since the peer will repeat it. */
+  /** Handles a peer's query. If the limit is reached, the query is dropped, and the peer repeats it. */
   #onRequest(query: PeerQuery): void {
     const { peer, request, id } = query;
     // A new leader queues requests: their quorum round ends once it has applied an entry of its term.
@@ -406,14 +429,18 @@ export class Leases implements LeaseRequests {
   }
 
   #onReply({ request, isLeader, ttlSec, grantedTtlSec }: LeaseReply): void {
-    // The peer no longer leads. Ask again at the next tick or when a leader is known; asking at
-    // once could loop.
+    // The peer no longer leads. The query is repeated after `retryMs` or a change of leader, because
+    // an immediate repetition would go to the same peer.
     if (!isLeader) return;
     const forwarded = this.#forwards.take(request);
     if (forwarded === undefined) return;
     const { query, sentMs } = forwarded;
+    // A client counts the TTL from the response, so a late reply must not reach it. Otherwise:
+    // 1. The leader renews a lease for 10 s, and its reply is delayed for 8 s.
+    // 2. This member responds, and the client relies on the lease for 10 s more.
+    // 3. The leader expires the lease after little more than 2 s.
     const isLate = this.#context.ports.clock.nowMs() - sentMs > this.#graceMs;
-    if (isLate && isRenewal(query)) this.#collectAgain(query);
+    if (isLate && isRenewal(query)) this.#requeue(query);
     else this.#respond(query, { ttlSec, grantedTtlSec });
   }
 
@@ -436,7 +463,7 @@ export class Leases implements LeaseRequests {
     this.#leaderTerm = term;
     this.#leadership();
     for (const forward of this.#forwards.takeAll()) this.#queuedQueries.push(forward);
-    this.#unpark();
+    this.#requeueWaitingRenewals();
     if (leader === this.#context.identity.id) return;
     // Peers send their queries to the new leader themselves.
     const forwarded = this.#queuedQueries.filter((query) => query.kind === "peer");

@@ -1,6 +1,16 @@
 // Linearizable reads. All reads requested in one turn share a quorum round (thesis 6.4). They are
 // served once the index from that round is applied on this member.
+//
+// A read never joins a round that has already started. Otherwise:
+// 1. The leader records index 10 for a round.
+// 2. A write is committed at index 11, and another member acknowledges it.
+// 3. Its client sends a read, which joins the round and is served at index 10, without the write.
+//
+// An unanswered read is in exactly one place, and `count` is their total. It moves from `#queuedReads`
+// through `#rounds` and `#confirmed` to `#ready`. If it needs more steps, it continues in `#fetching`,
+// `#scans` or one of `#longQueues`.
 
+import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
 import type { ClientBacklog, ClientKey } from "../../base/collections/fairQueue.ts";
 import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../../base/errors.ts";
@@ -23,8 +33,10 @@ export const reservedReadsPerClient = 100;
 const moderateStepsMax = 4;
 
 /**
- * Ids per start of a member. They repeat after `incarnationsMax` starts. A leader may still have a round
- * from an earlier start; with the same id, its older index could be used for a new read.
+ * Each start of a member has its own request IDs, which repeat after `incarnationsMax` starts. Otherwise:
+ * 1. A follower requests round 1, and restarts. The leader's response, index 10, is delayed.
+ * 2. A write is acknowledged at index 11, and its client sends a read to the follower.
+ * 3. The follower requests round 1 again, receives the old response, and serves the read at index 10.
  */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
@@ -53,7 +65,7 @@ export class Reads {
   readonly #retryTicks: number;
   readonly #readsMax: () => number;
   #queuedReads: ReadCompletion[] = [];
-  /** When the oldest of them arrived. Ticks may pass before the next turn. */
+  /** When the oldest queued read arrived. Ticks may pass before the next turn. */
   #queuedTick = 0;
   readonly #rounds = new Map<number, Round>();
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
@@ -219,6 +231,10 @@ export class Reads {
    */
   tick(): void {
     this.#tick++;
+    // Each round and each confirmed index has at least one read.
+    const waitingMin =
+      this.#queuedReads.length + this.#rounds.size + this.#confirmed.length + this.#fetching.size;
+    assert(this.count >= waitingMin, "every waiting read is counted");
     this.#reserveUsed.clear();
     this.#rejectLate();
     for (const [requestId, round] of [...this.#rounds]) {
@@ -234,8 +250,8 @@ export class Reads {
   }
 
   /**
-   * Rejects the reads that wait for a quorum round, except patient ones, since no round can succeed
-   * at the moment.
+   * Rejects the reads that wait for a quorum round, because no round can succeed at the moment.
+   * Reads with `waitsForLeader` keep waiting.
    */
   rejectUnconfirmed(error: EtcdError): void {
     const rejected = this.#queuedReads.filter(failsWithoutLeader);
@@ -284,7 +300,7 @@ export class Reads {
     while (this.#mayStep(reads) && ++steps < moderateStepsMax && hasTime());
   }
 
-  /** A batch can have hundreds that need one step each, so a step that finishes one is not counted. */
+  /** A batch can have hundreds of writes that need one step each, so a final step is not counted. */
   #stepShortWrites(hasTime: () => boolean): void {
     const writes = this.#shortWrites;
     let steps = 0;
@@ -354,6 +370,7 @@ export class Reads {
   }
 
   #sendRequest(round: Round): void {
+    assert(round.completions.length > 0, "a quorum round has a read");
     this.#lastRequestId++;
     round.requestedTick = this.#tick;
     this.#rounds.set(this.#lastRequestId, round);

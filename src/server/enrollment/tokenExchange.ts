@@ -1,19 +1,28 @@
-// Exchanges token records and the trust state over the peer links, which also reach members behind NAT.
+// Exchanges the records of join tokens and the trust state over the peer links, which also reach members
+// behind NAT.
 //
 //   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust, changes: { head, cursor, from, to } }
 //
-// `head` is the sender's position in its own changes of the trust state, and `cursor` the position
-// until which it has stored the receiver's. A frame that follows one with a cursor carries the next
-// page of changes. The first request carries none, so a member that is down costs nothing. The
-// requester continues until both sides have caught up. Pages are sent only to listed members.
+// Every frame carries all token records. Creating or revoking a token succeeds once a majority of the
+// voters has the record on disk. A member merges the records of a majority before it accepts a token, is
+// promoted or leaves. It also exchanges its records with all other members every two seconds.
 //
-// Releases before 0.8.0 send no `changes`. They get the whole state in `trust` with each request,
-// except that periodic ones carry only its digest, and the state follows if the digests differ.
+// The trust state can be large, so only its changes are sent, in pages. Each member numbers its own changes:
+//
+//   head      the position of the sender's latest change
+//   cursor    the position up to which the sender has stored the receiver's changes
+//   from, to  the positions between which the page in `trust` lies
+//
+// 1. A sends a request with its head and cursor. It has no page, so a peer that is down costs nothing.
+// 2. B responds with its own head and cursor, and with the page after A's cursor.
+// 3. If either member is still behind, A sends another request, with the page after B's cursor, and
+//    step 2 is repeated.
+//
+// Pages are sent only to peers in the member list, because they contain the keys of CAs.
+//
+// Releases before 0.8.0 send no `changes`. They receive the whole state in `trust` with each request.
+// A periodic request carries only its digest, and the state follows if the digests differ.
 // Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
-//
-// Creating or revoking a token succeeds once a majority of voters has the record on disk. A member
-// merges the complete lists of a majority before it accepts a token, is promoted or leaves. It also
-// exchanges its list with all others every two seconds.
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
@@ -29,11 +38,14 @@ import type { TrustStore } from "./trustStore.ts";
 /** Links can drop frames, so a request is repeated. */
 const sendsMax = 6;
 const resendMs = 500;
-/** Frames that wait for the disk; further ones are dropped. */
+/** The most frames that may wait for the disk. Further frames are dropped. */
 const pendingFramesMax = 256;
 /** A transfer of several pages is started again after this time without a response. */
 const pageMsMax = 2_000;
-/** Ends the ID of a request with the whole state. An earlier release confirms only such a request. */
+/**
+ * Appended to the ID of a request that carries the whole state. Only the response to such a request
+ * shows that a release before 0.8.0 has stored the state.
+ */
 const wholeSuffix = "+";
 const clockStepMsMin = 1_000;
 
@@ -78,10 +90,10 @@ export class TokenExchange {
   /** The members whose last frame came from a release before 0.8.0. */
   readonly #wholeStatePeers = new Set<MemberId>();
   readonly #cursors = new Map<MemberId, Position>();
-  /** The request with which each member is catching up. Others would repeat its pages. */
+  /** By peer, the one request that is exchanging pages. A second one would send the same pages. */
   readonly #transfers = new Map<MemberId, { readonly id: string; readonly untilMs: number }>();
   readonly #rounds = new Map<string, Round>();
-  /** The rounds of `withMajority`. */
+  /** The round of `withMajority` that is in progress, and the one that later callers wait for. */
   #round: Promise<boolean> | undefined;
   #nextRound: Promise<boolean> | undefined;
   #lastFrameMs = 0;
@@ -213,13 +225,14 @@ export class TokenExchange {
     const { position } = this.#trust.index;
     const theirs = cursor ?? startOf(position);
     if (!isResponse) return void this.#sendChanges(peer, { id, isResponse: true }, theirs);
-    // The peer does not list this member.
+    // A response has no page if this member is not in the peer's member list.
     if (to === undefined) return;
     const round = this.#rounds.get(id);
     const isBehind = !hasReached(own, head);
     const transfer = this.#transferTo(peer);
     if (transfer === id) this.#transfers.delete(peer);
-    // One response must show both, so that the peer's changes are from after it stored ours.
+    // The same response must show that both members have caught up. This member then has every change
+    // that the peer had when it stored this member's changes.
     if (!isBehind && (round === undefined || hasReached(cursor, round.start))) {
       round?.onResponse(peer);
     } else if ((transfer ?? id) === id) {
@@ -239,7 +252,7 @@ export class TokenExchange {
     return this.#member.members().some((member) => member.id === id);
   }
 
-  /** @param id of a round, or "". */
+  /** @param id the ID of a round, or "" for a periodic request. */
   #request(to: MemberId, id: string): void {
     if (this.#wholeStatePeers.has(to))
       this.#sendWhole(to, { id: id && id + wholeSuffix, isResponse: false }, id !== "");

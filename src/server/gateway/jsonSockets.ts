@@ -33,7 +33,7 @@ export class JsonSockets {
     });
   }
 
-  /** @param asked the request as the gateway sees it, to a call's path. */
+  /** @param httpRequest the gateway's view of `request`, whose path names a method. */
   accept(httpRequest: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
       const { streamBacklogBytesMax } = this.#gateway.limits;

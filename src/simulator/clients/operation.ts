@@ -1,31 +1,34 @@
 // One client request and its outcome. The workload creates operations for the checkers.
 
+/** The condition of a swap. */
 export type Guard =
   | { readonly kind: "value"; readonly value: string }
-  /** `value` is what the client saw at that mod revision; 0 and undefined: nothing. */
+  /** `value` is what the client saw at that mod revision. If the key did not exist, they are undefined and 0. */
   | { readonly kind: "mod"; readonly revision: number; readonly value: string | undefined }
   /** The key must not exist. */
   | { readonly kind: "absent" };
 
+/** Every written value is unique, so that a checker can tell which operation a read has seen. */
 export type Action =
-  /** `value` is unlike that of any other operation, here and below. */
   | { readonly kind: "put"; readonly key: string; readonly value: string }
   | { readonly kind: "delete"; readonly key: string }
   /** Deletes all keys and puts the marker, as one txn. */
   | { readonly kind: "clear"; readonly value: string }
   /** Puts two keys, as one txn. */
   | { readonly kind: "pair"; readonly keys: readonly [string, string]; readonly value: string }
-  /** Puts if the guard holds, reads if not. */
+  /** Puts the key if the guard holds, and otherwise reads it. */
   | { readonly kind: "swap"; readonly key: string; readonly guard: Guard; readonly value: string }
   | { readonly kind: "get"; readonly key: string; readonly serializable: boolean }
   | { readonly kind: "list"; readonly serializable: boolean }
-  /** Reads the past; see `isOldList`. */
+  /** Reads the key, or all keys, at an earlier revision; see `isOldList`. */
   | { readonly kind: "old"; readonly key: string; readonly revision: number }
   | { readonly kind: "compact"; readonly revision: number };
 
 /**
- * open: no response yet; done: succeeded; unknown: it may have been applied, or may be later;
- * failed: it is never applied.
+ * - "open": the client has no response yet.
+ * - "done": the operation has succeeded.
+ * - "unknown": the operation may have been applied, or may be applied later.
+ * - "failed": the operation will never be applied.
  */
 export type OperationState = "open" | "done" | "unknown" | "failed";
 
@@ -34,25 +37,25 @@ export interface Operation {
   readonly client: number;
   readonly action: Action;
   readonly callUs: number;
-  /** Highest revision that any member had applied at the call. */
+  /** The highest revision that any member had applied when the client sent the request. */
   readonly floor: number;
   state: OperationState;
-  /** Of the response; infinite without one. */
+  /** The time of the response, or infinity if there is none. */
   returnUs: number;
-  /** Of the response's header. */
+  /** The revision in the header of the response. */
   revision: number;
-  /** Done: what a read or a failed swap saw; by key, only existing ones. */
+  /** The existing keys and their values that a completed read or a failed swap has returned. */
   seen: ReadonlyMap<string, string> | undefined;
-  /** Done: a swap's guard held. */
+  /** Whether the guard of a completed swap held. */
   swapped: boolean;
 }
 
-/** All keys of the load are in [keysFrom, keysTo); the marker is not. */
+/** All keys of the workload are in [keysFrom, keysTo). The marker, which "clear" puts, is outside. */
 export const keysFrom = "k";
 export const keysTo = "l";
 export const markerKey = "m";
 
-/** At an even revision all keys are read instead of the one. */
+/** Whether a read of an earlier revision lists all keys. It does so at even revisions. */
 export const isOldList = (action: Action): boolean =>
   action.kind === "old" && action.revision % 2 === 0;
 

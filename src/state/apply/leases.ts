@@ -90,7 +90,12 @@ export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseCommandR
   return { kind: "leaseDuty", revision, inTerm: true };
 }
 
-/** Whether the lease exists and has not changed since the leader's proposal. */
+/**
+ * Whether the lease exists and has not changed since the leader's proposal. Without this check:
+ * 1. A client proposes to revoke a lease, and to grant a new one with the same ID.
+ * 2. Before it has applied either, the leader proposes the expiry of the old lease.
+ * 3. The expiry is applied last, and removes the new lease.
+ */
 function isUnchangedSinceProposal(
   { lessor }: LeaseState,
   { seen }: LeaseCommandHeader,

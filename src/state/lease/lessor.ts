@@ -32,7 +32,7 @@ export interface GrantedLease {
 /** Receives granted and removed leases, in the order of the log. */
 export interface LeaseSink {
   onGranted(lease: GrantedLease): void;
-  onExited(id: LeaseId): void;
+  onRemoved(id: LeaseId): void;
 }
 
 /** Finds the keys of slots. Keys that do not exist are left out. */
@@ -179,7 +179,7 @@ export class Lessor {
     this.#leases.delete(id);
     this.#digest ^= leaseDigest(id, ttlSec);
     this.#coverage.delete(id);
-    this.#sink?.onExited(id);
+    this.#sink?.onRemoved(id);
   }
 
   /**

@@ -75,7 +75,12 @@ export class CatchUp {
   /** Watchers that the index could not serve. They do not try it again before they have caught up. */
   readonly #historyReaders = new Set<Watcher>();
   #scan: Scan | undefined;
-  /** Watchers that fell behind after the scan began. It has not collected their events. */
+  /**
+   * Watchers that fell behind after the scan began. They must not receive its chunk. Otherwise:
+   * 1. A scan reads revisions 1 to 500, and collects events only for the ranges that are behind.
+   * 2. A watcher of another range is created from revision 100, before the scan ends at 1,000.
+   * 3. It receives the chunk and continues at 1,001, without its events up to 500.
+   */
   readonly #lateWatchers = new Set<Watcher>();
   /** Watchers whose next revision is long and has been read. */
   readonly #longMessages = new Map<Watcher, LongMessage>();

@@ -4,6 +4,11 @@
 //
 // The protection ends when the client has delayed a compaction for five seconds, or accepted no
 // message for 30 seconds.
+//
+// Without the protection, a client would pay for the member's own delay:
+// 1. A deletion of many keys is applied at revision 5, and the hub defers its events.
+// 2. A compaction to revision 6 is applied before they have been read from the history.
+// 3. The watcher is cancelled as compacted, although its client has read every message.
 import type { Store } from "../mvcc/store.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
 

@@ -6,6 +6,7 @@
 //                               │                                    ▲
 //                               └───── its stream takes no more ─────┘
 
+import { assert } from "../../base/assert.ts";
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import type { ClientKey } from "../../base/collections/fairQueue.ts";
@@ -262,6 +263,7 @@ export class WatchHub implements WatchStreamHost {
     const revision = this.#store.revision;
     const next = spec.start === 0 ? revision + 1 : spec.start;
     const id = spec.id === 0 ? stream.pickId() : spec.id;
+    assert(!stream.watchers.has(id), "the watchers of a stream have different IDs");
     const wants = bitsOf(spec.wants);
     const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
     stream.watchers.set(id, watcher);
@@ -295,7 +297,14 @@ export class WatchHub implements WatchStreamHost {
     }
   }
 
-  /** @see WatchStream.requestProgress */
+  /**
+   * A progress message never overtakes an event, so none is sent while a watcher is behind. Otherwise:
+   * 1. A put of revision 5 is applied, but its event has not been sent.
+   * 2. The client receives progress up to revision 5, and loses its connection.
+   * 3. It resumes from revision 6, and never receives the put.
+   *
+   * @see WatchStream.requestProgress
+   */
   requestProgress(stream: WatchStream): void {
     this.deliver();
     if (this.#deliveries.has(stream)) {
@@ -313,6 +322,7 @@ export class WatchHub implements WatchStreamHost {
       }
       if (stream.startRevisionMax > revision + 1) return;
     }
+    assert(this.#changedRanges.length === 0, "events are delivered before a progress message");
     if (!stream.sink.onProgress(undefined, revision)) stream.stalled = true;
   }
 
@@ -382,7 +392,10 @@ export class WatchHub implements WatchStreamHost {
 
   /** Lets all affected watchers read the revision from the history. */
   #onLongChange(revision: number, { changes, unlisted }: LongChange): void {
-    // Deliver earlier events first, so that no watcher gets them again.
+    // Earlier events are delivered first. Otherwise:
+    // 1. The event of revision 5 waits for the end of the turn, and revision 6 is long.
+    // 2. A watcher falls behind, with 6 as its next revision.
+    // 3. The turn ends, and revision 5 is delivered only to the watchers that are still live.
     this.deliver();
     const spans = new Set<WatchedRange>();
     for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
@@ -520,6 +533,8 @@ export class WatchHub implements WatchStreamHost {
   }
 
   #goLive(watcher: Watcher): void {
+    assert(watcher.pace === Pace.behind, "only a watcher that is behind can catch up");
+    assert(watcher.next > this.#store.revision, "a watcher is live only after the whole history");
     watcher.span.remove(watcher);
     watcher.pace = Pace.live;
     watcher.span.add(watcher);

@@ -7,14 +7,14 @@ import {
   decodeLeaseFrame,
   encodeLeaseQueries,
   encodeLeaseReplies,
-  LeaseRequestFrame,
+  LeaseRequestType,
   leaseRecordsMax,
 } from "../../../src/member/leases/leaseFrames.ts";
 import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
 
 const queries = [
-  { request: 0, requestType: LeaseRequestFrame.renew, id: LeaseId(-(2n ** 63n)) },
-  { request: 2 ** 48 - 1, requestType: LeaseRequestFrame.timeToLive, id: LeaseId(2n ** 63n - 1n) },
+  { request: 0, requestType: LeaseRequestType.renew, id: LeaseId(-(2n ** 63n)) },
+  { request: 2 ** 48 - 1, requestType: LeaseRequestType.timeToLive, id: LeaseId(2n ** 63n - 1n) },
 ];
 const replies = [
   { request: 7, isLeader: true, ttlSec: 9e9, grantedTtlSec: 9e9 },

@@ -74,9 +74,9 @@ export const serviceMutants: readonly Mutant[] = [
     name: "leases expire only while every follower keeps up",
     trap,
     file: "src/member/leases/leases.ts",
-    find: `counted?.tick();`,
+    find: `leadership?.tick();`,
     replace: `const { raft } = this.#context;
-    if (raft.peers().every(({ match }) => match >= raft.status().commit)) counted?.tick();`,
+    if (raft.peers().every(({ match }) => match >= raft.status().commit)) leadership?.tick();`,
     focus: onlyScenario("followerDiskFull"),
   },
   {

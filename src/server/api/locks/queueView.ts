@@ -30,7 +30,7 @@ export class QueueView<Waiter> {
   #seenRevision: number;
 
   /**
-   * @param heard the revision of the state whose keys are added first.
+   * @param seenRevision the revision of the state whose keys are added first.
    * @param onResult called when the waiter's key was added, became the first or was deleted.
    */
   constructor(seenRevision: number, onResult: (waiter: Waiter) => void) {

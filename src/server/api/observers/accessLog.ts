@@ -175,7 +175,7 @@ type ResultFields = Pick<
 const isTxn = /Txn$/;
 const changes: ReadonlySet<string> = new Set(["request_put", "request_delete_range", "cut"]);
 
-/** @param fact content of a transaction, which may contain nested ones. */
+/** @param logField the logged content of a transaction, which may contain nested ones. */
 function hasChange(logField: LogField | undefined): boolean {
   if (typeof logField !== "object") return false;
   return Object.entries(logField).some(([name, inner]) => changes.has(name) || hasChange(inner));

@@ -1,5 +1,6 @@
 // Runs a read that takes several steps. The read is a generator, which yields what it waits for. However
 // it ends, its `finally` blocks run (src/docs/internals/background-work.md).
+import { assert } from "../../../base/assert.ts";
 import { EtcdError, errCanceled, errTimeout } from "../../../base/errors.ts";
 import type { ClientCall } from "../../../member/requester.ts";
 import type { MemberService, ReadCompletion } from "../../../member/service.ts";
@@ -75,7 +76,12 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
     this.fail(error);
   }
 
-  /** Ends the read without a response. Within a step, the generator ends at its next wait. */
+  /**
+   * Ends the read without a response. A running generator cannot be closed, so this case is deferred:
+   * 1. A step writes to the client, and the call fails or is cancelled within that write.
+   * 2. This method is called, and only marks the read as ended.
+   * 3. The step reaches its next wait, and `#advance` closes the generator.
+   */
   end(): void {
     if (this.#state !== "running") this.steps?.return();
     this.#state = "ended";
@@ -96,6 +102,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
   #advance(): ReadWait | undefined {
     const { steps } = this;
     if (steps === undefined || this.#state === "ended") return undefined;
+    assert(this.#state !== "running", "a read is not continued from within its own step");
     this.#state = "running";
     try {
       const next = steps.next();

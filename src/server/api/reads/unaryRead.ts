@@ -1,5 +1,10 @@
-// A read with one response. It is answered at once if it can be, and only otherwise creates a generator.
-// Slow reads are logged; the duration includes the wait.
+// A read with one response. Most reads finish in their first attempt, which creates no generator. The
+// others continue in `#continue`. Slow reads are logged; the duration includes the wait.
+//
+// A read that must wait for memory discards its result, and starts again afterwards. Otherwise:
+// 1. A client sends many large reads, and does not receive the responses.
+// 2. Each read builds its response, and keeps it while it waits for the client.
+// 3. The waiting responses exhaust the memory that the wait was meant to protect.
 
 import { totalBytes } from "../../../base/bytes.ts";
 import { type EtcdError, errCanceled } from "../../../base/errors.ts";
@@ -28,9 +33,9 @@ type Continuation = ReadWait | LongRead | undefined;
 export abstract class UnaryRead extends ReadDriver<UnaryCall> {
   protected readonly readContext: ReadContext;
   readonly #sinceMs: number;
-  /** When the waiting was over. */
+  /** When the first attempt began, after the wait for a quorum round. */
   #startedMs: number | undefined;
-  /** What its response needs, as far as known. */
+  /** The memory that the response needs, as far as it is known. */
   #memoryBytes = 0;
   #hasWantedRows = false;
 
@@ -42,7 +47,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
 
   /** @throws {EtcdError} */
   protected abstract begin(state: StateReader): ReadReply | LongRead;
-  /** The ranges that it may read. */
+  /** The ranges that the request may read. */
   ranges(): readonly RangeRequest[] {
     return [];
   }
@@ -55,7 +60,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
   }
 
   /**
-   * Adds the read to the metrics, if they have its kind.
+   * Adds the read to the metrics. The default does nothing, because not every kind of read has metrics.
    * @param _readMs the part of `_tookMs` after the waiting; undefined if nothing was read.
    */
   protected count(_isDone: boolean, _tookMs: number, _readMs: number | undefined): void {}
@@ -94,42 +99,49 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
     return "step" in started ? started : this.#respond(started);
   }
 
+  /** Waits and repeats the attempt until the read has responded. */
   *#continue(first: Continuation): ReadSteps {
     for (let next = first; next !== undefined; next = this.#attempt()) {
-      const wait = typeof next === "string" ? next : yield* this.#readInSteps(next);
+      if (typeof next === "string") {
+        yield next;
+        continue;
+      }
+      let wait: ReadWait | undefined;
+      try {
+        this.keysToVisit = this.isStreamed ? undefined : next.keysToVisit;
+        this.#memoryBytes = Math.max(this.#memoryBytes, smallResponseBytes + 1);
+        yield "step";
+        while (this.call.mustWait(this.#memoryBytes, this)) {
+          yield "client";
+          yield "queue";
+        }
+        for (wait = this.#step(next); wait === "step"; wait = this.#step(next)) yield wait;
+      } finally {
+        next.end();
+        this.keysToVisit = undefined;
+      }
       if (wait === undefined) return;
       yield wait;
     }
   }
 
-  /** @returns what to wait for if the read must start again. It keeps nothing meanwhile. */
-  *#readInSteps(read: LongRead): ReadSteps<ReadWait | undefined> {
-    try {
-      this.keysToVisit = this.isStreamed ? undefined : read.keysToVisit;
-      this.#memoryBytes = Math.max(this.#memoryBytes, smallResponseBytes + 1);
-      yield "step";
-      while (this.call.mustWait(this.#memoryBytes, this)) {
-        yield "client";
-        yield "queue";
-      }
-      for (;;) {
-        const reply = read.step();
-        if (reply !== undefined) return this.#respond(reply);
-        const streamedBytes = read.progress?.streamedBytes ?? 0;
-        if (streamedBytes > 0 && !this.isStreamed) {
-          // The response has turned out too long to keep.
-          this.isStreamed = true;
-          this.#memoryBytes = streamedBytes;
-          if (this.call.mustWait(streamedBytes, this)) return "client";
-          // It would delay the moderate reads, among which its few keys have placed it.
-          if (isModerate(this)) return "queue";
-        }
-        yield "step";
-      }
-    } finally {
-      read.end();
-      this.keysToVisit = undefined;
-    }
+  /**
+   * Takes one step of a long read.
+   * @returns "step" if another follows, and undefined after the response. After any other wait, the
+   * read starts again.
+   */
+  #step(read: LongRead): ReadWait | undefined {
+    const reply = read.step();
+    if (reply !== undefined) return this.#respond(reply);
+    const streamedBytes = read.progress?.streamedBytes ?? 0;
+    if (streamedBytes === 0 || this.isStreamed) return "step";
+    // The response is too large to keep in memory, so it will be streamed.
+    this.isStreamed = true;
+    this.#memoryBytes = streamedBytes;
+    if (this.call.mustWait(streamedBytes, this)) return "client";
+    // A read of few keys is in the queue of moderate reads, which its large values would delay. It
+    // therefore starts again in the queue of large reads.
+    return isModerate(this) ? "queue" : "step";
   }
 
   /** @returns a wait if there is no memory for the response, whose size is known only now. */
