@@ -56,7 +56,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   }
   const members = clusters.flatMap((one) => one.members);
   const [access, backup, space, policies] = await Promise.all([
-    authenticationNotes(inquiry, members, call.commandText),
+    authenticationNotes(inquiry, members),
     backupNotes(inquiry, members),
     surveySpace(inquiry, members),
     policyProblems(inquiry, members, call.commandText),
@@ -66,7 +66,6 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
-    ...access,
     ...agreementNotes(members, call.commandText),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
@@ -75,8 +74,8 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     ...memoryNotes(members),
   ];
   await call.print({
-    simple: () => reportLines(diagnosis, notes, skipped),
-    json: () => ({ ...diagnosis, notes, skipped }),
+    simple: () => reportLines(diagnosis, [access, notes], skipped),
+    json: () => ({ ...diagnosis, notes: [...access, ...notes], skipped }),
   });
   failOn(diagnosis.problems);
 }

@@ -1,7 +1,6 @@
 // Finds out whether authentication is off.
 import { callMethod } from "../connection/callMethod.ts";
 import { Failure } from "../failure.ts";
-import type { CommandText } from "../output/printedCommand.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
@@ -9,7 +8,6 @@ import type { MemberState } from "./memberState.ts";
 export async function authenticationNotes(
   inquiry: Inquiry,
   members: readonly MemberState[],
-  commandText: CommandText,
 ): Promise<readonly string[]> {
   // etcd needs a leader for this request.
   const url = members.find(
@@ -20,6 +18,6 @@ export async function authenticationNotes(
   const result = await inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Auth/AuthStatus"));
   if (result instanceof Failure || result.message.flag("enabled")) return [];
   return [
-    `Authentication is off, so every client that can connect has full access. Once the user root and your clients' users exist, run "${commandText("auth enable")}".`,
+    "Authentication is off, so every client that can connect has full access. To restrict it, create the user root and one for each client, and then run auth enable.",
   ];
 }

@@ -14,7 +14,7 @@ const matrixColumnsMax = 3;
 
 export function reportLines(
   { members, failuresTolerated, problems }: Diagnosis,
-  notes: readonly string[] = [],
+  paragraphs: readonly (readonly string[])[] = [],
   skipped: readonly Skipped[] = [],
 ): readonly string[] {
   const lines = memberTable(members);
@@ -38,7 +38,7 @@ export function reportLines(
   if (skipped.length > 0)
     lines.push("This result is incomplete, because some checks could not be made.");
   else if (problems.length === 0) lines.push("No problems found.");
-  return [...lines, ...skippedLines(skipped), ...problemLines(problems, notes)];
+  return [...lines, ...skippedLines(skipped), ...problemLines(problems, ...paragraphs)];
 }
 
 /** Members that lack the same checks for the same reason are listed together. */
@@ -63,9 +63,10 @@ export function memberTable(members: readonly MemberState[]): string[] {
   return alignedLines([head, ...members.map((member) => memberRow(member, members))]);
 }
 
+/** @param paragraphs the notes, in groups. */
 export function problemLines(
   problems: readonly Problem[],
-  notes: readonly string[],
+  ...paragraphs: readonly (readonly string[])[]
 ): readonly string[] {
   const lines: string[] = [];
   for (const { problem, remedy } of problems)
@@ -74,7 +75,8 @@ export function problemLines(
       `Problem: ${wrap(escapeControls(problem), 9)}`,
       `Remedy:  ${wrapRemedy(remedy)}`,
     );
-  if (notes.length > 0) lines.push("", `Note:    ${wrapRemedy(notes.join(" "))}`);
+  for (const notes of paragraphs)
+    if (notes.length > 0) lines.push("", `Note:    ${wrapRemedy(notes.join(" "))}`);
   return lines;
 }
 

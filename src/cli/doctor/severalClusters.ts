@@ -23,7 +23,7 @@ export function diagnoseSeveral(
     {
       problem: `The endpoints lead to ${clusters.length} different clusters, which do not share their writes.`,
       remedy:
-        "If you have listed an endpoint of an unrelated cluster, correct --endpoints. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster, and stop the one whose data you do not want. Then move the contents of its data directories aside, and add its hosts to the other cluster.",
+        "If an endpoint or an advertised URL belongs to an unrelated cluster, correct --endpoints or --advertise-client-urls. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster, and stop the one whose data you do not want. Then move the contents of its data directories aside, and add its hosts to the other cluster.",
     },
     ...agreementProblems(clusters.flatMap(({ members }) => members)),
   ];
