@@ -27,6 +27,8 @@ export interface Boot {
   readonly folders: MemberFolders | undefined;
   /** Whether the log may be missing. */
   readonly mayCreate: boolean;
+  /** Whether --from-etcd has created the data. */
+  readonly isImported: boolean;
   /** Call it when log and store are open. */
   started(): Promise<void>;
   /** Makes releases without this feature level reject the data before they open it. */
@@ -149,6 +151,7 @@ class DiskLocation implements DataLocation {
         isLocked: boot.isLocked,
       },
       mayCreate: boot.mayCreate,
+      isImported: this.#directory.marker.begunWith !== undefined,
       started: () => this.#track(boot.markStarted().then(() => this.#onOpened(id))),
       raiseFeatureLevel: (level) => this.#track(this.#directory.raiseFeatureLevel(level)),
     };
@@ -193,6 +196,7 @@ class MemoryLocation implements DataLocation {
       logId: 1,
       folders: undefined,
       mayCreate: incarnation === 1,
+      isImported: false,
       started: () => Promise.resolve(),
       raiseFeatureLevel: () => Promise.resolve(),
     };

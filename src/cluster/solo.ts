@@ -52,6 +52,8 @@ export interface SoloOptions {
    * (--force-new-cluster).
    */
   readonly forceAlone?: boolean;
+  /** Whether the next start would have `forceAlone` too, without a person asking for it. */
+  readonly isForceConfigured?: boolean;
   /** Creates a feed for each thread, to the main thread's LogWriter. Default: stderr. */
   readonly newLogFeed?: () => LogFeed;
   /** Called when the member goes down after it has served, serves again or fails permanently. */
@@ -217,6 +219,7 @@ export class SoloMember {
         self.joined !== true && hasAllInitialMembers(seed) ? seed.members.map(({ id }) => id) : [],
       // Only at the first start, so that members added later stay.
       ...(!this.#served && { forceAlone: this.#options.forceAlone === true }),
+      isForceConfigured: this.#options.isForceConfigured === true,
     }));
   }
 

@@ -49,7 +49,7 @@ export interface SupervisorHooks {
 /** The parameters of a start that are not in `Boot`. */
 export type StartedIncarnation = Pick<
   Extract<ToMember, { kind: "start" }>,
-  "clientUrls" | "members" | "initialVoters" | "forceAlone"
+  "clientUrls" | "members" | "initialVoters" | "forceAlone" | "isForceConfigured"
 >;
 
 export class Supervisor {
@@ -176,8 +176,16 @@ export class Supervisor {
     if (boot === undefined || !isCurrent()) return false;
     this.#boot = boot;
     this.#startupStatus = "is opening its data";
-    const { incarnation, logId, folders, mayCreate } = boot;
-    this.post({ kind: "start", incarnation, logId, folders, mayCreate, ...parameters() });
+    const { incarnation, logId, folders, mayCreate, isImported } = boot;
+    this.post({
+      kind: "start",
+      incarnation,
+      logId,
+      folders,
+      mayCreate,
+      isImported,
+      ...parameters(),
+    });
     return true;
   }
 

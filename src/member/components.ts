@@ -4,6 +4,7 @@
 
 import { Admission } from "./admission.ts";
 import { Divergence } from "./agreement/divergence.ts";
+import { Handshakes } from "./agreement/handshakes.ts";
 import { HistoryChecks } from "./agreement/historyChecks.ts";
 import { StateChecks } from "./agreement/stateChecks.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";
@@ -51,6 +52,8 @@ export interface Components extends MemberContext {
   readonly divergence: Divergence;
   /** Compares the histories, and admits the frames of peers. */
   readonly histories: HistoryChecks;
+  /** Decides about the peers that connect. */
+  readonly handshakes: Handshakes;
   /** Reports peers whose state differs. */
   readonly states: StateChecks;
   /** Accepts or rejects new requests. */
@@ -103,6 +106,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const watches = new WatchDelivery(context, localClients);
   divergence.onIsolated(() => watches.hub.stop());
   const membership = new MembershipManager(context, admission);
+  const { directory } = membership;
+  const histories = new HistoryChecks(context, { divergence, directory });
   const maintenance = new AutoMaintenance(context, { admission, store, membership, divergence });
   // The quota proposes its alarm through the queue, so the queue cannot receive it at construction.
   const checked = { admission, maintenance, state };
@@ -132,7 +137,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     outbox,
     pump,
     divergence,
-    histories: new HistoryChecks(context, divergence),
+    histories,
+    handshakes: new Handshakes(context, { directory, divergence, histories }),
     states: new StateChecks(context),
     admission,
     localClients,

@@ -51,6 +51,8 @@ export interface MemberIdentity {
   readonly attributes?: PublishedAttributes;
   /** Such as "0.7.0". Without it, the member does not publish what it supports. */
   readonly release?: string;
+  /** Whether --from-etcd has created the data directory. */
+  readonly isImported?: boolean;
   /** Continue without the other members, which are lost permanently (etcd's --force-new-cluster). */
   readonly forceAlone?: boolean;
   /** Whether the previous start had that option too. */

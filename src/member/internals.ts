@@ -5,6 +5,7 @@ import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { Divergence } from "./agreement/divergence.ts";
+import type { Handshakes } from "./agreement/handshakes.ts";
 import type { Components } from "./components.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
@@ -18,9 +19,9 @@ import type { WriteSeries } from "./turn/writeSeries.ts";
 export class MemberInternals {
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;
-  /** The members of the cluster, and whether to accept a connecting peer. */
   readonly directory: MemberDirectory;
   readonly divergence: Divergence;
+  readonly handshakes: Handshakes;
   readonly leases: Leases;
   readonly slowedClients: SlowedClients;
   readonly ticks: Pick<Ticks, "tickSkipped">;
@@ -35,6 +36,7 @@ export class MemberInternals {
     this.hub = components.watches.hub;
     this.slowedClients = components.slowedClients;
     this.divergence = components.divergence;
+    this.handshakes = components.handshakes;
     this.leases = components.leases;
     this.raftLog = components.ports.raftLog;
     this.directory = components.membership.directory;

@@ -23,7 +23,7 @@ export interface MemberPorts {
   readonly backend: StoreBackend;
   /** The accounts that the member shares with its listeners. Default: new ones for `settings.memory`. */
   readonly memory?: MemoryAccounts;
-  /** The first log that each peer reported. Without it, they are kept in memory. */
+  /** Without it, the log IDs of peers are kept in memory until they are committed. */
   readonly peerLogIds?: PeerLogIds;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;
@@ -48,6 +48,6 @@ export interface MemberPorts {
   readonly onLinks?: (members: readonly LinkInfo[]) => void;
   /** Receives the feature level of the cluster if it is above 0, at the start and when it rises. */
   readonly onFeatureLevel?: (level: number) => void;
-  /** Called when the member was removed from the cluster. It has stopped then. */
+  /** Called when the member was removed from the cluster. The owner must stop it. */
   readonly onRemoved?: () => void;
 }

@@ -65,7 +65,14 @@ async function stage(member: string, options: Options): Promise<void> {
     await fs.rm(options.dataDir, { recursive: true, force: true });
     const { restoreSnapshot } = await import("./restore.ts");
     // etcdutl has verified and removed the checksum.
-    await restoreSnapshot({ ...options, ...identity, file, skipHashCheck: true, bumpRevision: 0 });
+    await restoreSnapshot({
+      ...options,
+      ...identity,
+      file,
+      skipHashCheck: true,
+      bumpRevision: 0,
+      isRestoredByEtcd: true,
+    });
     let original = `${member}.etcd`;
     for (let n = 2; existsSync(original); n++) original = `${member}.etcd.${n}`;
     await fs.rename(member, original);

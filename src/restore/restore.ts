@@ -158,6 +158,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
       })),
       bumpRevision,
       revisionFloor: restoration.revisionFloor,
+      isRestoredByEtcd: restoration.isRestoredByEtcd,
     };
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };

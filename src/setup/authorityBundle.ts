@@ -59,7 +59,7 @@ export async function exportBundle(local: LocalMember): Promise<Json> {
 }
 
 /**
- * Writes the latest CAs of a cluster and all of its revocations, including those in `pki` itself.
+ * `install` writes the latest CAs of a cluster and all of its revocations, including those in `pki` itself.
  * Repeating it repairs an interruption.
  *
  * @param stored oldest first. The first one selects the cluster; those of others are ignored.
@@ -67,7 +67,7 @@ export async function exportBundle(local: LocalMember): Promise<Json> {
 export function prepareInstallation(
   pki: PkiDirectory,
   stored: readonly Uint8Array[],
-): (() => Promise<void>) | undefined {
+): { readonly peerAuthority: CertificatePair; install(): Promise<void> } | undefined {
   const [first, ...later] = stored.map(decode);
   if (first === undefined) return undefined;
   const own = pki.hasAuthorities ? [bundleIn(pki)] : [];
@@ -79,11 +79,12 @@ export function prepareInstallation(
   const { authorities, trust } = [...later, ...own]
     .filter((one) => isSameCluster(first, one))
     .reduce((merged, one) => merge(one, merged), first);
-  return async () => {
+  const install = async (): Promise<void> => {
     // The revocations come first, so that the CAs are never in place without them.
     await pki.saveTrust(trust);
     for (const name of authorityNames) await pki.saveAuthority(name, authorities[name]);
   };
+  return { peerAuthority: authorities["peer-ca"], install };
 }
 
 /** The trust state is read last, because a rotation in it overrides older CA files. */

@@ -34,6 +34,7 @@ import { isInUse } from "../storage/directory/dataDir.ts";
 import { discardLogOf, logsIn } from "../storage/directory/logPlace.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { prepareInstallation } from "./authorityBundle.ts";
+import { checkNotRecovered } from "./earlierRecovery.ts";
 import type { LocalMember } from "./localMember.ts";
 import type { Recovery, RecoveryRequest } from "./recoveryRequest.ts";
 import type { Reporter } from "./reporter.ts";
@@ -65,10 +66,11 @@ export async function restoreFromBackup(
 
 async function restore(
   local: LocalMember,
-  { request, member: { name, peerUrls, walDir, storeEngine } }: Recovery,
+  { request, member }: Recovery,
   reporter: Reporter,
 ): Promise<void> {
   const { location, keyFile } = request;
+  const { name, peerUrls, walDir, storeEngine } = member;
   const [found] = walDir === undefined ? [] : await logsIn(walDir);
   if (found !== undefined) {
     throw new StartError(
@@ -81,9 +83,13 @@ async function restore(
   const restored = await download(local, archive, request, reporter);
   checkLaterPeriods(archive, restored.period, request, reporter);
   if (request.unattended && request.target.period === undefined) checkRival(archive, restored);
-  const install = prepareInstallation(local.pki, await readBundles(archive, restored.period));
+  const bundle = prepareInstallation(local.pki, await readBundles(archive, restored.period));
 
   const hadKeys = local.pki.hasAuthorities;
+  const authority = bundle?.peerAuthority ?? (hadKeys ? local.pki.read("peer-ca") : undefined);
+  // `autojoin` has asked all other containers already.
+  if (authority && !request.unattended)
+    await checkNotRecovered(archive.manifest, member, authority);
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
   // also tells a backup process whether this cluster may continue in the same destination.
   const { members } = seedMembers([{ name, peerUrls }], randomUUID());
@@ -92,7 +98,7 @@ async function restore(
   const [self] = seed.members;
   assert(self !== undefined, "the seed has one member");
   await local.beginRecovery(request.id, request.isDrill ? seed.clusterId.toString(16) : undefined);
-  await install?.();
+  await bundle?.install();
   await restoreSnapshot({
     file: local.downloadFile,
     dataDir: local.dataDir,
@@ -110,7 +116,7 @@ async function restore(
     throw error;
   });
   reporter.info(`Restored ${momentText(restored)}.`);
-  if (install)
+  if (bundle)
     reporter.info("The CAs and revocations are restored: clients keep their credentials.");
   else if (hadKeys) reporter.info(`The CAs in ${local.pki.path} are kept.`);
   else reporter.warn("the backup does not include the CAs, so clients need new credentials");

@@ -1,5 +1,6 @@
 // What `--from-backup` is to restore, and as which member.
 import type { RestoreTarget } from "../backup/restorePoint.ts";
+import type { Address } from "../server/host/listeners/address.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 
 export interface RecoveryRequest {
@@ -17,6 +18,7 @@ export interface RecoveryRequest {
 export interface RecoveredMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
+  readonly listenPeers: readonly Address[];
   readonly walDir?: string | undefined;
   readonly storeEngine: StoreEngine;
 }

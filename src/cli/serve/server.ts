@@ -119,6 +119,8 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
       ...config,
       ...planned,
       ...logFeeds(config, server),
+      isForceConfigured:
+        server.manager !== undefined || !settings.sourceOf("force-new-cluster").startsWith("--"),
       clientUrls: config.advertiseClientUrls,
       listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
       listenClient: config.clients.listen,

@@ -129,7 +129,11 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
   const { name, walDir, storeEngine } = server;
   const urls = urlsOf(server);
-  return { command, member: { name, urls, peerUrls: urls.peerUrls, config, walDir, storeEngine } };
+  const addresses = {
+    peerUrls: urls.peerUrls,
+    listenPeers: server.listenPeers.map(({ address }) => address),
+  };
+  return { command, member: { name, urls, ...addresses, config, walDir, storeEngine } };
 }
 
 /** @param tokenMs lifetime of the join token to print; 0 for none. */

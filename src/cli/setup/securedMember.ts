@@ -6,6 +6,7 @@ import { StartError } from "../../base/startError.ts";
 import type { PlannedMember } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
+import { testSystemText } from "../../protocol/agreementText.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
@@ -61,6 +62,7 @@ export class SecuredMember {
       settings.warnings.push(derivedConfigWarning(dataDir, config, found.marker));
     }
     applyStoredSettings(settings, config.flags, local);
+    if (settings.bool("force-new-cluster")) checkOwnAddress(settings, config);
     if (planned !== undefined && settings.isSet("from-etcd")) throw incomplete;
     return new SecuredMember(local, config, planned);
   }
@@ -147,6 +149,15 @@ export class SecuredMember {
     const hosts = [...new Set([...advertised, ...tlsSans, ...localNames])];
     return { commonName: config.name.slice(0, 64), hosts, validMs };
   }
+}
+
+/** A copy that only listens elsewhere would still send its clients and new members to the original. */
+function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
+  const flag = "listen-peer-urls";
+  if (flags[flag] === undefined || settings.text(flag) === flags[flag]) return;
+  throw new StartError(
+    `--force-new-cluster cannot be used with another ${settings.sourceOf(flag)}, because the member would still advertise ${settings.text("initial-advertise-peer-urls")}. To move the member, run its init or join command with the new --advertise and --force-new-cluster. ${testSystemText}`,
+  );
 }
 
 /** The URLs that other commands on this host use. */

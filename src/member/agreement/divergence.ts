@@ -11,13 +11,15 @@ import type { MemberContext } from "../context.ts";
 export interface HistoryDifference {
   /** The lowest log index that is known to differ; 0 if the members began with different data. */
   readonly index: number;
-  /** Whether the peer was a leader at the last comparison. */
+  /** Whether the peer was a leader at the last comparison, or had one at the last handshake. */
   readonly isLeader: boolean;
+  /** The ID of the peer's log, if a handshake has revealed the difference. */
+  readonly logId?: number;
 }
 
 /** A member that cannot reach all of its peers is isolated after so many election timeouts without a leader. */
 const leaderlessTimeoutsMax = 3;
-/** The peers must find the difference too, or they would reject the member after a second restore. */
+/** Peers of release 0.9 must find the difference too, or they reject the member after a second restore. */
 const stopDelayTimeouts = 2;
 
 const remedy = `save its data, and replace it: see ${runbookText}`;
@@ -53,7 +55,7 @@ export class Divergence {
     this.#listeners.push(listener);
   }
 
-  /** Records the result of a comparison. */
+  /** Only `HistoryChecks` calls it, which keeps the state of the peer in step. */
   set(peer: MemberId, difference: HistoryDifference | undefined): void {
     const { log } = this.#context.ports;
     if (difference !== undefined) {
@@ -87,13 +89,13 @@ export class Divergence {
     ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
   }
 
-  /** Its file has all the data of a restored member that has never had a leader. */
+  /** A restored member that has never had a leader can stop, because its snapshot file has all its data. */
   #stopIfJustRestored(): void {
     const { settings, ports, state, turns } = this.#context;
     if (state.current.restored === undefined || state.current.historyId !== undefined) return;
     const ticks = turns.tickCount - this.#isolatedSinceTick;
     if (ticks < stopDelayTimeouts * settings.timing.electionTicks) return;
-    const message = `${this.reason}; stop all members, and restore them from the same file with the same --bump-revision, or remove this member from the cluster and add it again`;
+    const message = `${this.reason}; stop all members, and restore them from the same file with the same program and --bump-revision, or remove this member from the cluster and add it again`;
     ports.fail(new RestoreMismatchError(message));
   }
 

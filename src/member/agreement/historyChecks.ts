@@ -3,14 +3,24 @@
 //
 // Two members compare their histories on each new connection. A member also compares its history with
 // the log of each new leader before it follows. Frames that arrive meanwhile wait for the result.
+//
+//   unverified -> agreed      a response shows no difference
+//   unverified -> different   a response, an append or a handshake shows one
+//   agreed     -> unverified  a connection opens
+//   agreed     -> different   a later comparison shows one, for example with a new leader
+//   different  -> agreed      a repeated comparison shows none, because one side was restored again
+//   different  -> unverified  the peer returns with an empty log, or with a release that cannot compare
 
+import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { everyMember } from "../../raft/membership.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";
 import type { Membership } from "../../raft/types.ts";
 import type { MemberContext } from "../context.ts";
+import type { MemberDirectory } from "../membership/memberDirectory.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
+import { continuesTransfer } from "../snapshots/snapshotFrames.ts";
 import {
   firstDifference,
   firstEntryWithOtherData,
@@ -18,9 +28,14 @@ import {
   isAheadOfLeader,
   summaryOfAppend,
 } from "./comparison.ts";
-import type { Divergence } from "./divergence.ts";
+import type { Divergence, HistoryDifference } from "./divergence.ts";
 import { History } from "./history.ts";
-import { decodeHistoryFrame, encodeHistoryFrame, type HistoryFrame } from "./historyFrames.ts";
+import {
+  decodeHistoryFrame,
+  encodeHistoryFrame,
+  type HistoryFrame,
+  kindOf,
+} from "./historyFrames.ts";
 
 /** Limits of the frames of one peer that wait. The oldest are dropped, and Raft repeats them. */
 export const waitingFramesMax = 64;
@@ -28,8 +43,10 @@ const waitingBytesMax = 2 << 20;
 
 interface Peer {
   readonly id: MemberId;
-  /** Whether the last comparison on this connection has found no difference. */
-  agrees: boolean;
+  /** It is "different" exactly while `Divergence` lists the peer. */
+  state: "unverified" | "agreed" | "different";
+  /** The ID of the log with which it was last accepted; 0 if that is not known. */
+  logId: number;
   /** The term in which this member may follow the peer; 0 for none. */
   leaderTerm: number;
   /** Identifies the response that is expected. It changes when earlier ones are outdated. */
@@ -41,6 +58,7 @@ interface Peer {
 export class HistoryChecks {
   readonly #context: MemberContext;
   readonly #divergence: Divergence;
+  readonly #directory: MemberDirectory;
   readonly #isEnforced: boolean;
   readonly #peers = new Map<MemberId, Peer>();
   /** Set while all peers of this membership agree, so that ticks have nothing to do. */
@@ -48,18 +66,29 @@ export class HistoryChecks {
   #announcedTerm = 0;
   #isReleasing = false;
 
-  constructor(context: MemberContext, divergence: Divergence) {
+  constructor(
+    context: MemberContext,
+    parts: { readonly divergence: Divergence; readonly directory: MemberDirectory },
+  ) {
     this.#context = context;
-    this.#divergence = divergence;
+    this.#divergence = parts.divergence;
+    this.#directory = parts.directory;
     this.#isEnforced = context.settings.historyCheck === "enforce";
   }
 
   /** @returns false if the frame must not be handled now. `onFrame` may deliver it again. */
   admitFrame(from: MemberId, bytes: Uint8Array): boolean {
     const peer = this.#peerOf(from);
-    if (peer.agrees) return true;
-    if (this.#divergence.differences.has(from)) return !this.#isEnforced;
-    return lacksComparisons(this.#context.ports.link, from) || this.#postpone(peer, bytes);
+    if (peer.state === "agreed") return true;
+    // The history was compared for the offer, and chunks exceed the limits of the frames that wait.
+    // Their sender would not repeat them, because it relies on the connection to deliver them.
+    if (peer.state === "unverified" && continuesTransfer(bytes)) return true;
+    const isAdmitted =
+      peer.state === "different"
+        ? !this.#isEnforced
+        : lacksComparisons(this.#context.ports.link, from) || this.#postpone(peer, bytes);
+    if (isAdmitted) this.#directory.rememberLogId(from, peer.logId);
+    return isAdmitted;
   }
 
   /** The same for the messages of an admitted frame, which may be those of a new leader. */
@@ -90,32 +119,56 @@ export class HistoryChecks {
     if (frame === undefined) return false;
     const peer = this.#peerOf(from);
     const own = this.#history();
-    if (frame.request !== 0) {
-      const request = frame.response === 0 ? peer.request : 0;
-      this.#send(from, own, { request, to: frame });
-    }
-    const isAnnouncement = frame.request === 0 && frame.response === 0;
+    const kind = kindOf(frame);
+    if (kind === "request") this.#send(from, own, { request: peer.request, to: frame });
+    if (kind === "responseWithRequest") this.#send(from, own, { request: 0, to: frame });
     if (frame.response === peer.request) this.#onResponse(peer, own, frame);
-    else if (!isAnnouncement || !this.#acceptAnnouncement(peer, own, frame)) return true;
+    else if (kind !== "announcement" || !this.#acceptAnnouncement(peer, own, frame)) return true;
+    assert(!this.#isReleasing, "history frames never wait");
     this.#isReleasing = true;
     for (const waiting of peer.waiting.splice(0)) deliver(waiting);
     this.#isReleasing = false;
     return true;
   }
 
-  /** Either member may have been restored since the last connection. */
+  /** A handshake or a relayed frame has named the peer's log, and nothing speaks against it. */
+  onAccepted(id: MemberId, logId: number): void {
+    this.#peerOf(id).logId = logId;
+  }
+
+  /** A handshake has shown that the peer belongs to a history that began with other data. */
+  onSeparated(id: MemberId, found: Omit<HistoryDifference, "index">): void {
+    this.#onDifference(this.#peerOf(id), { index: 0, ...found });
+  }
+
+  /** A handshake has shown that the peer no longer has the log that was compared. */
+  onLogLost(id: MemberId): void {
+    this.#clearDifference(this.#peerOf(id), "unverified");
+  }
+
+  /**
+   * Either member may have been restored since the last connection. The request gets a new number:
+   * 1. The peer responds on the old connection, and a relay delays the response.
+   * 2. The peer returns to an earlier image, and connects again.
+   * 3. The old response arrives. With the old number, it would vouch for the other history.
+   */
   onConnected(id: MemberId): void {
-    // A peer of an earlier release is compared again at its next append.
-    if (lacksComparisons(this.#context.ports.link, id)) this.#divergence.set(id, undefined);
     const peer = this.#peerOf(id);
-    peer.agrees = false;
+    // A peer of an earlier release is compared again at its next append.
+    if (peer.state === "agreed" || lacksComparisons(this.#context.ports.link, id))
+      this.#clearDifference(peer, "unverified");
     peer.leaderTerm = 0;
     this.#agreedMembership = undefined;
     this.#renewRequest(peer);
     this.#request(peer);
   }
 
-  /** Frames of that connection must not be admitted after a comparison on the next one. */
+  /**
+   * Drops the frames that wait:
+   * 1. A peer with another history sends a vote request, which waits for the comparison.
+   * 2. The peer is restored to this member's history, and connects again.
+   * 3. The new comparison finds no difference, and would release the old request.
+   */
   onDisconnected(id: MemberId): void {
     this.#peers.get(id)?.waiting.splice(0);
   }
@@ -126,8 +179,8 @@ export class HistoryChecks {
     if (raft.role !== "leader" || raft.term === this.#announcedTerm) return;
     this.#announcedTerm = raft.term;
     const own = this.#history();
-    for (const { id, agrees } of this.#peers.values())
-      if (agrees) this.#send(id, own, { request: 0 });
+    for (const { id, state } of this.#peers.values())
+      if (state === "agreed") this.#send(id, own, { request: 0 });
   }
 
   /**
@@ -142,15 +195,18 @@ export class HistoryChecks {
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
+      const peer = this.#peerOf(id);
+      const isDifferent = peer.state === "different";
+      assert(isDifferent === differences.has(id), "a peer's state matches the list of differences");
       const isUnknown = !members.includes(id) && !ports.link.connected(id);
-      if (isUnknown || (differences.has(id) && state.current.members.isRemoved(id))) {
+      if (isUnknown || (isDifferent && state.current.members.isRemoved(id))) {
+        this.#clearDifference(peer, "unverified");
         this.#peers.delete(id);
-        this.#divergence.set(id, undefined);
-      } else if (!this.#peerOf(id).agrees || differences.size > 0)
-        this.#request(this.#peerOf(id), settings.timing.electionTicks);
+      } else if (peer.state !== "agreed" || differences.size > 0)
+        this.#request(peer, settings.timing.electionTicks);
     }
     const isAgreed = [...this.#peers.values()].every(
-      ({ id, agrees }) => agrees && members.includes(id),
+      (peer) => peer.state === "agreed" && members.includes(peer.id),
     );
     this.#agreedMembership = isAgreed ? raft.latestMembership : undefined;
     if (differences.size > 0) this.#divergence.update();
@@ -163,8 +219,9 @@ export class HistoryChecks {
     const index = firstDifference(own, frame) ?? lostIndex;
     this.#renewRequest(peer);
     if (index === undefined) {
-      peer.agrees = true;
-      this.#divergence.set(peer.id, undefined);
+      // Only now, because a log of another history never votes here, and may be restored again.
+      this.#directory.rememberLogId(peer.id, peer.logId);
+      this.#clearDifference(peer, "agreed");
       // Raft deposes the leader of an earlier term, so its log may end before the committed entries.
       const last = frame.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : frame.last;
       if (frame.leaderTerm > 0 && hasCommittedEntries(own, { ...frame, last }))
@@ -175,14 +232,14 @@ export class HistoryChecks {
     const entry = firstEntryWithOtherData(own, frame);
     if (entry !== undefined && entry.index <= state.current.applied)
       state.current.terms.keepChecksum(entry);
-    this.#onDifference(peer, index, frame.leaderTerm > 0);
+    this.#onDifference(peer, { index, isLeader: frame.leaderTerm > 0 });
   }
 
   /** An announcement may be outdated, and was not selected for this member, so it decides only clear cases. */
   #acceptAnnouncement(peer: Peer, own: History, frame: HistoryFrame): boolean {
     const common = own.lastCommonIndex(frame);
     const isClear =
-      peer.agrees &&
+      peer.state === "agreed" &&
       frame.leaderTerm > (own.spans.at(-1)?.term ?? 0) &&
       (own.last === 0 || frame.checksums.some(({ index }) => index === common)) &&
       firstDifference(own, frame) === undefined &&
@@ -194,24 +251,35 @@ export class HistoryChecks {
   #compareAppend(peer: Peer, append: AppendMessage): boolean {
     const [own, summary] = [this.#history(), summaryOfAppend(append)];
     const index = firstDifference(own, summary);
-    if (index !== undefined) this.#onDifference(peer, index, true);
+    if (index !== undefined) this.#onDifference(peer, { index, isLeader: true });
     if (index !== undefined || !hasCommittedEntries(own, summary)) return false;
     // An append that begins after the end of this log has shown nothing.
     if (own.lastCommonIndex(summary) >= append.prevIndex) this.#follow(peer, append.term);
     return true;
   }
 
-  #onDifference(peer: Peer, index: number, isLeader: boolean): void {
-    const isNew = !this.#divergence.differences.has(peer.id);
-    peer.agrees = false;
+  #onDifference(peer: Peer, difference: HistoryDifference): void {
+    const isNew = peer.state !== "different";
+    peer.state = "different";
     peer.leaderTerm = 0;
     peer.requestTick = this.#context.turns.tickCount;
-    this.#divergence.set(peer.id, { index, isLeader });
+    this.#divergence.set(peer.id, difference);
     if (isNew) for (const other of this.#peers.values()) this.#request(other);
   }
 
-  /** The entries of this leader will outdate the comparisons with other leaders. */
+  #clearDifference(peer: Peer, state: "unverified" | "agreed"): void {
+    peer.state = state;
+    this.#divergence.set(peer.id, undefined);
+  }
+
+  /**
+   * Following one leader ends the permission to follow any other:
+   * 1. This member may follow A, whose log has all its committed entries.
+   * 2. It follows B in the same or a later term, and commits entries that A lacks.
+   * 3. An append of A arrives. It must be compared again, or it could replace those entries.
+   */
   #follow(leader: Peer, term: number): void {
+    assert(!this.#isEnforced || leader.state !== "different", "no other history is followed");
     if (term >= this.#context.raft.term)
       for (const peer of this.#peers.values()) peer.leaderTerm = 0;
     leader.leaderTerm = term;
@@ -220,7 +288,7 @@ export class HistoryChecks {
   /** @returns whether the frame is admitted nevertheless. */
   #postpone(peer: Peer, frame: Uint8Array): boolean {
     if (this.#isReleasing) return false;
-    if (!this.#divergence.differences.has(peer.id)) this.#request(peer);
+    if (peer.state !== "different") this.#request(peer);
     if (!this.#isEnforced) return true;
     const { waiting } = peer;
     while (waiting.length >= waitingFramesMax || totalBytes(waiting) > waitingBytesMax)
@@ -269,9 +337,18 @@ export class HistoryChecks {
   #peerOf(id: MemberId): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { id, agrees: false, leaderTerm: 0, request: 0, requestTick: 0, waiting: [] };
+      peer = {
+        id,
+        state: "unverified",
+        logId: 0,
+        leaderTerm: 0,
+        request: 0,
+        requestTick: 0,
+        waiting: [],
+      };
       this.#renewRequest(peer);
       this.#peers.set(id, peer);
+      this.#agreedMembership = undefined;
     }
     return peer;
   }

@@ -22,6 +22,14 @@ export interface HistoryFrame extends HistorySummary {
   readonly lostIndex: number;
 }
 
+/** The three frames of a comparison, in their order, and the frame of a new leader. */
+export type HistoryFrameKind = "request" | "responseWithRequest" | "response" | "announcement";
+
+export function kindOf({ request, response }: HistoryFrame): HistoryFrameKind {
+  if (response === 0) return request === 0 ? "announcement" : "request";
+  return request === 0 ? "response" : "responseWithRequest";
+}
+
 const headFields = [
   "request",
   "response",

@@ -3,15 +3,21 @@
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { encodeChange } from "../../raft/membership.ts";
+import { decodeChange, encodeChange } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { changesToStandAlone } from "../../raft/standAlone.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder } from "../../state/apply/command.ts";
+import { decodeContext, type MemberAttributes } from "../../state/apply/memberRecord.ts";
+import { Members } from "../../state/apply/members.ts";
 import { renewedHistoryId } from "../../state/apply/originRecords/historyId.ts";
-import { LogFault } from "../../storage/wal/log.ts";
+import { decodeSavedState, savedStateKey } from "../../state/mvcc/savedState.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import { LogFault, type RaftLog } from "../../storage/wal/log.ts";
 import type { MemberIdentity } from "../context.ts";
 import type { MemberPorts } from "../ports.ts";
+
+const readBytesMax = 4 << 20;
 
 /**
  * Changes the log durably, so that a new raft on it has no peers. All entries in the log stay and
@@ -35,7 +41,7 @@ export function forceAlone(
   if (changes.length === 0) return;
   if (wasForced) {
     throw new NotForcedError(
-      "the previous start had this flag too, and members were added since. Remove the flag. To remove those members as well, start once without it",
+      "the previous start had this flag too, and members were added since or were still running. Remove the flag. To remove those members after all, start once without it",
     );
   }
   if (raft.latestMembershipIndex === 0)
@@ -57,6 +63,26 @@ export function forceAlone(
   // The first write of a log is synchronous; later ones may be asynchronous on a slow disk.
   assert(isSaved, "the changes are durable before anything is built on them");
   log.warn("continuing without the other members", { self, removed: changes.length });
+}
+
+/** The members in the store, and those that later entries of the log add or move. */
+export function recordedMembers(log: RaftLog, engine: Engine): readonly MemberAttributes[] {
+  const members = [...Members.load(engine).all()];
+  const saved = engine.get(Table.meta, savedStateKey);
+  const applied = saved === undefined ? 0 : decodeSavedState(saved).applied.index;
+  const to = LogIndex(log.lastIndex() + 1);
+  for (let from = Math.max(applied + 1, log.firstIndex()); from < to; ) {
+    for (const { kind, data } of log.entries({
+      from: LogIndex(from),
+      to,
+      bytesMax: readBytesMax,
+    })) {
+      const context = kind === EntryKind.membership ? decodeChange(data)?.context : undefined;
+      if (context?.length) members.push(...(decodeContext(context)?.members ?? []));
+      from++;
+    }
+  }
+  return members;
 }
 
 /** An error whose message is shown to the user. */

@@ -12,9 +12,9 @@ import {
   decodeContext,
   type MemberAttributes,
 } from "../../state/apply/memberRecord.ts";
+import type { Listing } from "../agreement/verdict.ts";
 import type { AppliedState } from "../appliedState.ts";
 import type { MemberContext } from "../context.ts";
-import type { PeerStatus } from "../peer/link.ts";
 import type { LinkInfo, MemberInfo, PeerLogIds } from "./memberInfo.ts";
 
 const noContext: ChangeContext = { origin: undefined, members: [] };
@@ -28,6 +28,8 @@ export class MemberDirectory {
    */
   readonly #initialMembers: readonly MemberInfo[];
   readonly #peerLogIds: PeerLogIds;
+  /** After --force-new-cluster, the index at which the other members are removed; otherwise 0. */
+  readonly #aloneIndex: number;
   #isLearner = false;
   /** Whether the list may have changed since the last `takeChanged`. */
   #hasChanged = true;
@@ -39,6 +41,7 @@ export class MemberDirectory {
     this.#state = state;
     this.#initialMembers = identity.members;
     this.#peerLogIds = ports.peerLogIds ?? new Map<MemberId, number>();
+    this.#aloneIndex = identity.forceAlone ? raft.latestMembershipIndex : 0;
     this.#onChanged();
     state.onReplaced(() => this.#onChanged());
   }
@@ -87,30 +90,27 @@ export class MemberDirectory {
     return this.#state.current.members.lastChange(id);
   }
 
-  /** @param birth identity of the member's log; 0 if it did not report one. */
-  peerStatus(id: MemberId, logId: number): PeerStatus {
+  /** @param logId of the log with which the member connects; 0 if it reports none. */
+  listingOf(id: MemberId, logId: number): Listing {
     if (this.isRemoved(id)) return "removed";
-    const known = this.links().find((member) => member.id === id);
-    if (known === undefined) return "unknown";
-    return logId === 0 || logId === this.#logIdOf(known, logId) ? "member" : "logReplaced";
+    if (!this.links().some((member) => member.id === id)) return "unknown";
+    const known = this.logIdOf(id);
+    if (known === 0) return "unseen";
+    return logId === 0 || logId === known ? "sameLog" : "otherLog";
   }
 
-  /** Reverts `peerStatus` for a log that has turned out to belong to another history. */
-  forgetReportedLogId(id: MemberId, logId = this.#peerLogIds.get(id)): void {
-    if (logId !== undefined && logId === this.#peerLogIds.get(id)) this.#peerLogIds.delete(id);
+  /** The ID of the log with which a member has taken part in this history; 0 if none has. */
+  logIdOf(id: MemberId): number {
+    return this.get(id)?.logId || (this.#peerLogIds.get(id) ?? 0);
   }
 
   /**
-   * The identity of a member's first log. Until the member has published it, the first one that it
-   * reported counts. The member may have voted with that log; if it has lost its directory since,
-   * it must not vote again, whichever other members have restarted.
+   * Call it before the first frame of that log is handled. The member may vote before it has published
+   * the ID. If it then loses its directory, it must not vote again, whichever members have restarted.
    */
-  #logIdOf({ id, logId }: MemberAttributes, reported: number): number {
-    if (logId !== 0) return logId;
-    const first = this.#peerLogIds.get(id);
-    if (first !== undefined) return first;
-    this.#peerLogIds.set(id, reported);
-    return reported;
+  rememberLogId(id: MemberId, logId: number): void {
+    if (logId === 0 || this.logIdOf(id) !== 0) return;
+    if (this.listingOf(id, logId) === "unseen") this.#peerLogIds.set(id, logId);
   }
 
   /**
@@ -162,7 +162,9 @@ export class MemberDirectory {
         found.set(member.id, { ...(found.get(member.id) ?? member), isLearner, peerUrls });
       }
     }
-    return [...found.values()];
+    // A forced copy of a running member would take over the connections of the original.
+    const isLeaving = this.#state.current.applied < this.#aloneIndex;
+    return [...found.values()].filter(({ id }) => !isLeaving || id === this.#self);
   }
 
   #membership(): Membership | undefined {

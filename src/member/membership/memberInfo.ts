@@ -11,12 +11,11 @@ export interface MemberInfo {
   readonly isLearner: boolean;
 }
 
-/** The identity of the first log that each peer reported. */
+/** The ID of the first log with which each peer has taken part in this history. */
 export interface PeerLogIds {
   get(peer: MemberId): number | undefined;
   /** Returns when the value is as durable as this member's own log. */
   set(peer: MemberId, logId: number): void;
-  delete(peer: MemberId): void;
 }
 
 /** A member to which a connection may be needed. */

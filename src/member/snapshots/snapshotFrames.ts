@@ -18,7 +18,7 @@ import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { crc32c, joinedCrc32c } from "../../base/crc.ts";
 import { membersMax } from "../../raft/membership.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
-import { FrameKind } from "../peer/frame.ts";
+import { FrameKind, frameKind } from "../peer/frame.ts";
 
 /** Most bytes of rows in one chunk. */
 export const chunkBytesMax = 256 << 10;
@@ -103,6 +103,10 @@ export type SnapshotFrame =
   | AckFrame
   | RejectFrame
   | AbortFrame;
+
+/** Whether a frame of any kind belongs to a transfer that has begun. It is not validated. */
+export const continuesTransfer = (bytes: Uint8Array): boolean =>
+  frameKind(bytes) === FrameKind.bulk && bytes[typeOffset] !== Type.offer;
 
 /** @returns an array that owns its memory, so that it can be transferred. */
 export function encodeSnapshotFrame(frame: Exclude<SnapshotFrame, ChunkFrame>): Uint8Array {

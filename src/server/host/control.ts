@@ -144,6 +144,10 @@ export type ToMember =
       readonly initialVoters: readonly bigint[];
       /** Continue without all other members, whatever their state. Missing when only the thread restarts. */
       readonly forceAlone?: boolean;
+      /** Whether that option comes from a configuration, so that the next start would have it too. */
+      readonly isForceConfigured?: boolean;
+      /** Whether --from-etcd has created the data directory. */
+      readonly isImported?: boolean;
     }
   /** A channel to a peer; replaces an earlier one. */
   | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }

@@ -1,5 +1,6 @@
 import { isError } from "../../base/builtins.ts";
 import { UnsupportedFeatureError } from "../../base/features.ts";
+import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
@@ -10,11 +11,6 @@ import { AccessFileError } from "./accessFile.ts";
 import { AuthKeyError } from "./authOptions.ts";
 import type { MemberThreadData } from "./control.ts";
 import { BindError } from "./listeners/bindError.ts";
-
-/** The member cannot rejoin its cluster, because it lost data that it had acknowledged. */
-export class LostDataError extends Error {
-  override readonly name = "LostDataError";
-}
 
 /**
  * Errors that do not concern this member, such as a port in use or a package that does not load.
@@ -34,7 +30,7 @@ export function messageOf(error: unknown, data: MemberThreadData): string {
     return error.message;
   if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
   if (
-    error instanceof LostDataError ||
+    error instanceof ExcludedError ||
     error instanceof DataDifferError ||
     error instanceof UnsupportedFeatureError
   )

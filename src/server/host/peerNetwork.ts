@@ -15,15 +15,16 @@ import { systemClock, systemRandom } from "../../base/system.ts";
 import type { MemberEvent } from "../../member/events.ts";
 import { isTlsUrl } from "../../member/membership/changeRequest.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
-import type { PeerLink, PeerStatus } from "../../member/peer/link.ts";
-import { RelayLink } from "../../member/peer/relay.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { RelayLink, type RelayOptions } from "../../member/peer/relay.ts";
 import { ipv6First } from "../../protocol/net/listen.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { withOwnCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
-import { type Exclusion, type PeerIdentity, senderIn } from "../transport/handshake.ts";
+import { fetchMembers } from "../transport/fetchMembers.ts";
+import { type PeerIdentity, type PeerStatusOf, senderIn } from "../transport/handshake.ts";
 import { PeerInstances } from "../transport/instances.ts";
 import {
   listenForPeers,
@@ -54,9 +55,8 @@ const unlistedPeersMax = 16;
 export interface MeshOptions {
   readonly self: PeerIdentity;
   readonly electionTicks: number;
-  /** What the member knows about another one. */
-  readonly peerStatus: (id: MemberId, logId: number) => PeerStatus;
-  readonly onExcluded: (reason: Exclusion, peer: MemberId, peerLogId: number) => void;
+  readonly peerStatus: PeerStatusOf;
+  readonly acceptsRelayed: RelayOptions["accepts"];
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
@@ -155,7 +155,7 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, electionTicks, peerStatus, onExcluded, members }: MeshOptions): void {
+  open({ self, electionTicks, peerStatus, acceptsRelayed, members }: MeshOptions): void {
     const sockets = new SocketLink({
       self,
       random: systemRandom,
@@ -165,12 +165,11 @@ export class PeerNetwork {
       local: this.#ports,
       isEnrolled: this.#requiresTls,
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
-      peerStatus: (id, { logId, peerUrls }) => {
-        const status = peerStatus(id, logId);
-        const mayStay = status === "unknown" && this.#admit(id, peerUrls.map(linkUrl));
+      peerStatus: (id, reported) => {
+        const status = peerStatus(id, reported);
+        const mayStay = status === "unknown" && this.#admit(id, reported.peerUrls.map(linkUrl));
         return mayStay ? "member" : status;
       },
-      onExcluded,
     });
     this.#self = self.id;
     this.#members = members;
@@ -182,7 +181,7 @@ export class PeerNetwork {
       log: this.#log,
       timeoutTicks: electionTicks,
       logId: self.logId ?? 0,
-      accepts: (id, logId) => peerStatus(id, logId) === "member",
+      accepts: acceptsRelayed,
     });
     sockets.onConnected = this.#relay.onRelayed = this.#onConnected;
     sockets.onDisconnected = (peer) => {
@@ -190,6 +189,12 @@ export class PeerNetwork {
       this.onEvent?.({ kind: "peerDisconnected", peer });
     };
     sockets.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
+  }
+
+  /** @returns undefined if the URL gives no list of members in time. It works before `open`. */
+  async fetchMembers(url: string, timeoutMs: number): Promise<string | undefined> {
+    if (!this.#mayDial(linkUrl(url))) return undefined;
+    return fetchMembers(url, this.#tls, timeoutMs).catch(() => undefined);
   }
 
   tick(): void {

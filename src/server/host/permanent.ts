@@ -2,6 +2,7 @@
 
 import { errorCode } from "../../base/builtins.ts";
 import { UnsupportedFeatureError } from "../../base/features.ts";
+import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
@@ -22,6 +23,7 @@ import { UserLimitsError } from "./userLimitsFile.ts";
  */
 export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
   const operatorErrors = [
+    ExcludedError,
     NotForcedError,
     RestoreMismatchError,
     AuthKeyError,

@@ -2,11 +2,10 @@
 
 import { randomBytes } from "node:crypto";
 import path from "node:path";
-import { MemberId } from "../../base/brand.ts";
+import { MemberId, noMember } from "../../base/brand.ts";
 import { systemClock, systemRandom } from "../../base/system.ts";
 import { bootMember } from "../../member/boot.ts";
 import type { Member } from "../../member/member.ts";
-import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { MemberPorts } from "../../member/ports.ts";
 import { userKeyOf } from "../../member/requester.ts";
 import type { MemberSettings } from "../../member/settings.ts";
@@ -34,8 +33,7 @@ import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import type { ToMember } from "./control.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
-import { Exclusions } from "./exclusions.ts";
-import { LostDataError } from "./failure.ts";
+import { checkForce } from "./forceCheck.ts";
 import { accessOf } from "./listeners/clientListeners.ts";
 import { MembershipLog } from "./membershipLog.ts";
 import { IdleMemory } from "./memory/idleMemory.ts";
@@ -119,6 +117,8 @@ export async function startMember(
   if (lifecycle.isEnding) return undefined;
   builder?.sort(reports.of("sort"));
   const backend = openBackend(start, raftLog, builder !== undefined);
+  if (message.forceAlone) await checkForce(host, message, { raftLog, engine: backend.engine });
+  if (lifecycle.isEnding) return undefined;
   const member = openMember(start, { raftLog, logDisk, backend, builder, accessLog });
   const served = serve(start, member, accessLog);
   host.loop.startTicks(host.data.settings.timing.tickMs, () => {
@@ -224,6 +224,7 @@ function openMember(start: Start, opened: OpenData): Member {
     id: MemberId(data.id),
     incarnation,
     members,
+    isImported: message.isImported === true,
     forceAlone: message.forceAlone === true,
     wasForced: directory !== undefined && wasForced(directory),
     // Clients that discover the members must not use an arbiter.
@@ -289,10 +290,9 @@ function settingsOf({ host, message }: Start): MemberSettings {
 }
 
 /** @param member is called only when a peer connects, after the start. */
-function openMesh({ host, message, lifecycle }: Start, member: () => Member): void {
+function openMesh({ host, message }: Start, member: () => Member): void {
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
-  const exclusions = new Exclusions(member, message.logId);
   host.peers.open({
     self: {
       clusterId,
@@ -300,18 +300,12 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
       logId: message.logId,
       peerUrls: mesh.urls,
       requiredLevel: () => member().internals.applier.store.featureLevel,
+      statementFor: (peer) => member().internals.handshakes.statementFor(peer),
     },
     electionTicks: settings.timing.electionTicks,
-    peerStatus: exclusions.peerStatus,
-    onExcluded: (why, peer, peerLogId) => {
-      if (exclusions.onRejected(why, peer, peerLogId) === "continue") return;
-      if (why === "removed") return lifecycle.onRemoved();
-      const reason = `member ${peer.toString(16)} knows this member with a different data directory, so entries that it acknowledged are lost: remove this member from the cluster and add it again`;
-      lifecycle.fail(new LostDataError(reason), { permanent: true });
-    },
-    // Include members whose addition is not applied yet: one of them may be the voter that the
-    // cluster needs to elect a leader.
-    members: () => membersJson(clusterId, member().internals.directory.links()),
+    peerStatus: (peer, greeting) => member().internals.handshakes.onGreeting(peer, greeting),
+    acceptsRelayed: (peer, logId) => member().internals.handshakes.acceptsRelayed(peer, logId),
+    members: () => membersJson(member()),
   });
 }
 
@@ -399,11 +393,14 @@ function openDashboard(
   });
 }
 
-/** The format that cluster/joining.ts reads. */
-function membersJson(clusterId: bigint, members: readonly LinkInfo[]): string {
+/** The format that cluster/joining.ts and forceCheck.ts read. */
+function membersJson({ service, internals }: Member): string {
   return JSON.stringify({
-    clusterId: clusterId.toString(16),
-    members: members.map(({ id, name, peerUrls, isLearner }) => {
+    clusterId: service.clusterId.toString(16),
+    hasLeader: internals.raftStatus.leader !== noMember,
+    // Include members whose addition is not applied yet: one of them may be the voter that the
+    // cluster needs to elect a leader.
+    members: internals.directory.links().map(({ id, name, peerUrls, isLearner }) => {
       return { id: id.toString(16), name, peerUrls, isLearner };
     }),
   });

@@ -1,4 +1,4 @@
-// Asks a peer for the list of members, for a member that is about to join.
+// Asks a peer for the list of members, for a member that is about to join or to be forced.
 
 import { supportedLevel } from "../../base/features.ts";
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
@@ -14,7 +14,11 @@ const responseMsMax = 5_000;
 const responseLengthMax = 1 << 20;
 
 /** @returns the peer's JSON; rejects if there is no valid response. */
-export function fetchMembers(peerUrl: string, tls: PeerTls | undefined): Promise<string> {
+export function fetchMembers(
+  peerUrl: string,
+  tls: PeerTls | undefined,
+  timeoutMs = responseMsMax,
+): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
   const url = `${unix?.origin ?? peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
   return new Promise((resolve, reject) => {
@@ -22,7 +26,7 @@ export function fetchMembers(peerUrl: string, tls: PeerTls | undefined): Promise
       socketPath: unix?.path,
       tls: tls?.callOptions(),
       resolve: peerNames.resolve,
-      signal: AbortSignal.timeout(responseMsMax),
+      signal: AbortSignal.timeout(timeoutMs),
       headers: { [protocolHeader]: versionsText(ownVersions), [levelHeader]: `${supportedLevel}` },
     });
     request.on("response", (response) => {

@@ -8,6 +8,10 @@
 //   x-quorlet-birth      optional: the sender's log ID, hexadecimal
 //   x-quorlet-instance   optional: 16 random hexadecimal digits, new at each start (instances.ts)
 //   x-quorlet-peer-url   the sender's peer URLs, separated by commas
+//   x-quorlet-standing   optional: how the sender stands towards the receiver (verdict.ts); with it:
+//   x-quorlet-knows      the log ID with which the sender knows the receiver, hexadecimal; 0 for none
+//   x-quorlet-history    the sender's history IDs, separated by commas
+//   x-quorlet-leader     "1" if the sender has a leader, otherwise "0"
 //
 // The response carries the same headers, and the dialling member validates them. A rejection gives
 // its reason in x-quorlet-refused, with one of these statuses:
@@ -19,14 +23,16 @@
 //   409  the sender is known with a different log ID, so it has lost its data or was restored
 //   410  the sender was removed from the cluster
 //   412  the cluster ID or the receiver's ID does not match, or the sender's feature level is too low
-//   503  the member is starting, or would respond with 409 or 410 if it had a leader
+//   503  the member is starting, or disagrees with the sender but must not stop it
 //
-// server/host/exclusions.ts decides whether 409 and 410 stop the sender.
+// member/agreement/verdict.ts chooses among 409, 410 and 503, and decides whether the sender stops.
 // Repeated rejections for the same reason are logged at most once in ten minutes.
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import { levelRejection, supportedLevel } from "../../base/features.ts";
+import type { Greeting, Statement } from "../../member/agreement/handshakes.ts";
+import { standings } from "../../member/agreement/verdict.ts";
 import type { PeerStatus } from "../../member/peer/link.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
@@ -49,6 +55,10 @@ const header = {
   logId: "x-quorlet-birth",
   peerUrl: "x-quorlet-peer-url",
   connectionKind: "x-quorlet-lane",
+  standing: "x-quorlet-standing",
+  knownLogId: "x-quorlet-knows",
+  historyIds: "x-quorlet-history",
+  hasLeader: "x-quorlet-leader",
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
@@ -75,6 +85,7 @@ export type PeerConnectionKind = "main" | "bulk";
 
 /** Version 1 lets only the lower ID dial. Its members compare this text, so it must not change. */
 const wrongDialler = "the sender is not the one who dials";
+const undecided = "the sender seems to belong to another history of this cluster";
 export const duplicateConnection = "duplicate connection";
 
 /** Whether a rejection is part of normal operation. */
@@ -93,10 +104,9 @@ export interface PeerIdentity {
   readonly versions?: ProtocolVersions;
   /** The feature level that its cluster uses; missing: 0. */
   readonly requiredLevel?: () => number;
+  /** Missing: it makes none, like a release before 0.10.0. */
+  readonly statementFor?: (peer: MemberId) => Statement;
 }
-
-/** Why a member is permanently excluded from the cluster. */
-export type Exclusion = Extract<PeerStatus, "removed" | "logReplaced">;
 
 export interface HandshakeRejection {
   readonly kind: "refused";
@@ -130,7 +140,27 @@ export function handshakeHeaders(
     ...(connectionKind === "main" ? {} : { [header.connectionKind]: connectionKind }),
     ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
     ...(urls === "" ? {} : { [header.peerUrl]: urls }),
+    ...(self.statementFor && statementHeaders(self.statementFor(to))),
   };
+}
+
+const statementHeaders = (statement: Statement): Record<string, string> => ({
+  [header.standing]: statement.standing,
+  [header.knownLogId]: statement.knownLogId.toString(16),
+  [header.historyIds]: statement.historyIds.join(),
+  [header.hasLeader]: statement.hasLeader ? "1" : "0",
+});
+
+/** A malformed statement counts as missing, and a malformed log ID as 0. */
+function greetingIn(headers: IncomingHttpHeaders): Greeting {
+  const standing = standings.find((one) => one === headers[header.standing]);
+  const statement = standing && {
+    standing,
+    knownLogId: logIdOf(headers[header.knownLogId]),
+    historyIds: `${headers[header.historyIds]}`.match(/\b[0-9a-f]{16}\b/g) ?? [],
+    hasLeader: headers[header.hasLeader] === "1",
+  };
+  return { logId: logIdOf(headers[header.logId]), statement };
 }
 
 /** The acceptor's side: decides on a request to connect. */
@@ -148,15 +178,11 @@ export function checkHandshake(
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id)
     return rejected(403, "the sender is not a member: it has the ID of this one");
-  const status = peerStatus(from, { logId: logIdIn(headers), peerUrls: peerUrlsIn(headers) });
+  const status = peerStatus(from, { ...greetingIn(headers), peerUrls: peerUrlsIn(headers) });
   if (status === "removed") return rejected(410, "the sender was removed from the cluster");
   if (status === "logReplaced")
     return rejected(409, "the sender lost the data directory with which it joined");
-  if (status === "undecided")
-    return rejected(
-      503,
-      "the sender seems not to belong to this cluster, but this member has no leader",
-    );
+  if (status === "undecided") return rejected(503, undecided);
   if (status === "unknown") return rejected(403, "the sender is not a member");
   const tooOld = levelRejectionOf(headers, self);
   if (tooOld !== undefined) return rejected(412, tooOld);
@@ -170,14 +196,11 @@ export function checkHandshake(
 /** @param reported what the member reports about itself. */
 export type PeerStatusOf = (
   id: MemberId,
-  reported: { readonly logId: number; readonly peerUrls: readonly string[] },
+  reported: Greeting & { readonly peerUrls: readonly string[] },
 ) => PeerStatus;
 
-/** 0 if the header is missing or malformed. */
-export function logIdIn(headers: IncomingHttpHeaders): number {
-  const text = headers[header.logId];
-  return typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
-}
+const logIdOf = (text: unknown): number =>
+  typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
 
 /** @returns undefined for a connection kind that this release does not know. */
 function connectionKindIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
@@ -197,6 +220,14 @@ export function versionWith(headers: IncomingHttpHeaders, self: PeerIdentity): n
 export const senderIn = (headers: IncomingHttpHeaders): string =>
   memberIdOf(headers[header.from])?.toString(16) ?? "";
 
+/** The cluster ID in hexadecimal and the peer URLs that a request names. */
+export const callerIn = (
+  headers: IncomingHttpHeaders,
+): { readonly clusterId: string; readonly peerUrls: readonly string[] } => ({
+  clusterId: memberIdOf(headers[header.cluster])?.toString(16) ?? "",
+  peerUrls: peerUrlsIn(headers),
+});
+
 /** Empty if one of the URLs is malformed. */
 function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
@@ -206,17 +237,18 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   return urls.every((url) => valid.test(url)) ? urls : [];
 }
 
-/**
- * Reads from a rejection by a member of our own cluster whether this member has lost its place.
- * @returns undefined for any other answer.
- */
-export function exclusionIn(
+/** The dialler's side: passes on a rejection by which the expected member disagrees with this one. */
+export function reportRejection(
   { statusCode, headers }: Pick<IncomingMessage, "statusCode" | "headers">,
   self: PeerIdentity,
-): Exclusion | undefined {
-  if (headers[header.cluster] !== self.clusterId.toString(16)) return undefined;
-  if (statusCode === 410) return "removed";
-  return statusCode === 409 ? "logReplaced" : undefined;
+  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: PeerStatusOf },
+): void {
+  const isPeer =
+    headers[header.cluster] === self.clusterId.toString(16) &&
+    memberIdOf(headers[header.from]) === peer;
+  if (!isPeer || (statusCode !== 409 && statusCode !== 410 && statusCode !== 503)) return;
+  const rejection = ({ 409: "logReplaced", 410: "removed", 503: undefined } as const)[statusCode];
+  peerStatus(peer, { ...greetingIn(headers), rejection, peerUrls: [] });
 }
 
 /** Header lines by which the acceptor of a request identifies itself. */
@@ -241,10 +273,10 @@ export function checkResponse(
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
   if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
-  const status = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
-  return status === "logReplaced"
-    ? "the peer lost the data directory with which it joined"
-    : levelRejectionOf(headers, self);
+  const status = peerStatus(peer, { ...greetingIn(headers), peerUrls: [] });
+  if (status === "logReplaced") return "the peer lost the data directory with which it joined";
+  if (status === "undecided") return "the peer seems to belong to another history of this cluster";
+  return levelRejectionOf(headers, self);
 }
 
 const levelRejectionOf = (headers: IncomingHttpHeaders, self: PeerIdentity): string | undefined =>

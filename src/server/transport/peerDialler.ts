@@ -10,17 +10,15 @@ import { viaDial } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkResponse,
-  type Exclusion,
-  exclusionIn,
   handshakeHeaders,
   isRoutine,
-  logIdIn,
   type PeerConnectionKind,
   type PeerIdentity,
   type PeerStatusOf,
   peerPath,
   rejectionHeader,
   rejectionOf,
+  reportRejection,
 } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
 import { outgoingHint } from "./setupHints.ts";
@@ -37,8 +35,6 @@ export interface DialTarget {
   /** See `SocketLinkOptions`. */
   readonly isEnrolled?: boolean | undefined;
   readonly peerStatus: PeerStatusOf;
-  /** The peer reports that this member is permanently excluded. */
-  readonly onExcluded: (reason: Exclusion, peerLogId: number) => void;
 }
 
 export interface DialOptions {
@@ -84,7 +80,7 @@ export class PeerDialler {
   dial(): void {
     if (this.#closed || this.#attempt !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
-    const { self, peer, addresses, tls, peerStatus, onExcluded } = this.#target;
+    const { self, peer, addresses, tls, peerStatus } = this.#target;
     const address = addresses[this.#addressIndex % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
     const url = new URL(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`);
@@ -121,8 +117,7 @@ export class PeerDialler {
       reason = rejectionOf(response);
       isExpected = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
-      const verdict = exclusionIn(response, self);
-      if (verdict !== undefined) onExcluded(verdict, logIdIn(response.headers));
+      reportRejection(response, self, { peer, peerStatus });
     });
     const onError = (error: Error): void => {
       this.#attempt = undefined;

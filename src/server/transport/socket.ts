@@ -17,7 +17,6 @@ import { type FrameConnection, sendFrame } from "./directFrames.ts";
 import {
   checkHandshake,
   duplicateConnection,
-  type Exclusion,
   isRoutine,
   type PeerIdentity,
   type PeerStatusOf,
@@ -76,11 +75,9 @@ export interface SocketLinkOptions {
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
   readonly isEnrolled?: boolean;
   /**
-   * What this member knows about another one. Missing: the peers set with `setPeer` are members.
+   * Decides about each request and response of a peer. Missing: the peers set with `setPeer` are members.
    */
   readonly peerStatus?: PeerStatusOf;
-  /** A peer reports that this member is permanently excluded. */
-  readonly onExcluded?: (reason: Exclusion, peer: MemberId, peerLogId: number) => void;
 }
 
 export class SocketLink implements PeerLink {
@@ -141,7 +138,7 @@ export class SocketLink implements PeerLink {
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
     this.#options.local?.detach(id);
-    const { self, random, log, tls, isEnrolled, onExcluded } = this.#options;
+    const { self, random, log, tls, isEnrolled } = this.#options;
     const target = {
       self,
       peer: id,
@@ -151,7 +148,6 @@ export class SocketLink implements PeerLink {
       tls,
       isEnrolled,
       peerStatus: this.#peerStatus,
-      onExcluded: (reason: Exclusion, logId: number) => onExcluded?.(reason, id, logId),
     };
     const peer = new SocketPeer(target, this.#limits, {
       link: this,

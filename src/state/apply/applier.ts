@@ -70,7 +70,7 @@ import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
 import { Members, type StageRow } from "./members.ts";
 import {
-  historyIdAmong,
+  historyIdsAmong,
   isHistoryId,
   isRenewedHistoryId,
   type RecoveryMethod,
@@ -125,7 +125,7 @@ export class Applier {
   readonly terms: AppliedTerms;
   /** The state to which the cluster was restored, if it was. */
   readonly restored: RestoredState | undefined;
-  #historyId: string | undefined;
+  #historyIds: readonly string[];
   readonly #permission: PermissionGate;
   readonly #downgrade: Downgrade;
   readonly #origins: Origins;
@@ -161,7 +161,7 @@ export class Applier {
     this.restored = loadRestoredState(engine);
     this.#downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
-    this.#historyId = historyIdAmong(this.#origins.all());
+    this.#historyIds = historyIdsAmong(this.#origins.all());
     this.#permission = new PermissionGate(this.auth, this.lessor);
     this.#counters = options.counters ?? new ApplyCounters();
     this.#times = options.times;
@@ -200,7 +200,12 @@ export class Applier {
 
   /** Undefined until the entry with the ID is applied; see historyId.ts. */
   get historyId(): string | undefined {
-    return this.#historyId;
+    return this.#historyIds[0];
+  }
+
+  /** The ID in force, followed by those that it has replaced. */
+  get historyIds(): readonly string[] {
+    return this.#historyIds;
   }
 
   /** How the current history began; undefined if it began with an empty cluster. */
@@ -268,7 +273,7 @@ export class Applier {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
     const origin = batchOrigin(entry.data);
     if (!this.#origins.advance(origin)) return undefined;
-    if (isHistoryId(origin)) this.#historyId = historyIdAmong(this.#origins.all());
+    if (isHistoryId(origin)) this.#historyIds = historyIdsAmong(this.#origins.all());
     const outcomes: Outcome[] = [];
     const { data } = entry;
     if (needsOutcome) this.#readBudget.beginBatch();

@@ -43,6 +43,8 @@ export interface NewCluster {
   readonly bumpRevision: number | "auto";
   /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
   readonly revisionFloor?: number | undefined;
+  /** Whether etcd's own restore has written the file, and may have applied its --bump-revision. */
+  readonly isRestoredByEtcd?: boolean | undefined;
 }
 
 /** Where the log of each member begins: etcd's has one entry for each of them. */
@@ -58,6 +60,8 @@ export class EtcdRows {
   readonly #cluster: NewCluster;
   readonly #applied: Applied;
   readonly #meta: EtcdMeta;
+  /** The compacted revision of the snapshot, before any tool has raised its revision. */
+  readonly #snapshotCompacted: number;
   readonly #head = new StoredHead();
   #lastKey = emptyBytes;
   #revision = 1;
@@ -73,6 +77,11 @@ export class EtcdRows {
     this.#meta = database.meta;
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
+    // etcd's bump adds an empty row, and schedules a compaction at it. The last finished one remains.
+    const { compacted, sweptRevision } = database.meta;
+    const last = cluster.isRestoredByEtcd ? database.lastChange() : undefined;
+    const isBumped = last?.value.length === 0 && last.revision === compacted;
+    this.#snapshotCompacted = isBumped ? sweptRevision : compacted;
   }
 
   /** Final after the last row. */
@@ -95,7 +104,7 @@ export class EtcdRows {
    * differs among the members of one etcd, such as salts. Final after the last row.
    */
   get fingerprint(): string {
-    const facts = [this.#meta.compacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
+    const facts = [this.#snapshotCompacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
     const bytes = utf8Bytes(`${facts} ${this.#leaseAndAlarmDigest}`);
     return `${this.#revision}-${crc32c(bytes, 0, bytes.length, this.#digest).toString(16)}`;
   }
@@ -144,7 +153,7 @@ export class EtcdRows {
     // A row without content only raises the revision.
     if (value.length === 0) return undefined;
     // Only some releases of etcd keep a tombstone at the compacted revision.
-    if (!isTombstone || main > this.#meta.compacted) {
+    if (!isTombstone || main > this.#snapshotCompacted) {
       this.#digest = crc32c(value, 0, value.length, crc32c(key, 0, key.length, this.#digest));
     }
     const stored = Buffer.allocUnsafeSlow(1 + value.length);

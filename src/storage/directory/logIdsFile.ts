@@ -1,5 +1,5 @@
-// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a peer
-// is accepted, so that a peer with another log is also recognized after a restart.
+// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a frame of
+// the peer is handled, so that a peer with another log is also recognized after a restart.
 import fs from "node:fs";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
@@ -37,12 +37,6 @@ export class LogIdsFile {
     }
     this.#save(peerLogIds);
     this.#peerLogIds.set(peer, logId);
-  }
-
-  /** @throws {DataDirError} if the file could not be written. */
-  delete(peer: MemberId): void {
-    this.#peerLogIds.delete(peer);
-    this.#save(this.#peerLogIds);
   }
 
   #save(peerLogIds: ReadonlyMap<MemberId, number>): void {

@@ -248,7 +248,7 @@ test("a bundle keeps the revocations that its member has missed", async () => {
   const { bytes } = await read(undefined);
   await saved.pki.saveTrust(emptyTrust);
   const pki = new PkiDirectory(tempDir());
-  await prepareInstallation(pki, [(await read(bytes)).bytes])?.();
+  await prepareInstallation(pki, [(await read(bytes)).bytes])?.install();
   assert.deepEqual(
     pki.readTrust().names.map(({ name }) => name),
     ["root"],

@@ -31,7 +31,7 @@ async function open(id: bigint) {
     self: { clusterId: 1n, id: MemberId(id) },
     electionTicks: 10,
     peerStatus: () => "member",
-    onExcluded() {},
+    acceptsRelayed: () => true,
     members: () => "",
   });
   const follow = (peer: bigint, peerUrls: readonly string[]): void =>

@@ -36,7 +36,7 @@ async function open(id: bigint, { tls, clusterId = 1n, logs }: End) {
     self: { clusterId, id: MemberId(id) },
     electionTicks: 10,
     peerStatus: () => "member",
-    onExcluded() {},
+    acceptsRelayed: () => true,
     members: () => "",
   });
   const verify = (): Promise<void> => logged.then(() => assert.match(text, logs));

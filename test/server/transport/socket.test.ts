@@ -145,7 +145,10 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     random: new Prng(2),
     log: silentLog,
     limits: shortTimeouts,
-    onExcluded: (reason, peer) => reported.push(`1 ${reason} by ${peer}`),
+    peerStatus: (peer, { rejection }) => {
+      reported.push(`1 ${rejection} by ${peer}`);
+      return "undecided";
+    },
   });
   t.after(() => link.close());
   link.setPeer(two, `http://127.0.0.1:${listener.port}`);
@@ -156,7 +159,10 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     self: { clusterId, id: three },
     random: new Prng(3),
     log: silentLog,
-    onExcluded: (reason) => reported.push(`3 ${reason}`),
+    peerStatus: (_peer, { rejection }) => {
+      reported.push(`3 ${rejection}`);
+      return "undecided";
+    },
   });
   t.after(() => higher.close());
   higher.setPeer(two, `ws://127.0.0.1:${listener.port}`);

@@ -41,8 +41,8 @@ export type RecoveryMethod = "restore" | "force-new-cluster";
 export const isRenewedHistoryId = (origin: BatchOrigin): boolean =>
   isHistoryId(origin) && origin.sequence > middleRank;
 
-/** @returns the ID in force as 16 hexadecimal digits; undefined if there is none yet. */
-export function historyIdAmong(origins: Iterable<BatchOrigin>): string | undefined {
-  const [highest] = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);
-  return highest?.member.toString(16).padStart(16, "0");
+/** @returns the IDs as 16 hexadecimal digits, by descending rank, so the one in force is the first. */
+export function historyIdsAmong(origins: Iterable<BatchOrigin>): readonly string[] {
+  const ranked = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);
+  return ranked.map(({ member }) => member.toString(16).padStart(16, "0"));
 }

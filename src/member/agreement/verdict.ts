@@ -1,0 +1,108 @@
+// Decides which of two members may continue when they disagree about who belongs to the cluster.
+// Both evaluate it at each handshake, from present facts only, so a corrected mistake leaves no trace.
+// src/docs/internals/consensus.md has the same rules as a table.
+
+/** How one member lists another, given the log with which that one connects. */
+export type Listing =
+  | "unknown"
+  | "removed"
+  /** It is a member, and none of its logs has taken part in this history. */
+  | "unseen"
+  | "sameLog"
+  /** It has taken part with another log. */
+  | "otherLog";
+
+/** What entitles a member to continue when a peer knows it with another log. */
+export const standings = [
+  /** Nothing does. Flags created its data, and they may have stayed in a configuration. */
+  "provisional",
+  /** An operator has restored it, and it has not had a quorum since. */
+  "restored",
+  /** A quorum has accepted its log. */
+  "established",
+] as const;
+export type Standing = (typeof standings)[number];
+
+export interface StandingFacts {
+  readonly origin: "empty" | "import" | "restore";
+  /** Whether the ID of this member's log is committed. */
+  readonly isLogCommitted: boolean;
+  /** Whether this history has committed the ID of a log of the peer, or has removed the peer. */
+  readonly includesPeer: boolean;
+  readonly hasWrites: boolean;
+}
+
+/**
+ * A quorum alone is not enough, because flags can create one:
+ * 1. A, B and C are migrated with --from-etcd, and serve for a year.
+ * 2. While C is down, A and B start with empty disks, import the file again and elect a leader.
+ * 3. C returns. The new history has never included C, so A and B give way.
+ */
+export function standingOf(facts: StandingFacts): Standing {
+  const { origin, isLogCommitted, includesPeer, hasWrites } = facts;
+  if (origin === "restore") return isLogCommitted ? "established" : "restored";
+  const isInUse = includesPeer || (origin === "empty" && hasWrites);
+  return isLogCommitted && isInUse ? "established" : "provisional";
+}
+
+export interface Party {
+  /** How this party lists the other one. */
+  readonly listing: Listing;
+  readonly standing: Standing;
+  readonly hasLeader: boolean;
+  /** The ID in force, followed by those that --force-new-cluster has replaced. */
+  readonly historyIds: readonly string[];
+}
+
+export interface Self extends Party {
+  readonly hasWrites: boolean;
+  /** Whether the peer is connected already, so that this handshake may come from a copy of it. */
+  readonly isConnected: boolean;
+}
+
+/** Of a release before 0.10.0, only the listing is known. */
+export type Peer = Party | (Pick<Party, "listing"> & { readonly standing?: undefined });
+
+export type Verdict =
+  /** Nothing speaks against the peer. The histories are compared next. */
+  | "connect"
+  /** Reject the peer, without any effect on either member. */
+  | "wait"
+  /** Reject the peer as removed. */
+  | "rejectRemoved"
+  /** Reject the peer, which has lost its log. */
+  | "rejectLog"
+  /** Reject the peer, and count it as a member with another history. */
+  | "separate"
+  /** Stop with an error, and keep everything: this member's own history is in its previous log. */
+  | "stopForLostLog"
+  /** Stop with an error, and keep everything: another history has removed this member. */
+  | "stopForOtherCluster"
+  /** Stop for good: this member's own history has removed it. No other verdict is irreversible. */
+  | "leave";
+
+export function verdictOn(self: Self, peer: Peer): Verdict {
+  // Without a leader, this member may be the one that a restore has missed.
+  if (self.listing === "removed") return self.hasLeader ? "rejectRemoved" : "wait";
+  if (peer.listing === "removed") return verdictOnRemoval(self, peer);
+  if (self.listing !== "otherLog" && peer.listing !== "otherLog") return "connect";
+  if (self.isConnected) return self.listing === "otherLog" ? "rejectLog" : "wait";
+  if (peer.listing === "otherLog" && self.standing === "provisional") return "stopForLostLog";
+  // A provisional peer stops by the previous rule, so its history does not count against this one.
+  const peerGivesWay =
+    peer.standing === undefined ? peer.listing !== "otherLog" : peer.standing === "provisional";
+  if (self.listing === "otherLog" && peerGivesWay) return "rejectLog";
+  return self.listing === "unknown" ? "wait" : "separate";
+}
+
+function verdictOnRemoval(self: Self, peer: Peer): Verdict {
+  const [historyId] = self.historyIds;
+  if (self.standing === "restored" && historyId === undefined) return "separate";
+  // The leader of a member that was really removed falls silent within an election timeout.
+  if (peer.standing === undefined) return self.hasLeader ? "wait" : "leave";
+  const isEmpty = historyId === undefined && !self.hasWrites;
+  if (isEmpty || historyId === peer.historyIds[0]) return "leave";
+  // The peer was forced out of this history. If both continued, two clusters would accept writes.
+  const isReplaced = historyId !== undefined && peer.historyIds.includes(historyId);
+  return isReplaced || self.standing === "provisional" ? "stopForOtherCluster" : "separate";
+}

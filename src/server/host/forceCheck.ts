@@ -1,0 +1,81 @@
+// Asks the known members before --force-new-cluster removes them. If their cluster works, a member of
+// `init` or `join` refuses. With etcd's flags it only warns, because scripts rely on the flag.
+
+import path from "node:path";
+import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { NotForcedError, recordedMembers } from "../../member/membership/forceAlone.ts";
+import { testSystemText } from "../../protocol/agreementText.ts";
+import { recordForced } from "../../storage/directory/forcedFile.ts";
+import type { Engine } from "../../storage/engine.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
+import { fieldsOf, type Json, listOf, parseFields } from "../enrollment/protocol.ts";
+import type { ToMember } from "./control.ts";
+import type { HostResources } from "./resources.ts";
+
+/** Lost hosts often drop packets. All members are asked at once. */
+const responseMsMax = 2_000;
+
+/** The response of each URL at which a member of this cluster runs. */
+export type Responses = ReadonlyMap<string, Json>;
+
+/** @throws {NotForcedError} before the log has changed. */
+export async function checkForce(
+  { data: { clusterId, mesh }, peers, log }: HostResources,
+  { members, folders, isForceConfigured }: Extract<ToMember, { kind: "start" }>,
+  { raftLog, engine }: { readonly raftLog: RaftLog; readonly engine: Engine },
+): Promise<void> {
+  if (mesh === undefined) return;
+  const known = [...members, ...recordedMembers(raftLog, engine)];
+  const responses = new Map<string, Json>();
+  // This member's own URLs are among them. It gives no list before it has started.
+  const urls = new Set(known.flatMap(({ peerUrls }) => peerUrls));
+  const ask = async (url: string): Promise<void> => {
+    const response = parseFields((await peers.fetchMembers(url, responseMsMax)) ?? "");
+    if (response.clusterId === clusterId.toString(16)) responses.set(url, response);
+  };
+  await Promise.all([...urls].map(ask));
+  const objection = objectionTo(responses, mesh.urls);
+  if (objection === undefined) return;
+  if (mesh.enrollment === undefined) {
+    log.warn(
+      "--force-new-cluster creates a second cluster, and stops members that reach this one",
+      {
+        why: objection.reason,
+      },
+    );
+    return;
+  }
+  // Otherwise, an automatic restart would succeed as soon as the other members are down.
+  if (isForceConfigured && folders) recordForced(path.dirname(folders.store), true);
+  const restart = isForceConfigured
+    ? " Remove the setting, and start once without it in any case."
+    : "";
+  throw new NotForcedError(`${objection.reason}. ${objection.remedy}.${restart} ${testSystemText}`);
+}
+
+/** @returns undefined if nothing speaks against continuing alone. */
+export function objectionTo(
+  responses: Responses,
+  ownUrls: readonly string[],
+): { readonly reason: string; readonly remedy: string } | undefined {
+  const original = ownUrls.find((url) => responses.has(url));
+  if (original !== undefined) {
+    const reason = `this directory is a copy, and the original is running at ${original}`;
+    return { reason, remedy: "If the copy is to replace it, stop all members first" };
+  }
+  const isRunning = ({ peerUrls }: Json): boolean =>
+    listOf(peerUrls).some((url) => responses.has(`${url}`));
+  for (const [url, { hasLeader, members }] of responses) {
+    const listed = listOf(members).map(fieldsOf);
+    const voters = listed.filter(({ isLearner }) => !isLearner);
+    // The members may be electing a leader, and releases before 0.10.0 do not report one.
+    if (hasLeader !== true && 2 * voters.filter(isRunning).length <= voters.length) continue;
+    const names = listed.filter(isRunning).map(({ name, id }) => `${name || id}`);
+    return {
+      reason: `the cluster still has a quorum, and ${escapeControls(names.sort().join(", ") || url)} may have newer data`,
+      remedy:
+        "To catch up, start without the flag. To continue with this member's data alone, stop those members first",
+    };
+  }
+  return undefined;
+}

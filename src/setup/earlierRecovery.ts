@@ -1,0 +1,57 @@
+// Detects a `--from-backup` that has stayed in a script. If this host has lost its disk since the
+// recovery, the other members of the recovered cluster still dial its peer address every second.
+
+import { createServer } from "node:https";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Manifest } from "../backup/format.ts";
+import { originOf } from "../backup/lineage.ts";
+import { StartError } from "../base/startError.ts";
+import { listenOn } from "../protocol/net/listen.ts";
+import type { CertificatePair } from "../server/tls/certificateFiles.ts";
+import { issueCertificate } from "../server/tls/issue.ts";
+import { callerIn } from "../server/transport/handshake.ts";
+import type { RecoveredMember } from "./recoveryRequest.ts";
+
+/** Above the longest pause between two attempts of a peer. */
+const listenMs = 1_500;
+const certificateValidMs = 3_600_000;
+
+/**
+ * Members of the cluster from which the backup was taken are ignored: they are not evidence that this
+ * command has run before.
+ *
+ * @throws {StartError} if a member of a cluster that was recovered from this backup calls.
+ */
+export async function checkNotRecovered(
+  manifest: Manifest,
+  { peerUrls, listenPeers }: RecoveredMember,
+  authority: CertificatePair,
+): Promise<void> {
+  const hosts = peerUrls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ""));
+  const certificate = issueCertificate({
+    hosts,
+    purposes: ["serverAuth"],
+    issuer: authority,
+    validMs: certificateValidMs,
+  });
+  const callers = new Set<string>();
+  const servers = listenPeers.map((address) => {
+    const server = createServer({ ...certificate, ca: authority.cert, requestCert: true });
+    server.on("upgrade", ({ headers }, socket) => {
+      const { clusterId, peerUrls: urls } = callerIn(headers);
+      if (originOf(manifest, clusterId) !== undefined) for (const url of urls) callers.add(url);
+      socket.destroy();
+    });
+    // The start of the member reports an address that cannot be used.
+    return listenOn(server, address).then(
+      () => server,
+      () => undefined,
+    );
+  });
+  await sleep(listenMs);
+  for (const server of await Promise.all(servers)) server?.close().closeAllConnections();
+  if (callers.size === 0) return;
+  throw new StartError(
+    `this backup has been restored before, and that cluster still expects a member at this address. It is running at ${[...callers].sort().join(", ")}, and may have newer data. To replace the lost member, use join --replace instead of --from-backup. To restore the backup again, stop that cluster first`,
+  );
+}
