@@ -9,6 +9,7 @@ import { checkRegisters } from "./checkers/registerCalls.ts";
 import { Violation } from "./checkers/violation.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
+import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
 import { checkRestores } from "./restores/restores.ts";
 import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
@@ -60,6 +61,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));
     if (config.features.restores > 0) checkRestores(cluster.world, config.features.restores, seed);
+    checkOperatorSequence(cluster.world, seed);
   });
   const { operations } = cluster.workload;
   return {

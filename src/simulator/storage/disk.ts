@@ -323,7 +323,7 @@ export class SimDisk {
   }
 }
 
-function copyOf(engine: Engine): MemoryEngine {
+export function copyOf(engine: Engine): MemoryEngine {
   const puts: TableRow[] = [];
   for (const table of Object.values(Table))
     engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);

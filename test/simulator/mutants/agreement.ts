@@ -6,6 +6,7 @@ import type { Mutant } from "./mutant.ts";
 const trap = "own";
 const folder = "src/member/agreement";
 const focusOn = (restores: number): Focus => ({ faultsUs: 1e6, features: { restores } });
+const short = focusOn(0);
 const disks = focusOn(RestoreKind.disks);
 const memory = focusOn(RestoreKind.memory);
 
@@ -104,6 +105,40 @@ export const agreementMutants: readonly Mutant[] = [
     find: `equalBytes(batch.data, data)`,
     replace: `origin.incarnation === this.#incarnation`,
     focus: memory,
+  },
+  {
+    name: "operator: an import counts as a restore",
+    trap,
+    file: `${folder}/handshakes.ts`,
+    find: `identity.isImported ? "import" : origin`,
+    replace: `origin`,
+    focus: short,
+  },
+  {
+    name: "operator: a forced member removes the others for good",
+    trap,
+    file: `${folder}/verdict.ts`,
+    find: `isEmpty || historyId === peer.historyIds[0]`,
+    replace: `true`,
+    focus: short,
+  },
+  {
+    name: "operator: a peer's log ID is stored before its history is compared",
+    trap,
+    file: `${folder}/handshakes.ts`,
+    find: `histories.onAccepted(id, logId);
+        return`,
+    replace: `directory.rememberLogId(id, logId);
+        return`,
+    focus: short,
+  },
+  {
+    name: "operator: a member learns of a restore only from a rejection",
+    trap,
+    file: `${folder}/verdict.ts`,
+    find: `peer.standing === "provisional";`,
+    replace: `peer.listing !== "otherLog";`,
+    focus: short,
   },
   {
     name: "states: the digest of the leases keeps those that have ended",

@@ -1,0 +1,53 @@
+// What an operator can do with three hosts. The simulator implements it, and so do real processes.
+
+/** Simulated hosts return each result at once. */
+export type Result<T> = T | Promise<T>;
+
+/** How the cluster is created: empty with etcd's flags, with --from-etcd, or with `init` and `join`. */
+export type ClusterKind = "flags" | "import" | "init";
+
+/** The wrong file is an older snapshot. */
+export type SnapshotFile = "right" | "wrong";
+
+/** The reason that a member printed when it exited. Each names its own remedy. */
+export type Exit = "removed" | "lostLog" | "otherCluster" | "otherFile" | "refused";
+
+export type Observation =
+  | { readonly state: "off" | "waiting" | "isolated" | Exit }
+  /** It responds to a linearizable read. */
+  | {
+      readonly state: "serving";
+      readonly historyId: string;
+      readonly keys: readonly string[];
+      readonly reportsDifference: boolean;
+    };
+
+/** Hosts are numbered from 0. A disk is changed or copied only while its member is stopped. */
+export interface Hosts {
+  readonly kind: ClusterKind;
+  /** Nothing can dial this host, as behind NAT. */
+  readonly unreachableHost: number | undefined;
+  /** Starts the cluster for the first time. */
+  create(): Result<void>;
+  /** Does not wait for the member, and does nothing if it runs. */
+  start(host: number, options: { readonly force: boolean }): Result<void>;
+  /** Cuts the power. */
+  stop(host: number): Result<void>;
+  /** Replaces the disk with an empty one, and keeps the previous one. */
+  wipe(host: number): Result<void>;
+  /** Discards the disk, and mounts the one that was last wiped. */
+  putBack(host: number): Result<void>;
+  save(host: number, file: SnapshotFile): Result<void>;
+  /** Writes to an empty disk. With `init`, the member is the only one of a new cluster. */
+  restore(host: number, file: SnapshotFile): Result<void>;
+  /** Forces a copy of the disk on another address, writes to it if it serves, and discards it. */
+  runClone(host: number): Result<void>;
+  /** @returns whether the cluster of `via` now has no member on that host. */
+  remove(host: number, via: number): Result<boolean>;
+  /** Adds a member for an empty disk, which the next start uses. @returns false if that fails. */
+  join(host: number, via: number): Result<boolean>;
+  /** @returns whether the put was acknowledged. */
+  put(host: number, key: string): Result<boolean>;
+  observe(host: number): Result<Observation>;
+  pause(electionTimeouts: number): Result<void>;
+}

@@ -1,0 +1,187 @@
+// An operator's actions on three hosts, with a record of where each disk came from. The rules in
+// sequence.ts use that record to decide what must be true.
+
+import { check } from "../checkers/violation.ts";
+import type { Hosts, Observation, Result, SnapshotFile } from "./hosts.ts";
+
+/** Yields each promise of the hosts, and expects its value. With simulated hosts it never yields. */
+export type Steps<T = void> = Generator<Promise<unknown>, T, unknown>;
+
+export function* resultOf<T>(result: Result<T>): Steps<T> {
+  const isPromise = typeof result === "object" && result !== null && "then" in result;
+  return (isPromise ? yield Promise.resolve(result) : result) as T;
+}
+
+export const allHosts = [0, 1, 2] as const;
+/** The limit of every wait, in election timeouts. */
+const timeoutsMax = 40;
+
+export interface Disk {
+  /** "first" is a disk with which the cluster was created, and "empty" one that was wiped. */
+  readonly origin: "first" | "empty" | "joined" | SnapshotFile;
+  hasServed?: boolean;
+  isForced?: boolean;
+}
+
+export type Serving = Extract<Observation, { state: "serving" }>;
+
+export class Operator {
+  readonly hosts: Hosts;
+  readonly disks: Disk[] = allHosts.map(() => ({ origin: "first" }));
+  /** For each host, the disks on which a member has been started. */
+  readonly startedDisks = allHosts.map(() => new Set<Disk>());
+  /** The hosts whose first disk has been wiped at some time. */
+  readonly wipedHosts = new Set<number>();
+  /** The hosts whose removal the operator has requested. */
+  readonly removedHosts = new Set<number>();
+  /** The acknowledged puts, with the disk of the member that has responded. */
+  readonly puts = new Map<string, Disk>();
+  /** The disks of the members to which puts were sent. A put that has failed may be applied too. */
+  readonly attemptedPuts: Disk[] = [];
+  readonly #wipedDisks = new Map<number, Disk>();
+  readonly #trace: (line: string) => void;
+  readonly #lines: string[] = [];
+
+  constructor(hosts: Hosts, trace: (line: string) => void) {
+    this.hosts = hosts;
+    this.#trace = trace;
+  }
+
+  diskOf(host: number): Disk {
+    return this.disks[host] ?? { origin: "empty" };
+  }
+
+  *start(host: number): Steps {
+    this.note(`start h${host}`);
+    this.startedDisks[host]?.add(this.diskOf(host));
+    yield* resultOf(this.hosts.start(host, { force: false }));
+  }
+
+  /** Checks first why the member has exited, if it has. */
+  *stop(host: number): Steps {
+    yield* this.observe(host);
+    this.note(`stop h${host}`);
+    yield* resultOf(this.hosts.stop(host));
+  }
+
+  /** @returns whether the member serves afterwards. */
+  *force(host: number): Steps<boolean> {
+    yield* this.stop(host);
+    this.note(`force h${host}`);
+    const disk = this.diskOf(host);
+    this.startedDisks[host]?.add(disk);
+    yield* resultOf(this.hosts.start(host, { force: true }));
+    const [result] = yield* this.until([host], ([one]) => one?.state !== "waiting");
+    disk.isForced ||= result?.state === "serving";
+    return result?.state === "serving";
+  }
+
+  *wipe(host: number): Steps {
+    yield* this.stop(host);
+    this.note(`wipe h${host}`);
+    yield* resultOf(this.hosts.wipe(host));
+    this.wipedHosts.add(host);
+    this.#wipedDisks.set(host, this.diskOf(host));
+    this.disks[host] = { origin: "empty" };
+  }
+
+  *putBack(host: number): Steps {
+    const disk = this.#wipedDisks.get(host);
+    if (disk === undefined) return;
+    yield* this.stop(host);
+    this.note(`put back the previous disk of h${host}`);
+    yield* resultOf(this.hosts.putBack(host));
+    this.#wipedDisks.delete(host);
+    this.disks[host] = disk;
+  }
+
+  *restore(host: number, file: SnapshotFile): Steps {
+    yield* this.wipe(host);
+    this.note(`restore h${host} from the ${file} file`);
+    yield* resultOf(this.hosts.restore(host, file));
+    this.disks[host] = { origin: file };
+  }
+
+  *remove(host: number, via: number): Steps<boolean> {
+    this.note(`remove h${host} through h${via}`);
+    this.removedHosts.add(host);
+    return yield* resultOf(this.hosts.remove(host, via));
+  }
+
+  *join(host: number, via: number): Steps<boolean> {
+    yield* this.wipe(host);
+    this.note(`join h${host} through h${via}`);
+    if (!(yield* resultOf(this.hosts.join(host, via)))) return false;
+    this.disks[host] = { origin: "joined" };
+    yield* this.start(host);
+    return true;
+  }
+
+  *put(host: number): Steps<boolean> {
+    const key = `key${this.attemptedPuts.push(this.diskOf(host))}`;
+    const isAcknowledged = yield* resultOf(this.hosts.put(host, key));
+    this.note(`put ${key} through h${host}: ${isAcknowledged ? "acknowledged" : "failed"}`);
+    if (isAcknowledged) this.puts.set(key, this.diskOf(host));
+    return isAcknowledged;
+  }
+
+  /** Also checks that nothing but a removal is irreversible, unless the member has never had data. */
+  *observe(host: number): Steps<Observation> {
+    const observation = yield* resultOf(this.hosts.observe(host));
+    const disk = this.diskOf(host);
+    disk.hasServed ||= observation.state === "serving";
+    const hasData = disk.hasServed || disk.origin === "right" || disk.origin === "wrong";
+    const isWrong = observation.state === "removed" && hasData && !this.removedHosts.has(host);
+    this.expect(!isWrong, `h${host} has left for good, although nobody removed it`);
+    return observation;
+  }
+
+  /** @returns the last observations, whether or not the condition has become true in time. */
+  *until(
+    hosts: readonly number[],
+    condition: (observations: readonly Observation[]) => boolean,
+  ): Steps<readonly Observation[]> {
+    for (let timeouts = 0; ; timeouts += 0.5) {
+      const observations: Observation[] = [];
+      for (const host of hosts) observations.push(yield* this.observe(host));
+      if (condition(observations) || timeouts >= timeoutsMax) {
+        this.note(hosts.map((host, at) => `h${host} is ${observations[at]?.state}`).join(", "));
+        return observations;
+      }
+      yield* resultOf(this.hosts.pause(0.5));
+    }
+  }
+
+  /** @param rule what must become true in time. */
+  *expectSoon(
+    hosts: readonly number[],
+    rule: string,
+    condition: (observations: readonly Observation[]) => boolean,
+  ): Steps<readonly Observation[]> {
+    const observations = yield* this.until(hosts, condition);
+    this.expect(condition(observations), `expected that ${rule}`);
+    return observations;
+  }
+
+  /** Repeats an action that may fail while a leader is elected. */
+  *retry(name: string, action: () => Steps<boolean>): Steps {
+    for (let timeouts = 0; !(yield* action()); timeouts += 2) {
+      this.expect(timeouts < timeoutsMax, `${name} keeps failing`);
+      yield* resultOf(this.hosts.pause(2));
+    }
+  }
+
+  expect(condition: boolean, message: string): void {
+    const { kind, unreachableHost } = this.hosts;
+    const nat = unreachableHost === undefined ? "" : `, h${unreachableHost} behind NAT`;
+    check(condition, "operator", () => [`${message} (${kind}${nat})`, ...this.#lines].join("\n  "));
+  }
+
+  note(line: string): void {
+    this.#lines.push(line);
+    this.#trace(line);
+  }
+}
+
+export const isServing = (observation: Observation | undefined): observation is Serving =>
+  observation?.state === "serving";

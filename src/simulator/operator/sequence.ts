@@ -1,0 +1,258 @@
+// A seeded sequence of an operator's actions and mistakes. After it, all hosts are started, the rules of
+// src/docs/internals/consensus.md are checked, and the printed advice must lead to a healthy cluster.
+
+import type { Prng } from "../../base/prng.ts";
+import { followAdvice } from "./advice.ts";
+import type { Hosts } from "./hosts.ts";
+import { allHosts, type Disk, isServing, Operator, resultOf, type Steps } from "./operator.ts";
+
+export interface SequenceOptions {
+  readonly hosts: Hosts;
+  readonly random: Prng;
+  readonly trace: (line: string) => void;
+  /** Receives the name of each rule that applied to the sequence. */
+  readonly onChecked: (rule: string) => void;
+}
+
+const actionsMax = 8;
+/**
+ * A sequence begins with the first action of one list, and draws its other mistakes from that list. Most
+ * rules do not apply after too many kinds of action.
+ */
+const themes = [
+  ["importTwo", "import", "wipe", "putBack"],
+  ["import", "wipe", "putBack"],
+  ["force", "clone"],
+  ["clone", "force"],
+  ["restoreAll", "correct"],
+  ["restoreAll", "restore", "correct"],
+  ["join", "remove", "wipe", "import", "putBack", "force", "clone", "restoreAll", "restore"],
+] as const;
+const ordinaryActions = ["stop", "start", "restart", "put", "repeat"] as const;
+type Action = (typeof themes)[number][number] | (typeof ordinaryActions)[number];
+
+export function* runSequence(options: SequenceOptions): Steps {
+  const sequence = new Sequence(options);
+  yield* sequence.create();
+  yield* sequence.makeMistakes();
+  yield* sequence.checkRules();
+  yield* followAdvice(sequence.operator, options.random);
+}
+
+class Sequence {
+  readonly operator: Operator;
+  readonly #hosts: Hosts;
+  readonly #random: Prng;
+  readonly #onChecked: SequenceOptions["onChecked"];
+  #last: readonly [Action, host: number] = ["put", 0];
+
+  constructor({ hosts, random, trace, onChecked }: SequenceOptions) {
+    this.operator = new Operator(hosts, trace);
+    this.#hosts = hosts;
+    this.#random = random;
+    this.#onChecked = onChecked;
+  }
+
+  *create(): Steps {
+    const { operator } = this;
+    yield* resultOf(this.#hosts.create());
+    yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
+    for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
+    for (const file of ["wrong", "right"] as const) {
+      yield* operator.retry("a put", () => operator.put(0));
+      yield* resultOf(this.#hosts.save(0, file));
+    }
+    yield* operator.retry("a put", () => operator.put(0));
+    // A member stores its commit index with a delay.
+    yield* resultOf(this.#hosts.pause(1));
+  }
+
+  *makeMistakes(): Steps {
+    const theme = this.#pick<(typeof themes)[number]>(themes);
+    const count = 1 + this.#random.integer(actionsMax);
+    for (let i = 0; i < count; i++) {
+      const choices = this.#random.oneIn(2) ? theme : ordinaryActions;
+      const action = i === 0 ? theme[0] : this.#pick<Action>(choices);
+      yield* this.#perform(action, this.#pick(allHosts));
+      if (!this.#random.oneIn(3)) yield* resultOf(this.#hosts.pause(this.#random.integer(5)));
+    }
+  }
+
+  *checkRules(): Steps {
+    const { operator } = this;
+    const first = this.#pick(allHosts);
+    for (const offset of allHosts) {
+      yield* operator.start((first + offset) % allHosts.length);
+      yield* resultOf(this.#hosts.pause(this.#random.integer(4)));
+    }
+    if (operator.removedHosts.size > 0) return;
+    yield* this.#checkFlagsReplaceNothing();
+    yield* this.#checkForceLeavesOneCluster();
+    yield* this.#checkRestoredCluster();
+  }
+
+  *#perform(action: Action, host: number): Steps {
+    const { operator } = this;
+    const other = (host + 1 + this.#random.integer(2)) % allHosts.length;
+    if (action === "repeat") return yield* this.#perform(...this.#last);
+    this.#last = [action, host];
+    switch (action) {
+      case "stop":
+      case "start":
+      case "wipe":
+      case "putBack":
+      case "put":
+        yield* operator[action](host);
+        return;
+      case "restart":
+        yield* operator.stop(host);
+        return yield* operator.start(host);
+      case "import":
+        // The flags of the first start have stayed in the configuration.
+        yield* operator.wipe(host);
+        return yield* operator.start(host);
+      case "importTwo":
+        if (this.#random.oneIn(2)) yield* operator.stop(host);
+        for (const one of allHosts) if (one !== host) yield* this.#perform("import", one);
+        return;
+      case "force":
+        return yield* this.#force(host);
+      case "clone":
+        return yield* this.#clone(host);
+      case "restore":
+        yield* operator.restore(host, this.#random.oneIn(2) ? "right" : "wrong");
+        return yield* operator.start(host);
+      case "restoreAll":
+        return yield* this.#restoreAll(this.#hosts.unreachableHost ?? host);
+      case "correct":
+        for (const one of allHosts) {
+          if (operator.diskOf(one).origin === "right") continue;
+          yield* operator.restore(one, "right");
+          yield* operator.start(one);
+        }
+        return;
+      case "remove":
+        yield* operator.remove(host, other);
+        return;
+      case "join":
+        if (yield* operator.remove(host, other)) yield* operator.join(host, other);
+    }
+  }
+
+  /** One host may be missed, or get the wrong file. */
+  *#restoreAll(odd: number): Steps {
+    const { operator } = this;
+    const oddFile = this.#pick(["right", "wrong", "wrong", "missed", "missed"] as const);
+    for (const host of allHosts) yield* operator.stop(host);
+    for (const host of allHosts) {
+      const file = host === odd ? oddFile : "right";
+      if (file !== "missed") yield* operator.restore(host, file);
+    }
+    for (const host of allHosts) yield* operator.start(host);
+  }
+
+  *#force(host: number): Steps {
+    const others = allHosts.filter((one) => one !== host);
+    const isRefused = this.#hosts.kind === "init" && (yield* this.#serveFirstCluster(others));
+    const isForced = yield* this.operator.force(host);
+    if (!isRefused) return;
+    this.operator.expect(!isForced, `h${host} was forced beside a quorum`);
+    this.#onChecked("forceRefused");
+  }
+
+  *#clone(host: number): Steps {
+    const { operator } = this;
+    const isHealthy = yield* this.#serveFirstCluster(allHosts);
+    yield* operator.stop(host);
+    operator.note(`force a clone of h${host}`);
+    yield* resultOf(this.#hosts.runClone(host));
+    yield* operator.start(host);
+    if (!isHealthy) return;
+    yield* operator.expectSoon(allHosts, "a clone has no effect on the cluster", (all) =>
+      all.every((one) => isServing(one) && !one.reportsDifference && !one.keys.includes("clone")),
+    );
+    this.#onChecked("clone");
+  }
+
+  /** Whether these hosts serve, and the cluster still has its first disks and members. */
+  *#serveFirstCluster(hosts: readonly number[]): Steps<boolean> {
+    const { disks, removedHosts } = this.operator;
+    const isFirst = disks.every(({ origin, isForced }) => origin === "first" && !isForced);
+    if (!isFirst || removedHosts.size > 0) return false;
+    for (const host of hosts) if (!isServing(yield* this.operator.observe(host))) return false;
+    return true;
+  }
+
+  /** Without a restore or a force, a host that has kept its disk prevails over those that lost theirs. */
+  *#checkFlagsReplaceNothing(): Steps {
+    const { operator } = this;
+    const survivors = allHosts.filter((host) => !operator.wipedHosts.has(host));
+    const started = operator.startedDisks.flatMap((disks) => [...disks]);
+    const hasDecided = started.some(
+      ({ origin, isForced }) => isForced || (origin !== "first" && origin !== "empty"),
+    );
+    // An empty cluster that has accepted writes cannot be told from one that was created on purpose.
+    const hasNewWrites = operator.attemptedPuts.some(({ origin }) => origin === "empty");
+    const isContested = this.#hosts.kind === "flags" && hasNewWrites;
+    if (survivors.length === 0 || hasDecided || isContested) return;
+    const emptied = allHosts.filter((host) => operator.diskOf(host).origin === "empty");
+    yield* operator.expectSoon(emptied, "members with empty disks stop", (all) =>
+      all.every(({ state }) => state === "lostLog" || state === "refused"),
+    );
+    const keys = [...operator.puts].flatMap(([key, disk]) => (disk.origin === "first" ? key : []));
+    yield* operator.expectSoon(survivors, "the members with the data keep it available", (all) =>
+      all.every((one) =>
+        isServing(one)
+          ? keys.every((key) => one.keys.includes(key))
+          : one.state === "waiting" && emptied.length > 1,
+      ),
+    );
+    if (emptied.length > 1) this.#onChecked("majorityEmptied");
+  }
+
+  /** The members that a force has left behind stop, if they can reach the forced one. */
+  *#checkForceLeavesOneCluster(): Steps {
+    const { operator } = this;
+    const first = allHosts.filter((host) => operator.diskOf(host).origin === "first");
+    const forced = first.filter((host) => operator.diskOf(host).isForced);
+    if (forced.every((host) => host === this.#hosts.unreachableHost)) return;
+    const left = first.filter((host) => !forced.includes(host));
+    yield* operator.expectSoon(left, "the members that a force has removed stop", (all) =>
+      all.every(({ state }) => state === "otherCluster" || state === "lostLog"),
+    );
+    if (left.length > 0) this.#onChecked("forced");
+  }
+
+  /** Two hosts with the right file serve, and the third joins them unless its data differs. */
+  *#checkRestoredCluster(): Steps {
+    const { operator } = this;
+    const restored = allHosts.filter((host) => operator.diskOf(host).origin === "right");
+    // Another disk that could join this history may have voted in it, or have begun a second one.
+    const disturbs = (disk: Disk): boolean =>
+      disk.isForced ||
+      disk.origin === "empty" ||
+      (disk.origin === "right" && !operator.disks.includes(disk));
+    const isDisturbed = operator.startedDisks.some((disks) => [...disks].some(disturbs));
+    if (this.#hosts.kind === "init" || restored.length < 2 || isDisturbed) return;
+    // A member exits if it has met only members with other data, and tells the operator to restore those.
+    for (const host of restored) yield* operator.stop(host);
+    for (const host of restored) yield* operator.start(host);
+    yield* operator.expectSoon(restored, "the members with the right file serve", (all) =>
+      all.every(isServing),
+    );
+    const wasWrong = (host: number): boolean =>
+      [...(operator.startedDisks[host] ?? [])].some(({ origin }) => origin === "wrong");
+    if (restored.some(wasWrong)) this.#onChecked("corrected");
+    const missed = allHosts.filter((host) => operator.diskOf(host).origin === "first");
+    // An imported cluster has another cluster ID than the restored one.
+    if (this.#hosts.kind === "import" || missed.length === 0) return;
+    yield* operator.expectSoon(missed, "a host that the restore has missed is isolated", (all) =>
+      all.every(({ state }) => state === "isolated"),
+    );
+    this.#onChecked("missed");
+  }
+
+  #pick<T>(choices: readonly [T, ...T[]]): T {
+    return choices[this.#random.integer(choices.length)] ?? choices[0];
+  }
+}

@@ -1,0 +1,174 @@
+// A simulated host: the disk of one member, and the member while it runs.
+
+import type { MemberId } from "../../base/brand.ts";
+import { silentLog } from "../../base/ports.ts";
+import type { Prng } from "../../base/prng.ts";
+import { ExcludedError } from "../../member/agreement/handshakes.ts";
+import { bootMember } from "../../member/boot.ts";
+import { defaultTiming, type MemberEvent } from "../../member/events.ts";
+import type { Member } from "../../member/member.ts";
+import { NotForcedError } from "../../member/membership/forceAlone.ts";
+import type { LinkInfo, MemberInfo } from "../../member/membership/memberInfo.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { memberSettings } from "../../member/settings.ts";
+import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
+import type { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
+import type { MemoryLog } from "../../storage/wal/memoryLog.ts";
+import type { EventQueue } from "../eventQueue.ts";
+import type { Exit } from "./hosts.ts";
+
+export interface DataDirectory {
+  readonly clusterId: bigint;
+  readonly id: MemberId;
+  readonly logId: number;
+  readonly members: readonly MemberInfo[];
+  readonly isImported: boolean;
+  readonly peerLogIds: Map<MemberId, number>;
+  log: MemoryLog;
+  backend: MemoryBackend;
+}
+
+interface HostParts {
+  readonly queue: EventQueue;
+  readonly random: Prng;
+  /** Whether the log is compacted after a few entries, so that members receive snapshots. */
+  readonly compacts: boolean;
+}
+
+const tickUs = defaultTiming.tickMs * 1_000;
+const frameUs = 500;
+
+export class SimulatedHost {
+  /** Also its peer URL. */
+  readonly name: string;
+  /** Undefined while the disk is empty. */
+  directory: DataDirectory | undefined;
+  member: Member | undefined;
+  /** Why the member has exited since its last start. */
+  exit: Exit | undefined;
+  /** The members that it dials. */
+  links: readonly LinkInfo[] = [];
+  readonly connections = new Map<MemberId, { readonly peer: SimulatedHost }>();
+  readonly #parts: HostParts;
+  #isTurnDue = false;
+
+  constructor(name: string, parts: HostParts) {
+    this.name = name;
+    this.#parts = parts;
+  }
+
+  start(directory: DataDirectory, forceAlone: boolean): void {
+    const { queue, random, compacts } = this.#parts;
+    const { clusterId, id, logId, members, isImported } = directory;
+    const attributes = { logId, name: this.name, clientUrls: [] };
+    const incarnation = 1 + queue.nowUs;
+    const identity = { clusterId, id, incarnation, members, attributes, isImported, forceAlone };
+    const compaction = compacts ? { snapshotEntries: 4, catchUpEntries: 4 } : {};
+    this.directory = directory;
+    this.exit = undefined;
+    this.links = [];
+    try {
+      this.member = bootMember(
+        { identity, settings: memberSettings({ compaction }) },
+        {
+          clock: { nowMs: () => queue.nowUs / 1_000 },
+          random,
+          log: silentLog,
+          link: this.#link(id),
+          raftLog: directory.log,
+          backend: directory.backend,
+          peerLogIds: directory.peerLogIds,
+          requestTurn: () => this.#requestTurn(),
+          onLinks: (links) => this.#follow(links),
+          onRemoved: () => this.#exitSoon("removed"),
+          fail: (error) => this.#exitSoon(exitOf(error)),
+        },
+      );
+    } catch (error) {
+      this.stop();
+      this.exit = exitOf(error);
+      return;
+    }
+    this.#requestTurn();
+    this.#tickLater(this.member, random.integer(tickUs));
+  }
+
+  /** Cuts the power. */
+  stop(): void {
+    const { directory } = this;
+    this.member = undefined;
+    for (const id of [...this.connections.keys()]) this.#disconnect(id);
+    if (directory === undefined) return;
+    directory.log = directory.log.afterCrash();
+    directory.backend = directory.backend.afterCrash(directory.log.base());
+  }
+
+  handle(event: MemberEvent): void {
+    if (this.exit === undefined) this.member?.handle(event);
+  }
+
+  #link(self: MemberId): PeerLink {
+    const send = (to: MemberId, frame: Uint8Array): boolean => {
+      const connection = this.connections.get(to);
+      if (connection === undefined) return false;
+      const bytes = Uint8Array.from(frame);
+      const incoming = connection.peer.connections.get(self);
+      this.#parts.queue.after(frameUs, () => {
+        if (connection.peer.connections.get(self) === incoming)
+          connection.peer.handle({ kind: "frame", from: self, bytes });
+      });
+      return true;
+    };
+    const connected = (peer: MemberId): boolean => this.connections.has(peer);
+    return { send, sendBulk: send, connected, onFrame: undefined, close: () => {} };
+  }
+
+  /** Closes the connections of former members. One that is not listed yet stays connected. */
+  #follow(links: readonly LinkInfo[]): void {
+    const former = this.links.filter(({ id }) => !links.some((link) => link.id === id));
+    this.links = links;
+    for (const { id } of former) this.#disconnect(id);
+  }
+
+  #disconnect(id: MemberId): void {
+    const peer = this.connections.get(id)?.peer;
+    const self = this.directory?.id;
+    if (peer === undefined || self === undefined) return;
+    this.connections.delete(id);
+    peer.connections.delete(self);
+    peer.handle({ kind: "peerDisconnected", peer: self });
+  }
+
+  #exitSoon(exit: Exit): void {
+    const { member } = this;
+    this.exit ??= exit;
+    this.#parts.queue.after(0, () => {
+      if (this.member === member) this.stop();
+    });
+  }
+
+  #requestTurn(): void {
+    if (this.#isTurnDue) return;
+    this.#isTurnDue = true;
+    this.#parts.queue.after(0, () => {
+      this.#isTurnDue = false;
+      if (this.exit === undefined) this.member?.turn();
+    });
+  }
+
+  #tickLater(member: Member, delayUs: number): void {
+    this.#parts.queue.after(delayUs, () => {
+      if (this.member !== member) return;
+      this.#tickLater(member, tickUs);
+      this.handle({ kind: "tick" });
+    });
+  }
+}
+
+/** @throws the error, unless it is one that tells the operator what to do. */
+function exitOf(error: unknown): Exit {
+  if (error instanceof ExcludedError) return error.reason;
+  if (error instanceof RestoreMismatchError) return "otherFile";
+  if (error instanceof NotForcedError) return "refused";
+  throw error;
+}

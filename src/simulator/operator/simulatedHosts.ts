@@ -1,0 +1,275 @@
+// Three simulated hosts with etcd's flags. They open connections as the server does: each member decides
+// on the other's handshake (member/agreement/handshakes.ts).
+
+import { MemberId, noLease } from "../../base/brand.ts";
+import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
+import { Prng } from "../../base/prng.ts";
+import type { Greeting } from "../../member/agreement/handshakes.ts";
+import { defaultTiming } from "../../member/events.ts";
+import type { Member } from "../../member/member.ts";
+import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
+import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import type { PeerStatus } from "../../member/peer/link.ts";
+import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
+import { Table } from "../../storage/engine.ts";
+import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
+import { MemoryLog } from "../../storage/wal/memoryLog.ts";
+import { check } from "../checkers/violation.ts";
+import { EventQueue } from "../eventQueue.ts";
+import { copyOf, engineWith } from "../storage/disk.ts";
+import type { World } from "../world.ts";
+import type { ClusterKind, Hosts, Observation, SnapshotFile } from "./hosts.ts";
+import { allHosts } from "./operator.ts";
+import { runSequence } from "./sequence.ts";
+import { type DataDirectory, SimulatedHost } from "./simulatedHost.ts";
+
+const electionUs = defaultTiming.tickMs * defaultTiming.electionTicks * 1_000;
+const pollUs = 10_000;
+
+export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, seed: number): void {
+  const random = new Prng(seed);
+  const { done } = runSequence({
+    hosts: new SimulatedHosts(random),
+    random,
+    trace: (line) => world.trace.on && world.trace.line(`operator: ${line}`),
+    onChecked: (rule) => world.sites.count(`operator.${rule}`),
+  }).next();
+  check(done === true, "operator", () => "a simulated host has returned a promise");
+}
+
+class SimulatedHosts implements Hosts {
+  readonly kind: ClusterKind;
+  readonly unreachableHost: number | undefined;
+  readonly #queue = new EventQueue();
+  readonly #random: Prng;
+  readonly #hosts: readonly SimulatedHost[];
+  readonly #spare: SimulatedHost;
+  readonly #wiped = new Map<number, DataDirectory | undefined>();
+  /** These hosts have --initial-cluster-state existing. */
+  readonly #joined = new Set<number>();
+  readonly #keys: string[] = [];
+  #lastId = 100n;
+
+  constructor(random: Prng) {
+    this.kind = random.oneIn(2) ? "flags" : "import";
+    this.unreachableHost = random.oneIn(4) ? random.integer(allHosts.length) : undefined;
+    this.#random = random;
+    const parts = { queue: this.#queue, random, compacts: random.oneIn(2) };
+    this.#hosts = allHosts.map((host) => new SimulatedHost(`h${host}`, parts));
+    this.#spare = new SimulatedHost("spare", parts);
+  }
+
+  create(): void {
+    for (const host of allHosts) this.start(host, { force: false });
+  }
+
+  start(index: number, { force }: { readonly force: boolean }): void {
+    const host = this.#host(index);
+    if (host.member !== undefined) return;
+    if (host.directory === undefined && this.#joined.has(index)) host.exit = "refused";
+    else {
+      const file = this.kind === "import" ? "etcd" : undefined;
+      this.#boot(host, host.directory ?? this.#initialDirectory(index, file), force);
+    }
+  }
+
+  stop(index: number): void {
+    this.#host(index).stop();
+    this.#host(index).exit = undefined;
+  }
+
+  wipe(index: number): void {
+    this.#wiped.set(index, this.#host(index).directory);
+    this.#host(index).directory = undefined;
+  }
+
+  putBack(index: number): void {
+    this.#host(index).directory = this.#wiped.get(index);
+  }
+
+  /** A simulated file has a fingerprint, but no keys. */
+  save(): void {}
+
+  restore(index: number, file: SnapshotFile): void {
+    this.#host(index).directory = this.#initialDirectory(index, file);
+  }
+
+  runClone(index: number): void {
+    const { directory } = this.#host(index);
+    if (directory === undefined) return;
+    const { log, backend, peerLogIds } = directory;
+    directory.log = log.afterCrash();
+    const copy = {
+      log: log.afterCrash(),
+      backend: this.#backend(),
+      peerLogIds: new Map(peerLogIds),
+    };
+    copy.backend.engine.adopt(copyOf(backend.engine));
+    this.#boot(this.#spare, { ...directory, ...copy }, true);
+    this.#put(this.#spare, "clone");
+    this.pause(2);
+    this.#spare.stop();
+  }
+
+  remove(index: number, via: number): boolean {
+    const { member } = this.#host(via);
+    if (member === undefined || !this.#read(member)) return false;
+    const { name } = this.#host(index);
+    const listed = member.service.members().find(({ peerUrls }) => peerUrls.includes(name));
+    return listed === undefined || this.#change(member, { kind: "remove", id: listed.id });
+  }
+
+  join(index: number, via: number): boolean {
+    const [host, { member }] = [this.#host(index), this.#host(via)];
+    const id = MemberId(++this.#lastId);
+    if (!member || !this.#change(member, { kind: "addVoter", id, peerUrls: [host.name] }))
+      return false;
+    const { clusterId } = member.service;
+    const members = member.service.members();
+    host.directory = this.#directory({ clusterId, id, members }, []);
+    this.#joined.add(index);
+    return true;
+  }
+
+  put(index: number, key: string): boolean {
+    return this.#put(this.#host(index), key);
+  }
+
+  observe(index: number): Observation {
+    const host = this.#host(index);
+    const isServing = host.member !== undefined && this.#read(host.member);
+    const { member, exit } = host;
+    if (exit !== undefined || member === undefined) return { state: exit ?? "off" };
+    if (!isServing) return { state: member.service.isIsolated ? "isolated" : "waiting" };
+    const { applier, divergence } = member.internals;
+    const { store, historyId = "" } = applier;
+    const keys = this.#keys.filter((key) => store.read.versionAt(key, store.revision));
+    return {
+      state: "serving",
+      historyId,
+      keys,
+      reportsDifference: divergence.differences.size > 0,
+    };
+  }
+
+  pause(electionTimeouts: number): void {
+    this.#queue.runUntil(this.#queue.nowUs + electionTimeouts * electionUs);
+  }
+
+  #boot(host: SimulatedHost, directory: DataDirectory, force: boolean): void {
+    host.start(directory, force);
+    const { member } = host;
+    const dialLater = (delayUs: number): void =>
+      this.#queue.after(delayUs, () => {
+        if (host.member !== member) return;
+        for (const { id, peerUrls } of host.links) this.#dial(host, id, peerUrls[0]);
+        dialLater(electionUs / 2 + this.#random.integer(electionUs / 2));
+      });
+    if (member !== undefined) dialLater(1 + this.#random.integer(pollUs));
+  }
+
+  #dial(from: SimulatedHost, id: MemberId, url: string | undefined): void {
+    const to = this.#hosts.find(({ name }, at) => name === url && at !== this.unreachableHost);
+    const [dialler, acceptor] = [from.member, to?.member];
+    if (!to || !dialler || acceptor?.id !== id || id === dialler.id || from.exit || to.exit) return;
+    if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId)
+      return;
+    const greeting = ({ member, directory }: SimulatedHost, peer: Member): Greeting => ({
+      logId: directory?.logId ?? 0,
+      statement: member?.internals.handshakes.statementFor(peer.id),
+    });
+    const status = acceptor.internals.handshakes.onGreeting(dialler.id, greeting(from, acceptor));
+    const rejection = status === "removed" || status === "logReplaced" ? status : undefined;
+    const response = { ...greeting(to, dialler), rejection };
+    const isAccepted = (one: PeerStatus): boolean => one === "member" || one === "unknown";
+    if (!isAccepted(dialler.internals.handshakes.onGreeting(id, response)) || !isAccepted(status))
+      return;
+    from.connections.set(id, { peer: to });
+    to.connections.set(dialler.id, { peer: from });
+    from.handle({ kind: "peerConnected", peer: id });
+    to.handle({ kind: "peerConnected", peer: dialler.id });
+  }
+
+  /** As with real flags, an import gives the cluster and its members other IDs. */
+  #initialDirectory(index: number, file: SnapshotFile | "etcd" | undefined): DataDirectory {
+    const clusterId = file === "etcd" ? 20n : 10n;
+    const idOf = (host: number): MemberId => MemberId(clusterId + BigInt(host));
+    const members = this.#hosts.map(({ name }, host): MemberInfo => {
+      return { id: idOf(host), name, peerUrls: [name], clientUrls: [], isLearner: false };
+    });
+    const voters = members.map(({ id }) => id);
+    const directory = this.#directory({ clusterId, id: idOf(index), members }, voters);
+    if (file === undefined) return directory;
+    const rows = [restoredRow({ revision: 1, isProvisional: false }), fingerprintRow(file)];
+    directory.backend.engine.adopt(engineWith(rows.map((row) => ({ table: Table.meta, ...row }))));
+    return { ...directory, isImported: file === "etcd" };
+  }
+
+  #directory(
+    identity: Pick<DataDirectory, "clusterId" | "id" | "members">,
+    voters: readonly MemberId[],
+  ): DataDirectory {
+    return {
+      ...identity,
+      logId: 1 + this.#random.integer(2 ** 32),
+      isImported: false,
+      peerLogIds: new Map(),
+      log: new MemoryLog({ membership: { voters, outgoing: [], learners: [] } }),
+      backend: this.#backend(),
+    };
+  }
+
+  #backend(): MemoryBackend {
+    return new MemoryBackend({ defer: (run) => this.#queue.after(0, run) });
+  }
+
+  #put({ member }: SimulatedHost, key: string): boolean {
+    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+    const request = { key: utf8Bytes(key), value: emptyBytes, lease: noLease, ...flags };
+    this.#keys.push(key);
+    return this.#call(member, ({ service }, end) =>
+      service.propose(CommandKind.put, encodePutRequest(new Writer(), request), {
+        onOutcome: ({ kind }) => end(kind === "put"),
+        onRejected: () => end(false),
+      }),
+    );
+  }
+
+  #read(member: Member): boolean {
+    if (member.service.status().leader === 0n) return false;
+    return this.#call(member, ({ service }, end) =>
+      service.readIndex({ onReady: () => end(true), onRejected: () => end(false) }),
+    );
+  }
+
+  #change(member: Member, request: ChangeRequest): boolean {
+    return this.#call(member, ({ service }, end) =>
+      service.changeMembership(request, {
+        onResult: () => end(true),
+        onRejected: () => end(false),
+      }),
+    );
+  }
+
+  /** @returns whether the request has succeeded within an election timeout. */
+  #call(
+    member: Member | undefined,
+    request: (member: Member, end: (hasSucceeded: boolean) => void) => void,
+  ): boolean {
+    if (member === undefined) return false;
+    let result: boolean | undefined;
+    request(member, (hasSucceeded) => {
+      result = hasSucceeded;
+    });
+    for (let us = 0; us < electionUs && result === undefined; us += pollUs)
+      this.#queue.runUntil(this.#queue.nowUs + pollUs);
+    return result === true;
+  }
+
+  #host(index: number): SimulatedHost {
+    return this.#hosts[index] ?? this.#spare;
+  }
+}

@@ -1,0 +1,314 @@
+// Three hosts for the operator's sequences, as real processes on loopback addresses of their own.
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Child } from "../../../bench/harness/child.ts";
+import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
+import { connect } from "../../../src/client/connect.ts";
+import { LocalMember } from "../../../src/setup/localMember.ts";
+import type {
+  ClusterKind,
+  Exit,
+  Hosts,
+  Observation,
+  SnapshotFile,
+} from "../../../src/simulator/operator/hosts.ts";
+import { allHosts } from "../../../src/simulator/operator/operator.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { serverEntry } from "../../support/paths.ts";
+
+const electionMs = 500;
+const startMsMax = 60_000;
+const spare = allHosts.length;
+
+/** What a member must print for each exit. The text includes the advice that the sequence follows. */
+const exitTexts: readonly (readonly [Exit, RegExp])[] = [
+  ["removed", /was removed from (the|its) cluster/],
+  ["lostLog", /different data directory.*remove this member from the cluster and add it again/],
+  ["otherCluster", /continues without this member.*If that was a mistake.*snapshot save/],
+  ["otherFile", /restore them from the same file/],
+  ["refused", /force-new-cluster (failed|cannot|requires)|already been bootstrapped/],
+  ["refused", /no member of the initial cluster returned|has no member with peer URL/],
+  ["refused", /is still running at|cannot join|different cluster than the token/],
+];
+
+export class ProcessHosts implements Hosts, AsyncDisposable {
+  readonly kind: ClusterKind;
+  readonly unreachableHost = undefined;
+  readonly #ports: { readonly client: number; readonly peer: number; readonly metrics: number };
+  readonly #folder = tempDir();
+  readonly #children = new Map<number, Child | "refused">();
+  /** The arguments with which a host has joined. They stay in its configuration. */
+  readonly #joinArguments = new Map<number, readonly string[]>();
+  #tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
+
+  constructor(kind: ClusterKind, [client = 0, peer = 0, metrics = 0]: readonly number[]) {
+    this.kind = kind;
+    this.#ports = { client, peer, metrics };
+  }
+
+  get output(): string {
+    const texts = [...this.#children].map(([host, child]) =>
+      child === "refused"
+        ? ""
+        : `h${host}:\n${child.output.replace(/^.*(heartbeat on time|established TCP).*\n/gm, "")}`,
+    );
+    return texts.join("\n");
+  }
+
+  async create(): Promise<void> {
+    if (this.kind === "init") return this.#createWithInit();
+    if (this.kind === "import") {
+      const alone = `--initial-cluster=h0=${this.#peerUrl(0)}`;
+      await this.#ready(0, [...this.#etcdFlags(0), alone]);
+      assert.ok(await this.put(0, "migrated"));
+      await this.#succeed(0, "snapshot", "save", this.#path("etcd"));
+      await this.stop(0);
+      await this.wipe(0);
+    }
+    await Promise.all(allHosts.map((host) => this.start(host, { force: false })));
+  }
+
+  async start(host: number, { force }: { readonly force: boolean }): Promise<void> {
+    const child = this.#children.get(host);
+    if (child !== "refused" && child?.running) return;
+    const args = this.#startArguments(host);
+    if (args === undefined) this.#children.set(host, "refused");
+    else await this.#spawn(host, force ? [...args, "--force-new-cluster"] : args);
+  }
+
+  async stop(host: number): Promise<void> {
+    const child = this.#children.get(host);
+    if (child !== "refused") await child?.kill9();
+    this.#children.delete(host);
+  }
+
+  wipe(host: number): void {
+    const [disk, wiped] = [this.#path(host), `${this.#path(host)}.wiped`];
+    rmSync(wiped, { recursive: true, force: true });
+    mkdirSync(disk, { recursive: true });
+    renameSync(disk, wiped);
+    if (this.kind === "init") this.#joinArguments.delete(host);
+  }
+
+  putBack(host: number): void {
+    rmSync(this.#path(host), { recursive: true, force: true });
+    renameSync(`${this.#path(host)}.wiped`, this.#path(host));
+    if (this.kind === "init") this.#joinArguments.delete(host);
+  }
+
+  async save(host: number, file: SnapshotFile): Promise<void> {
+    await this.#succeed(host, "snapshot", "save", this.#path(file));
+  }
+
+  async restore(host: number, file: SnapshotFile): Promise<void> {
+    const dataDir = this.#path(host);
+    if (this.kind === "init")
+      cpSync(this.#path(`keys${host}`), join(dataDir, "quorlet-pki"), { recursive: true });
+    const flags = this.kind === "init" ? [`--data-dir=${dataDir}`] : this.#identityFlags(host);
+    const args = ["snapshot", "restore", this.#path(file), ...flags];
+    const { code, stderr } = await ownCtl({ tool: "quorlet", args });
+    assert.equal(code, 0, stderr);
+  }
+
+  async runClone(host: number): Promise<void> {
+    if (!existsSync(join(this.#path(host), "member"))) return;
+    cpSync(this.#path(host), this.#path(spare), { recursive: true });
+    const args = this.kind === "init" ? this.#setupFlags(spare, "join") : this.#etcdFlags(spare);
+    const child = await this.#spawn(spare, [...args, "--force-new-cluster"]);
+    await child.line({ pattern: /^ready/, timeoutMs: startMsMax }).then(
+      () => this.put(spare, "clone"),
+      () => this.observe(spare),
+    );
+    await this.stop(spare);
+    rmSync(this.#path(spare), { recursive: true });
+  }
+
+  async remove(host: number, via: number): Promise<boolean> {
+    if ((await this.observe(via)).state !== "serving") return false;
+    const list = await this.#run(via, "member", "list");
+    const line = list?.split("\n").find((one) => one.includes(this.#peerUrl(host)));
+    if (line === undefined) return list !== undefined;
+    return (await this.#run(via, "member", "remove", line.split(",")[0] ?? "")) !== undefined;
+  }
+
+  async join(host: number, via: number): Promise<boolean> {
+    if (this.kind === "init") {
+      const args = [serverEntry, "token", "create", `--data-dir=${this.#path(via)}`];
+      const child = new Child({ command: process.execPath, args });
+      await child.ended({ timeoutMs: startMsMax });
+      const token = /qjt1\.\S+/.exec(child.output)?.[0];
+      if (token) this.#joinArguments.set(host, [...this.#setupFlags(host, "join"), token]);
+      return token !== undefined;
+    }
+    const url = `--peer-urls=${this.#peerUrl(host)}`;
+    const output = await this.#run(via, "member", "add", `h${host}`, url);
+    const [, members] = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(output ?? "") ?? [];
+    const joining = [`--initial-cluster=${members}`, "--initial-cluster-state=existing"];
+    if (members) this.#joinArguments.set(host, [...this.#etcdFlags(host), ...joining]);
+    return members !== undefined;
+  }
+
+  async put(host: number, key: string): Promise<boolean> {
+    return (await this.#run(host, "put", key, "value")) !== undefined;
+  }
+
+  async observe(host: number): Promise<Observation> {
+    const child = this.#children.get(host);
+    if (child === undefined || child === "refused") return { state: child ?? "off" };
+    if (!child.running) return { state: this.#exitOf(host, child) };
+    const metrics = await this.#metrics(host);
+    if (/^quorlet_history_isolated 1/m.test(metrics)) return { state: "isolated" };
+    if (!/^etcd_server_has_leader 1/m.test(metrics)) return { state: "waiting" };
+    const reportsDifference = /^quorlet_peer_(history_difference|state_differs.* 1$)/m.test(
+      metrics,
+    );
+    const url = `${this.#tls ? "https" : "http"}://${addressOf(host)}:${this.#ports.client}`;
+    const client = connect(url, this.#tls ? { tls: this.#tls } : {});
+    const historyId = await client
+      .historyId({ timeoutMs: 4 * electionMs })
+      .catch(() => undefined)
+      .finally(() => client.close());
+    const keys = historyId && (await this.#run(host, "get", "", "--prefix", "--keys-only"));
+    if (historyId === undefined || keys === undefined) return { state: "waiting" };
+    return {
+      state: "serving",
+      historyId,
+      keys: keys.split("\n").filter(Boolean),
+      reportsDifference,
+    };
+  }
+
+  pause(electionTimeouts: number): Promise<void> {
+    return sleep(electionTimeouts * electionMs);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#children.keys()].map((host) => this.stop(host)));
+    removeDir(this.#folder);
+  }
+
+  async #createWithInit(): Promise<void> {
+    await this.#ready(0, this.#setupFlags(0, "init"));
+    for (const host of [1, 2]) {
+      assert.ok(await this.join(host, 0));
+      await this.#ready(host, this.#joinArguments.get(host) ?? []);
+    }
+    this.#joinArguments.clear();
+    const { pki } = new LocalMember(this.#path(0));
+    this.#tls = {
+      ...pki.issueClientCertificate("root", 3_600_000),
+      ca: pki.read("client-ca").cert,
+    };
+    for (const host of allHosts)
+      cpSync(join(this.#path(host), "quorlet-pki"), this.#path(`keys${host}`), { recursive: true });
+  }
+
+  /** @returns undefined for a host of `init` that has nothing to start. */
+  #startArguments(host: number): readonly string[] | undefined {
+    const joined = this.#joinArguments.get(host);
+    if (joined !== undefined) return joined;
+    const dataDir = this.#path(host);
+    if (this.kind === "init")
+      return existsSync(join(dataDir, "member")) ? [`--data-dir=${dataDir}`] : undefined;
+    const source = this.kind === "import" ? [`--from-etcd=${this.#path("etcd")}`] : [];
+    return [...this.#etcdFlags(host), ...source];
+  }
+
+  /** Also checks that only a removal ends successfully and deletes the keys. */
+  #exitOf(host: number, child: Child): Exit {
+    const [exit] = exitTexts.find(([, text]) => text.test(child.output)) ?? [];
+    assert.ok(exit, `h${host} has exited without known advice:\n${child.output}`);
+    if (exit === "removed") return exit;
+    assert.equal(child.ending, "ended with 1", child.output);
+    const hasKeys = existsSync(join(this.#path(host), "quorlet-pki", "peer.pem"));
+    assert.ok(hasKeys || this.kind !== "init" || exit === "refused", `h${host} has lost its keys`);
+    return exit;
+  }
+
+  /** Resolves when the member has opened its data, has exited, or has begun to wait. */
+  async #spawn(host: number, args: readonly string[]): Promise<Child> {
+    const child = new Child({ command: process.execPath, args: [serverEntry, ...args] });
+    this.#children.set(host, child);
+    await child.line({ pattern: /Data: |retrying/, timeoutMs: startMsMax }).catch(() => {});
+    return child;
+  }
+
+  async #ready(host: number, args: readonly string[]): Promise<void> {
+    await (await this.#spawn(host, args)).line({ pattern: /^ready/, timeoutMs: startMsMax });
+  }
+
+  #metrics(host: number): Promise<string> {
+    const signal = AbortSignal.timeout(4 * electionMs);
+    return fetch(`http://${addressOf(host)}:${this.#ports.metrics}/metrics`, { signal })
+      .then((response) => response.text())
+      .catch(() => "");
+  }
+
+  /** @returns the output; undefined if the command has failed. */
+  async #run(host: number, ...words: readonly string[]): Promise<string | undefined> {
+    const target =
+      this.kind === "init"
+        ? `--data-dir=${this.#path(host)}`
+        : `--endpoints=${addressOf(host)}:${this.#ports.client}`;
+    const args = [...words, target, `--command-timeout=${4 * electionMs}ms`];
+    const { code, stdout } = await ownCtl({ tool: "quorlet", args });
+    return code === 0 ? stdout : undefined;
+  }
+
+  async #succeed(host: number, ...words: readonly string[]): Promise<void> {
+    for (let attempts = 0; (await this.#run(host, ...words)) === undefined; attempts++)
+      assert.ok(attempts < 10, `${words.join(" ")} keeps failing`);
+  }
+
+  #identityFlags(host: number): readonly string[] {
+    const members = host === spare ? [host] : allHosts;
+    return [
+      `--name=h${host}`,
+      `--data-dir=${this.#path(host)}`,
+      `--initial-advertise-peer-urls=${this.#peerUrl(host)}`,
+      `--initial-cluster=${members.map((one) => `h${one}=${this.#peerUrl(one)}`)}`,
+    ];
+  }
+
+  #etcdFlags(host: number): readonly string[] {
+    const clientUrl = `http://${addressOf(host)}:${this.#ports.client}`;
+    return [
+      ...this.#identityFlags(host),
+      `--listen-peer-urls=${this.#peerUrl(host)}`,
+      `--listen-client-urls=${clientUrl}`,
+      `--advertise-client-urls=${clientUrl}`,
+      ...this.#commonFlags(host),
+    ];
+  }
+
+  #setupFlags(host: number, command: "init" | "join"): readonly string[] {
+    return [
+      command,
+      `--data-dir=${this.#path(host)}`,
+      `--advertise=${addressOf(host)}`,
+      `--client-port=${this.#ports.client}`,
+      `--peer-port=${this.#ports.peer}`,
+      ...this.#commonFlags(host),
+    ];
+  }
+
+  #commonFlags(host: number): readonly string[] {
+    return [
+      `--listen-metrics-urls=http://${addressOf(host)}:${this.#ports.metrics}`,
+      `--election-timeout=${electionMs}`,
+      `--heartbeat-interval=${electionMs / 10}`,
+    ];
+  }
+
+  #peerUrl(host: number): string {
+    return `${this.kind === "init" ? "https" : "http"}://${addressOf(host)}:${this.#ports.peer}`;
+  }
+
+  #path(name: number | string): string {
+    return join(this.#folder, typeof name === "number" ? `h${name}` : name);
+  }
+}
+
+const addressOf = (host: number): string => `127.0.0.${71 + host}`;
