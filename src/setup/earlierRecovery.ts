@@ -13,7 +13,7 @@ import { callerIn } from "../server/transport/handshake.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 
 /** Above the longest pause between two attempts of a peer. */
-const listenMs = 1_500;
+const listenMs = 2_000;
 const certificateValidMs = 3_600_000;
 
 /**
@@ -48,8 +48,9 @@ export async function checkNotRecovered(
       () => undefined,
     );
   });
-  await sleep(listenMs);
-  for (const server of await Promise.all(servers)) server?.close().closeAllConnections();
+  const listening = (await Promise.all(servers)).flatMap((server) => server ?? []);
+  if (listening.length > 0) await sleep(listenMs);
+  for (const server of listening) server.close().closeAllConnections();
   if (callers.size === 0) return;
   throw new StartError(
     `this backup has been restored before, and that cluster still expects a member at this address. It is running at ${[...callers].sort().join(", ")}, and may have newer data. To replace the lost member, use join --replace instead of --from-backup. To restore the backup again, stop that cluster first`,

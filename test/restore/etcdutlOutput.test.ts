@@ -7,7 +7,15 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { memberId } from "../../src/cluster/identity.ts";
 import { importEtcdutlOutput } from "../../src/restore/etcdutlOutput.ts";
-import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
+import { loadRestoredState, type RestoredState } from "../../src/state/apply/restoredState.ts";
+import {
+  inspectDataDir,
+  memberDirectory,
+  stateDirectory,
+  storeIn,
+} from "../../src/storage/directory/dataDir.ts";
+import { storeFileIn } from "../../src/storage/lmdb/lmdbBoot.ts";
+import { ReadOnlyEngine } from "../../src/storage/lmdb/readOnlyEngine.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { trackUnsynced } from "../support/unsynced.ts";
@@ -57,4 +65,41 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
 
   await using used = await Etcd.start({ binary, snapshot: file });
   assert.equal(await importEtcdutlOutput({ dataDir: used.dataDir(0) }), false);
+});
+
+test("a snapshot has one fingerprint, whichever program has raised its revision", {
+  skip,
+}, async () => {
+  assert.ok(binary);
+  const [own, theirs, file] = [tempDir(), join(tempDir(), "data"), join(tempDir(), "snapshot.db")];
+  await using etcd = await Etcd.start({ binary });
+  for (const line of [
+    "put a 1",
+    "put b 1",
+    "del a",
+    "compact 4 --physical",
+    "del b",
+    `snapshot save ${file}`,
+  ])
+    assert.equal(
+      (await ownCtl({ args: [`--endpoints=${etcd.endpoints}`, ...line.split(" ")] })).code,
+      0,
+    );
+  const args = ["snapshot", "restore", file, "--bump-revision=1000", "--mark-compacted"];
+  await ownCtl({ tool: "quorlet", args: [...args, `--data-dir=${own}`] });
+  execFileSync(etcdutlOf(binary), [...args, `--data-dir=${theirs}`], { stdio: "pipe" });
+  await importEtcdutlOutput({ dataDir: theirs });
+  const restoredIn = async (dataDir: string): Promise<RestoredState | undefined> => {
+    const state = await inspectDataDir(dataDir);
+    assert.ok(state.kind === "ours" && state.marker.members[0]);
+    const owner = { clusterId: state.marker.clusterId, memberId: state.marker.members[0].id };
+    const store = storeIn(memberDirectory(stateDirectory(dataDir), owner.memberId));
+    const engine = new ReadOnlyEngine(storeFileIn(store).file, owner);
+    const restored = loadRestoredState(engine);
+    await engine.close();
+    return restored;
+  };
+  const expected = await restoredIn(own);
+  assert.ok(expected?.fingerprint);
+  assert.deepEqual(await restoredIn(theirs), expected);
 });

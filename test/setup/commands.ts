@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, mock } from "node:test";
 import { generateIdentity } from "age-encryption";
@@ -43,6 +44,8 @@ const keyFile = join(files, "key.txt");
 export const snapshotFile = join(files, "snapshot.db");
 export const source = [`--from-backup=${backup}`, `--key-file=${keyFile}`];
 const address = "127.0.0.62";
+// While the peer port is taken, a recovery does not wait for the calls of an earlier cluster.
+createServer().listen(peer, address).unref();
 
 async function quorlet(...args: readonly string[]): Promise<void> {
   const { code, stderr } = await ownCtl({ tool: "quorlet", args });

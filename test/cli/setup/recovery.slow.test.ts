@@ -171,6 +171,20 @@ test("join keeps a copy of the CAs of another cluster, and init never deletes co
   assert.deepEqual(new PkiDirectory(join(local.pki.path, copy)).read("client-ca"), own);
 });
 
+test("the same command does not create a second cluster on a host that has lost its disk", async () => {
+  await fresh[0].kill();
+  // On a busy machine, the other members may not call in time.
+  await retryTransient(async () => {
+    const dataDir = join(tempDir(), "data");
+    const recovery = runSetup("init", [...init.slice(1), `--data-dir=${dataDir}`]);
+    await assert.rejects(
+      recovery,
+      /restored before.*running at https:\/\/127.0.0.3[23].*join --replace/,
+    );
+    assert.equal(new LocalMember(dataDir).pki.hasAuthorities, false);
+  }, "the refusal");
+});
+
 test("the same command does not restore again after a later loss of the data", async () => {
   await Promise.all(fresh.map((host) => host.kill()));
   const { dataDir } = fresh[0];

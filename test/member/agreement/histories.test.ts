@@ -241,6 +241,24 @@ test("a snapshot is accepted only in a term for which its sender's history was c
   assert.equal(isAccepted(Term(leader.service.term)), true);
 });
 
+test("the frames of a running transfer do not wait for the comparison on a new connection", () => {
+  const cluster = new LocalCluster(2);
+  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  cluster.tick(30);
+  const responses: string[] = [];
+  cluster.isLost = ({ bytes }) => {
+    const frame = frameKind(bytes) === FrameKind.bulk ? decodeSnapshotFrame(bytes) : "";
+    if (typeof frame !== "string") responses.push(frame.kind);
+    return true;
+  };
+  member.handle({ kind: "peerConnected", peer });
+  const totals = { rows: 0, bytes: 0, digest: 0 };
+  const end = { kind: "end", transfer: 7, sequence: 1, leaderTerm: Term(1), ...totals } as const;
+  member.handle({ kind: "frame", from: peer, bytes: encodeSnapshotFrame(end) });
+  cluster.settle();
+  assert.deepEqual(responses, ["refuse"], "it has reached the transfers, which do not know it");
+});
+
 test("a history frame round-trips, and a truncated one is rejected", () => {
   const head = { request: 1, response: 2, leaderTerm: 3, lostIndex: 4, fingerprint: 2 ** 32 };
   const spans = [{ term: 3, first: 5, last: 2 ** 40, mark: 2 ** 48 - 1 }];

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../../src/base/brand.ts";
-import { NotForcedError } from "../../../src/member/membership/forceAlone.ts";
+import { NotForcedError, recordedMembers } from "../../../src/member/membership/forceAlone.ts";
+import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import {
   addLearner,
@@ -45,6 +46,29 @@ test("a follower forced into a new cluster keeps all acknowledged writes and rem
   for (const other of cluster.ids.filter((one) => one !== id)) {
     assert.equal(cluster.member(id).internals.directory.listingOf(other, 0), "removed");
   }
+});
+
+test("a forced member connects to no former member, even before it has applied their removal", () => {
+  const cluster = started(3, 1);
+  const { id } = followerOf(cluster);
+  for (const other of cluster.ids) cluster.crash(other);
+  const { directory } = cluster.start(id, { forceAlone: true }).internals;
+  assert.equal(directory.list().length, 3);
+  assert.deepEqual(
+    directory.links().map((link) => link.id),
+    [id],
+  );
+});
+
+test("the members that a force asks include one that only the log has", () => {
+  const cluster = started(3, 3);
+  const leader = cluster.leader();
+  for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
+  change(leader, addVoter(5));
+  cluster.settle();
+  const emptyStore = new MemoryEngine({ defer: (run) => run() });
+  const ids = recordedMembers(leader.internals.raftLog, emptyStore).map(({ id }) => id);
+  assert.deepEqual(new Set(ids), new Set([1, 2, 3, 5].map(memberId)));
 });
 
 test("a new cluster can be forced from a learner, or with a membership change in progress", () => {

@@ -4,7 +4,9 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
+import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
+import { etcdFileOf, revisionOf, writeWithSum } from "../../../restore/etcdFileOf.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 /** Repeats the command until its output matches. An attempt that has failed may have had its effect. */
@@ -162,4 +164,38 @@ test("a missed host does not stop a member whose removal the restore has undone"
   await cluster.run(1);
   await expect(cluster, 0, "put last value", /OK/);
   await expectPage(cluster, 2, "/health", /HISTORY DIFFERS/);
+});
+
+test("members that import again after losing their disks give way to the one that kept its data", async () => {
+  const file = join(tempDir(), "etcd.db");
+  writeWithSum(file, etcdFileOf({ key: [[revisionOf(5), ""]] }));
+  await using cluster = await ProcessCluster.start({ flags: [`--from-etcd=${file}`] });
+  for (const at of cluster.all) await expect(cluster, at, "put setting current", /OK/);
+  await cluster.stop();
+  for (const at of [0, 1]) rmSync(cluster.dataDir(at), { recursive: true });
+  await Promise.all([cluster.run(0), cluster.run(1)]);
+  await expect(cluster, 0, "put setting outdated", /OK/);
+  cluster.spawn(2);
+  for (const at of [0, 1]) {
+    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
+    await logged(cluster, at, /different data directory.*snapshot save.*The majority/);
+  }
+  await expect(cluster, 2, "get setting --consistency=s", /current/);
+});
+
+test("with etcd's flags, a force beside a quorum warns, and the members that it stops can start again", async () => {
+  const flags: string[] = [];
+  await using cluster = await ProcessCluster.start({ flags });
+  await expect(cluster, 2, "put first value", /OK/);
+  await cluster.stop(2);
+  await expect(cluster, 0, "put order paid", /OK/);
+  flags.push("--force-new-cluster");
+  await cluster.run(2);
+  flags.pop();
+  await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
+  for (const at of [0, 1])
+    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
+  await cluster.stop(2);
+  await Promise.all([cluster.run(0), cluster.run(1)]);
+  await expect(cluster, 1, "get order", /paid/);
 });

@@ -15,12 +15,14 @@ import { buildRelease } from "../../../support/release.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const writesPerStep = 100;
-const falseAlarm = /of a peer differs|cannot be decoded/;
+const falseAlarm = /of a peer differs|another history|lost the data directory|cannot be decoded/;
 
 const rows = [
   { version: "0.7.0", commit: "4eb22557", isRestored: false },
   { version: "0.8.0", commit: "46e3ce4d", isRestored: false },
   { version: "0.8.0", commit: "46e3ce4d", isRestored: true },
+  { version: "0.9.1", commit: "e78f615c", isRestored: false },
+  { version: "0.9.1", commit: "e78f615c", isRestored: true },
 ];
 const releases = new Map<string, string | undefined>();
 for (const { commit } of rows) releases.set(commit, await buildRelease(commit));

@@ -1,0 +1,138 @@
+// The verdict on a peer, for every combination of facts. The simulator runs it on whole clusters.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type Listing,
+  type Peer,
+  type Self,
+  type Standing,
+  standingOf,
+  standings,
+  type Verdict,
+  verdictOn,
+} from "../../../src/member/agreement/verdict.ts";
+
+const listings: readonly Listing[] = ["unknown", "removed", "unseen", "sameLog", "otherLog"];
+const booleans = [false, true];
+const histories = [[], ["first"], ["forced", "first"], ["unrelated"]];
+
+const parties = listings.flatMap((listing) =>
+  standings.flatMap((standing) =>
+    booleans.flatMap((hasLeader) =>
+      histories.map((historyIds) => ({ listing, standing, hasLeader, historyIds })),
+    ),
+  ),
+);
+const selves: readonly Self[] = parties.flatMap((party) =>
+  booleans.flatMap((hasWrites) =>
+    booleans.map((isConnected) => ({ ...party, hasWrites, isConnected })),
+  ),
+);
+const peers: readonly Peer[] = [...parties, ...listings.map((listing) => ({ listing }))];
+
+function forAll(holds: (verdict: Verdict, self: Self, peer: Peer) => boolean): void {
+  for (const self of selves) {
+    for (const peer of peers) {
+      const verdict = verdictOn(self, peer);
+      if (!holds(verdict, self, peer)) assert.fail(JSON.stringify({ verdict, self, peer }));
+    }
+  }
+}
+
+test("a member connects exactly if neither lists the other as removed or with another log", () => {
+  const objects = ({ listing }: Peer): boolean => listing === "removed" || listing === "otherLog";
+  forAll((verdict, self, peer) => (verdict === "connect") === !(objects(self) || objects(peer)));
+});
+
+test("a member with data never leaves for good at the word of another history", () => {
+  forAll((verdict, self, peer) => {
+    if (verdict !== "leave") return true;
+    if (peer.listing !== "removed") return false;
+    if (peer.standing === undefined) return !self.hasLeader;
+    const hasData = self.hasWrites || self.historyIds.length > 0 || self.standing === "restored";
+    return !hasData || self.historyIds[0] === peer.historyIds[0];
+  });
+});
+
+test("only a provisional member stops for its log, and it never counts against one that knows it", () => {
+  forAll((verdict, self, peer) => {
+    if (verdict === "stopForLostLog") return self.standing === "provisional";
+    const isProvisionalPeer = peer.standing === "provisional" && peer.listing !== "removed";
+    return !(verdict === "separate" && isProvisionalPeer && self.listing === "otherLog");
+  });
+});
+
+test("a second process with the ID of a connected peer has no effect, except by a removal", () => {
+  const harmless: readonly Verdict[] = ["connect", "wait", "rejectLog", "rejectRemoved"];
+  forAll(
+    (verdict, self, peer) =>
+      !self.isConnected || peer.listing === "removed" || harmless.includes(verdict),
+  );
+});
+
+const healthy = {
+  listing: "sameLog",
+  standing: "established",
+  hasLeader: true,
+  historyIds: ["first"],
+} as const;
+const forced = { listing: "removed", historyIds: ["forced", "first"] } as const;
+const restored = { listing: "unseen", standing: "restored", historyIds: [] } as const;
+const emptied = { listing: "unseen", standing: "provisional", historyIds: [] } as const;
+const otherLog = { listing: "otherLog" } as const;
+const removed = { listing: "removed" } as const;
+const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[] = [
+  ["an ordinary removal", {}, removed, "leave"],
+  ["the removal of a member without data", { ...emptied, hasWrites: false }, forced, "leave"],
+  ["a removed peer", removed, {}, "rejectRemoved"],
+  ["a removed peer of a member without a leader", { ...removed, hasLeader: false }, {}, "wait"],
+  ["a peer that was forced", {}, forced, "stopForOtherCluster"],
+  ["an unrelated removal", {}, { ...removed, historyIds: ["unrelated"] }, "separate"],
+  ["an unrelated removal of an import", emptied, removed, "stopForOtherCluster"],
+  ["a removal that a restore has undone", restored, forced, "separate"],
+  ["an emptied member", emptied, otherLog, "stopForLostLog"],
+  ["an emptied peer", otherLog, emptied, "rejectLog"],
+  ["a restored member", restored, otherLog, "separate"],
+  ["a member that a restore has missed", otherLog, restored, "separate"],
+  ["two clusters that have used all hosts", otherLog, otherLog, "separate"],
+  ["a peer that is not listed", { listing: "unknown" }, otherLog, "wait"],
+];
+for (const [name, self, peer, verdict] of rows) {
+  test(`the verdict for ${name} is ${verdict}`, () => {
+    const own = { ...healthy, hasWrites: true, isConnected: false, ...self };
+    assert.equal(verdictOn(own, { ...healthy, ...peer }), verdict);
+  });
+}
+
+test("of an earlier release, only a rejection shows that it has another history", () => {
+  const self = { ...healthy, ...otherLog, hasWrites: true, isConnected: false };
+  assert.equal(verdictOn(self, { listing: "unseen" }), "rejectLog");
+  assert.equal(verdictOn(self, otherLog), "separate");
+  assert.equal(verdictOn(self, removed), "wait");
+  assert.equal(verdictOn({ ...self, hasLeader: false }, removed), "leave");
+});
+
+test("a quorum establishes an import only towards the peers that it has included", () => {
+  const table: readonly (readonly [
+    Parameters<typeof standingOf>[0]["origin"],
+    string,
+    Standing,
+  ])[] = [
+    ["restore", "", "restored"],
+    ["restore", "committed", "established"],
+    ["import", "peer writes", "provisional"],
+    ["import", "committed writes", "provisional"],
+    ["import", "committed peer", "established"],
+    ["empty", "peer writes", "provisional"],
+    ["empty", "committed", "provisional"],
+    ["empty", "committed writes", "established"],
+    ["empty", "committed peer", "established"],
+  ];
+  for (const [origin, facts, standing] of table) {
+    const isLogCommitted = facts.includes("committed");
+    const [includesPeer, hasWrites] = [facts.includes("peer"), facts.includes("writes")];
+    const actual = standingOf({ origin, isLogCommitted, includesPeer, hasWrites });
+    assert.equal(actual, standing, `${origin}: ${facts}`);
+  }
+});
