@@ -16,17 +16,28 @@ export interface SequenceOptions {
 
 const actionsMax = 8;
 /**
- * A sequence begins with the first action of one list, and draws its other mistakes from that list. Most
- * rules do not apply after too many kinds of action.
+ * A sequence begins with the first action of one list, and draws its other mistakes from the rest of that
+ * list. Most rules do not apply after too many kinds of action.
  */
 const themes = [
   ["importTwo", "import", "wipe", "putBack"],
-  ["import", "wipe", "putBack"],
-  ["force", "clone"],
-  ["clone", "force"],
+  ["import", "import", "wipe", "putBack"],
+  ["force", "force", "clone"],
+  ["clone", "clone", "force"],
   ["restoreAll", "correct"],
-  ["restoreAll", "restore", "correct"],
-  ["join", "remove", "wipe", "import", "putBack", "force", "clone", "restoreAll", "restore"],
+  ["restoreAll", "restore", "correct", "correct"],
+  [
+    "join",
+    "join",
+    "remove",
+    "wipe",
+    "import",
+    "putBack",
+    "force",
+    "clone",
+    "restoreAll",
+    "restore",
+  ],
 ] as const;
 const ordinaryActions = ["stop", "start", "restart", "put", "repeat"] as const;
 type Action = (typeof themes)[number][number] | (typeof ordinaryActions)[number];
@@ -68,11 +79,11 @@ class Sequence {
   }
 
   *makeMistakes(): Steps {
-    const theme = this.#pick<(typeof themes)[number]>(themes);
+    const [first, ...mistakes] = this.#pick<(typeof themes)[number]>(themes);
     const count = 1 + this.#random.integer(actionsMax);
     for (let i = 0; i < count; i++) {
-      const choices = this.#random.oneIn(2) ? theme : ordinaryActions;
-      const action = i === 0 ? theme[0] : this.#pick<Action>(choices);
+      const choices = this.#random.oneIn(2) ? mistakes : ordinaryActions;
+      const action = i === 0 ? first : this.#pick<Action>(choices);
       yield* this.#perform(action, this.#pick(allHosts));
       if (!this.#random.oneIn(3)) yield* resultOf(this.#hosts.pause(this.#random.integer(5)));
     }
