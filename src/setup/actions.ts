@@ -13,6 +13,9 @@ type Rejection = (dataDir: string) => string;
 
 const keysIn = (dataDir: string): string => path.join(dataDir, pkiName);
 
+const saveFirst = (dataDir: string): string =>
+  `If no other member has this data, first run quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
+
 export const unfinished: Rejection = (dataDir) =>
   `${dataDir} holds an unfinished init or join: repeat that command, or remove ${keysIn(dataDir)} to discard it`;
 const unfinishedJoin: Rejection = (dataDir) =>
@@ -24,9 +27,9 @@ const unconfigured: Rejection = (dataDir) =>
 const dataLost: Rejection = (dataDir) =>
   `${dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(dataDir)}, or remove ${keysIn(dataDir)} to create a new cluster`;
 export const keysLost: Rejection = (dataDir) =>
-  `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${keysIn(dataDir)}, or run join --replace with an empty data directory`;
+  `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${keysIn(dataDir)}, or run join --replace with an empty data directory. ${saveFirst(dataDir)}`;
 const removed: Rejection = (dataDir) =>
-  `the member in ${dataDir} was removed from its cluster: join with an empty data directory`;
+  `the member in ${dataDir} was removed from its cluster: join with an empty data directory. ${saveFirst(dataDir)}`;
 export const notSetUp: Rejection = (dataDir) =>
   `--data-dir must be a directory of quorlet init or join; ${dataDir} is not`;
 export const unusableKeys: Rejection = (dataDir) =>
