@@ -19,7 +19,7 @@ export interface Statement extends Omit<Party, "listing"> {
 export interface Greeting {
   /** 0 if it reports none. */
   readonly logId: number;
-  /** Releases before 0.10.0 make none. */
+  /** Releases before 0.9.2 make none. */
   readonly statement?: Statement | undefined;
   /** Set if it is a response that rejects this member for one of these reasons. */
   readonly rejection?: Extract<PeerStatus, "removed" | "logReplaced"> | undefined;

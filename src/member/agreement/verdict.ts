@@ -60,7 +60,7 @@ export interface Self extends Party {
   readonly isConnected: boolean;
 }
 
-/** Of a release before 0.10.0, only the listing is known. */
+/** Of a release before 0.9.2, only the listing is known. */
 export type Peer = Party | (Pick<Party, "listing"> & { readonly standing?: undefined });
 
 export type Verdict =

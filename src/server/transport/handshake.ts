@@ -104,7 +104,7 @@ export interface PeerIdentity {
   readonly versions?: ProtocolVersions;
   /** The feature level that its cluster uses; missing: 0. */
   readonly requiredLevel?: () => number;
-  /** Missing: it makes none, like a release before 0.10.0. */
+  /** Missing: it makes none, like a release before 0.9.2. */
   readonly statementFor?: (peer: MemberId) => Statement;
 }
 
