@@ -137,6 +137,11 @@ export class SoloMember {
     return this.#served && this.#failure !== undefined;
   }
 
+  /** Whether it has failed because it gave way to a peer with another history. */
+  get isExcluded(): boolean {
+    return this.#supervisor.isExcluded;
+  }
+
   /**
    * Resolves when the member has opened its data and listens. Called once.
    *

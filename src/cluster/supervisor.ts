@@ -108,6 +108,11 @@ export class Supervisor {
     return this.#data.settings.placement.arbiter;
   }
 
+  /** Whether the last thread has given way to a peer with another history. */
+  get isExcluded(): boolean {
+    return this.#fault?.excluded === true;
+  }
+
   get state(): MemberState {
     return this.#state;
   }

@@ -25,17 +25,13 @@ const saveCommand = "quorlet snapshot save FILE --data-dir DIR";
 
 /** @param hasHadQuorum whether clients may have written to the present directory. */
 export function lostLogText(peer: string, hasHadQuorum: boolean): string {
-  const otherHistory = `This directory has served in another history. To keep that one, stop ${peer} and start this member again. Otherwise, first save it with ${saveCommand}.`;
-  return [
-    `member ${peer} knows this member with a different data directory, so entries that it acknowledged are missing.`,
-    ...(hasHadQuorum ? [otherHistory] : []),
-    "If the previous directory still exists, start with that.",
-    'If not, remove this member from the cluster and add it again, or, if no quorum is left, follow "The majority" in the recovery guide',
-  ].join(" ");
+  const text = `member ${peer} knows this member with a different data directory, so entries that it acknowledged are missing. If the previous directory still exists, start with that one. Otherwise, remove this member from the cluster and add it again, or, if no quorum is left, follow "The majority" in the recovery guide`;
+  if (!hasHadQuorum) return text;
+  return `${text}. The present directory has served clients too, so first save it with ${saveCommand}. If you meant to replace the data of ${peer}, stop ${peer} instead, and start this member again`;
 }
 
 export const otherClusterText = (peer: string): string =>
-  `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data, which may be newer. If that was a mistake, stop ${peer}, start this member again, and replace ${peer}. Otherwise, save this member with ${saveCommand}, and replace it`;
+  `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data and keys. Each side may have the only copy of some writes, so save the one that you give up with ${saveCommand}. If the force was a mistake, stop ${peer}, start this member again, and replace ${peer}. Otherwise, do not start this member again, but replace it`;
 
 /** Has the index from which the histories differ, or a part of the state that differs. */
 export type PeerDifference = {

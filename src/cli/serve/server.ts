@@ -297,6 +297,12 @@ const leaderWaitMsMax = 5_000;
 /** Interval between progress reports during an import. */
 const progressMs = 5_000;
 
+/**
+ * EX_CONFIG, after which the unit does not restart the member. Two members that kept restarting would
+ * form a quorum with outdated data as soon as the peer to which they gave way is down.
+ */
+const excludedStatus = 78;
+
 interface SoloServer extends Server {
   readonly secured: SecuredMember | undefined;
   readonly printNextSteps: ServerCommand["printNextSteps"];
@@ -313,7 +319,8 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
       report(notice);
       // Exit, so that a service manager notices the failure.
       const { kind } = notice;
-      if (kind === "failed") void member.close().then(() => shutdown.exit(1));
+      const status = member.isExcluded ? excludedStatus : 1;
+      if (kind === "failed") void member.close().then(() => shutdown.exit(status));
       // Exit without an error, so that the member is not restarted.
       if (kind === "removed")
         void member

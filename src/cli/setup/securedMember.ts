@@ -18,10 +18,11 @@ import { hasDuplicateName, publishPeerUrls } from "../../setup/ownEntry.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { type MemberConfig, type MemberUrls, plannedIn } from "../../setup/setupRecord.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { partsOf } from "../flags/values.ts";
 import { printError, printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { Settings } from "../serve/settings.ts";
-import { parseServerUrl } from "../serve/urls.ts";
+import { isWildcardUrl, parseServerUrl } from "../serve/urls.ts";
 import { derivedConfig, derivedConfigWarning } from "./derivedConfig.ts";
 import { reporter } from "./reporter.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
@@ -154,9 +155,14 @@ export class SecuredMember {
 /** A copy that only listens elsewhere would still send its clients and new members to the original. */
 function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
   const flag = "listen-peer-urls";
-  if (flags[flag] === undefined || settings.text(flag) === flags[flag]) return;
+  const [stored, current] = [partsOf(flags[flag] ?? ""), settings.list(flag)];
+  const overlaps = (a: string, b: string): boolean => {
+    const [one, other] = [parseServerUrl(flag, a).address, parseServerUrl(flag, b).address];
+    return one.port === other.port && (one.host === other.host || [a, b].some(isWildcardUrl));
+  };
+  if (stored.length === 0 || stored.some((a) => current.some((b) => overlaps(a, b)))) return;
   throw new StartError(
-    `--force-new-cluster cannot be used with another ${settings.sourceOf(flag)}, because the member would still advertise ${settings.text("initial-advertise-peer-urls")}. To move the member, run its init or join command with the new --advertise and --force-new-cluster. ${testSystemText}`,
+    `--force-new-cluster requires the stored peer address ${stored.join()}, but ${settings.sourceOf(flag)} is ${current.join()}. The member would still advertise ${settings.text("initial-advertise-peer-urls")}. If this is the member itself, remove that setting for this start. ${testSystemText}`,
   );
 }
 

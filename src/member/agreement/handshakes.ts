@@ -43,11 +43,15 @@ interface Parts {
 }
 
 const historyIdsMax = 16;
+/** A removed member loses its leader within two election timeouts. */
+const removalTimeouts = 3;
 
 export class Handshakes {
   readonly #context: MemberContext;
   readonly #parts: Parts;
   readonly #logId: number;
+  /** For each peer whose latest response has reported this member's removal, the tick of the first one. */
+  readonly #removalTicks = new Map<MemberId, number>();
 
   constructor(context: MemberContext, parts: Parts) {
     this.#context = context;
@@ -83,6 +87,7 @@ export class Handshakes {
       listing: directory.listingOf(id, logId),
       hasWrites: this.#hasWrites,
       isConnected: ports.link.connected(id),
+      isRemovalOld: this.#isRemovalOld(id, greeting),
     };
     const listing = this.#listingAt(id, greeting, self.listing);
     const peer: Peer = statement ? { ...statement, listing } : { listing };
@@ -137,6 +142,14 @@ export class Handshakes {
     const hasRejected =
       own !== "sameLog" && this.#parts.divergence.differences.get(id)?.logId === logId;
     return rejection === "logReplaced" || hasRejected ? "otherLog" : "unseen";
+  }
+
+  #isRemovalOld(id: MemberId, { rejection }: Greeting): boolean {
+    const { settings, turns } = this.#context;
+    const firstTick = this.#removalTicks.get(id) ?? turns.tickCount;
+    if (rejection === "removed") this.#removalTicks.set(id, firstTick);
+    else this.#removalTicks.delete(id);
+    return turns.tickCount - firstTick > removalTimeouts * settings.timing.electionTicks;
   }
 
   get #hasWrites(): boolean {

@@ -58,6 +58,8 @@ export interface Self extends Party {
   readonly hasWrites: boolean;
   /** Whether the peer is connected already, so that this handshake may come from a copy of it. */
   readonly isConnected: boolean;
+  /** Whether the peer has been reporting this member's removal for several election timeouts. */
+  readonly isRemovalOld: boolean;
 }
 
 /** Of a release before 0.9.2, only the listing is known. */
@@ -98,8 +100,11 @@ export function verdictOn(self: Self, peer: Peer): Verdict {
 function verdictOnRemoval(self: Self, peer: Peer): Verdict {
   const [historyId] = self.historyIds;
   if (self.standing === "restored" && historyId === undefined) return "separate";
-  // The leader of a member that was really removed falls silent within an election timeout.
-  if (peer.standing === undefined) return self.hasLeader ? "wait" : "leave";
+  if (peer.standing === undefined) {
+    // A member that its own history has removed soon loses its leader.
+    if (!self.hasLeader) return "leave";
+    return self.isRemovalOld ? "stopForOtherCluster" : "wait";
+  }
   const isEmpty = historyId === undefined && !self.hasWrites;
   if (isEmpty || historyId === peer.historyIds[0]) return "leave";
   // The peer was forced out of this history. If both continued, two clusters would accept writes.

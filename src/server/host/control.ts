@@ -208,12 +208,14 @@ export type FromMember =
   /**
    * The member is about to exit because of `message`. `permanent`: a restart cannot help.
    * `removed`: it was removed from the cluster, which is not an error.
+   * `excluded`: it has given way to a peer with another history.
    */
   | {
       readonly kind: "fault";
       readonly message: string;
       readonly permanent: boolean;
       readonly removed?: boolean;
+      readonly excluded?: boolean;
     };
 
 export interface MemberFolders {

@@ -47,21 +47,22 @@ export async function checkForce(
   }
   // Otherwise, an automatic restart would succeed as soon as the other members are down.
   if (isForceConfigured && folders) recordForced(path.dirname(folders.store), true);
-  const restart = isForceConfigured
-    ? " Remove the setting, and start once without it in any case."
-    : "";
-  throw new NotForcedError(`${objection.reason}. ${objection.remedy}.${restart} ${testSystemText}`);
+  const { reason, isCopy } = objection;
+  const copyRemedy = `Do not start a copy of a member's directory. ${testSystemText}`;
+  const again = isForceConfigured ? "stop those members after that start, and add the setting again" : "stop those members, and repeat this command";
+  const remedy = `${copyRemedy}. If this is the member itself, start it without the setting, so that it catches up. To continue with its data alone, ${again}`;
+  throw new NotForcedError(`${reason}. ${isCopy ? copyRemedy : remedy}`);
 }
 
 /** @returns undefined if nothing speaks against continuing alone. */
 export function objectionTo(
   responses: Responses,
   ownUrls: readonly string[],
-): { readonly reason: string; readonly remedy: string } | undefined {
+): { readonly reason: string; readonly isCopy: boolean } | undefined {
   const original = ownUrls.find((url) => responses.has(url));
   if (original !== undefined) {
     const reason = `this directory is a copy, and the original is running at ${original}`;
-    return { reason, remedy: "If the copy is to replace it, stop all members first" };
+    return { reason, isCopy: true };
   }
   const isRunning = ({ peerUrls }: Json): boolean =>
     listOf(peerUrls).some((url) => responses.has(`${url}`));
@@ -73,8 +74,7 @@ export function objectionTo(
     const names = listed.filter(isRunning).map(({ name, id }) => `${name || id}`);
     return {
       reason: `the cluster still has a quorum, and ${escapeControls(names.sort().join(", ") || url)} may have newer data`,
-      remedy:
-        "To catch up, start without the flag. To continue with this member's data alone, stop those members first",
+      isCopy: false,
     };
   }
   return undefined;

@@ -2,6 +2,7 @@
 // the thread after a stop or a failure.
 
 import { MemberId, Term } from "../../base/brand.ts";
+import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
@@ -151,7 +152,8 @@ export class MemberHost implements Lifecycle {
     // The main thread prints errors that the user has to fix outside of the server.
     const level = isEnvironmentError(error) ? "debug" : "error";
     this.#host.log[level]("member is stopping", { why: message });
-    this.#host.post({ kind: "fault", message, permanent: options.permanent });
+    const excluded = error instanceof ExcludedError;
+    this.#host.post({ kind: "fault", message, permanent: options.permanent, excluded });
     this.#close(1);
   }
 

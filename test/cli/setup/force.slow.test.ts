@@ -59,7 +59,7 @@ test("a copy is refused if it would keep advertising the address of the original
 
 test("a refused setting does not take effect when the other members are down later", async () => {
   const variable = { ETCD_FORCE_NEW_CLUSTER: "true" };
-  await fails(stale.quorlet(["serve"], variable), /still has a quorum.*Remove the setting/);
+  await fails(stale.quorlet(["serve"], variable), /still has a quorum.*add the setting again/);
   await Promise.all([a.kill(), b.kill()]);
   await fails(stale.quorlet(["serve"], variable), /the previous start had this flag too/);
   await start(stale).line({ pattern: /waiting for a leader/i, timeoutMs: 60_000 });
@@ -67,7 +67,8 @@ test("a refused setting does not take effect when the other members are down lat
 });
 
 test("the members that a force has left behind fail, keep their keys, and serve once it is stopped", async () => {
-  await ready(start(stale, force));
+  const listeners = `https://127.0.0.83:${peer},https://127.0.0.88:${peer}`;
+  await ready(start(stale, force, `--listen-peer-urls=${listeners}`));
   for (const host of [a, b]) {
     await fails(start(host), /m3 continues without this member.*keeps its data.*snapshot save/);
     assert.ok(existsSync(join(host.dataDir, "quorlet-pki", "peer-ca.pem")));

@@ -26,7 +26,7 @@ const spare = allHosts.length;
 const exitTexts: readonly (readonly [Exit, RegExp])[] = [
   ["removed", /was removed from (the|its) cluster/],
   ["lostLog", /different data directory.*remove this member from the cluster and add it again/],
-  ["otherCluster", /continues without this member.*If that was a mistake.*snapshot save/],
+  ["otherCluster", /continues without this member.*snapshot save.*If the force was a mistake/],
   ["otherFile", /restore them from the same file/],
   ["refused", /force-new-cluster (failed|cannot|requires)|already been bootstrapped/],
   ["refused", /no member of the initial cluster returned|has no member with peer URL/],
@@ -221,7 +221,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const [exit] = exitTexts.find(([, text]) => text.test(child.output)) ?? [];
     assert.ok(exit, `h${host} has exited without known advice:\n${child.output}`);
     if (exit === "removed") return exit;
-    assert.equal(child.ending, "ended with 1", child.output);
+    const status = exit === "lostLog" || exit === "otherCluster" ? 78 : 1;
+    assert.equal(child.ending, `ended with ${status}`, child.output);
     const hasKeys = existsSync(join(this.#path(host), "quorlet-pki", "peer.pem"));
     assert.ok(hasKeys || this.kind !== "init" || exit === "refused", `h${host} has lost its keys`);
     return exit;

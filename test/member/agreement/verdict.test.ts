@@ -26,7 +26,8 @@ const parties = listings.flatMap((listing) =>
 );
 const selves: readonly Self[] = parties.flatMap((party) =>
   booleans.flatMap((hasWrites) =>
-    booleans.map((isConnected) => ({ ...party, hasWrites, isConnected })),
+    booleans.flatMap((isConnected) =>
+ booleans.map((isRemovalOld) => ({ ...party, hasWrites, isConnected, isRemovalOld }))),
   ),
 );
 const peers: readonly Peer[] = [...parties, ...listings.map((listing) => ({ listing }))];
@@ -100,16 +101,17 @@ const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[
 ];
 for (const [name, self, peer, verdict] of rows) {
   test(`the verdict for ${name} is ${verdict}`, () => {
-    const own = { ...healthy, hasWrites: true, isConnected: false, ...self };
+    const own = { ...healthy, hasWrites: true, isConnected: false, isRemovalOld: false, ...self };
     assert.equal(verdictOn(own, { ...healthy, ...peer }), verdict);
   });
 }
 
 test("of an earlier release, only a rejection shows that it has another history", () => {
-  const self = { ...healthy, ...otherLog, hasWrites: true, isConnected: false };
+  const self = { ...healthy, ...otherLog, hasWrites: true, isConnected: false, isRemovalOld: false };
   assert.equal(verdictOn(self, { listing: "unseen" }), "rejectLog");
   assert.equal(verdictOn(self, otherLog), "separate");
   assert.equal(verdictOn(self, removed), "wait");
+  assert.equal(verdictOn({ ...self, isRemovalOld: true }, removed), "stopForOtherCluster");
   assert.equal(verdictOn({ ...self, hasLeader: false }, removed), "leave");
 });
 

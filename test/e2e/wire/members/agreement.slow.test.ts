@@ -177,8 +177,8 @@ test("members that import again after losing their disks give way to the one tha
   await expect(cluster, 0, "put setting outdated", /OK/);
   cluster.spawn(2);
   for (const at of [0, 1]) {
-    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
-    await logged(cluster, at, /different data directory.*snapshot save.*The majority/);
+    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
+    await logged(cluster, at, /different data directory.*The majority.*snapshot save/);
   }
   await expect(cluster, 2, "get setting --consistency=s", /current/);
 });
@@ -194,7 +194,7 @@ test("with etcd's flags, a force beside a quorum warns, and the members that it 
   flags.pop();
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
   for (const at of [0, 1])
-    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
+    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
   await cluster.stop(2);
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 1, "get order", /paid/);
