@@ -27,7 +27,8 @@ const parties = listings.flatMap((listing) =>
 const selves: readonly Self[] = parties.flatMap((party) =>
   booleans.flatMap((hasWrites) =>
     booleans.flatMap((isConnected) =>
- booleans.map((isRemovalOld) => ({ ...party, hasWrites, isConnected, isRemovalOld }))),
+      booleans.map((isRemovalOld) => ({ ...party, hasWrites, isConnected, isRemovalOld })),
+    ),
   ),
 );
 const peers: readonly Peer[] = [...parties, ...listings.map((listing) => ({ listing }))];
@@ -107,7 +108,13 @@ for (const [name, self, peer, verdict] of rows) {
 }
 
 test("of an earlier release, only a rejection shows that it has another history", () => {
-  const self = { ...healthy, ...otherLog, hasWrites: true, isConnected: false, isRemovalOld: false };
+  const self = {
+    ...healthy,
+    ...otherLog,
+    hasWrites: true,
+    isConnected: false,
+    isRemovalOld: false,
+  };
   assert.equal(verdictOn(self, { listing: "unseen" }), "rejectLog");
   assert.equal(verdictOn(self, otherLog), "separate");
   assert.equal(verdictOn(self, removed), "wait");

@@ -1,0 +1,20 @@
+// What a member does with the rejections of a peer whose release makes no statement.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ExcludedError } from "../../../src/member/agreement/handshakes.ts";
+import { followerOf, started } from "../membership/changeSupport.ts";
+
+test("a member that keeps its leader stops with an error if a peer keeps reporting its removal", () => {
+  const cluster = started(3, 1);
+  const [{ handshakes }, peer] = [cluster.leader().internals, followerOf(cluster).id];
+  const reject = (): unknown => handshakes.onGreeting(peer, { logId: 0, rejection: "removed" });
+  assert.equal(reject(), "undecided");
+  cluster.tick(40);
+  assert.equal(handshakes.onGreeting(peer, { logId: 0 }), "member");
+  assert.equal(reject(), "undecided", "the time starts again after any other response");
+  cluster.tick(40);
+  assert.equal(cluster.faults.length, 0);
+  reject();
+  assert.ok(cluster.faults[0] instanceof ExcludedError);
+  assert.deepEqual(cluster.removed, []);
+});
