@@ -80,6 +80,11 @@ export class CredentialFiles {
     return true;
   }
 
+  /** Without the record, an outdated list cannot be told from one that the user has written. */
+  get hasMembersRecord(): boolean {
+    return existsSync(path.join(this.path, membersName));
+  }
+
   /** Lists addresses that no renewal replaces. */
   async chooseEndpoints(endpoints: string): Promise<void> {
     await this.#recordMembers("");

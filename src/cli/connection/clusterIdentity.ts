@@ -86,7 +86,11 @@ const identityOf = (server: Server): Promise<ClusterIds> =>
     .catch(ifRejected(() => fromWatch(server)));
 
 async function fromHello(server: Server): Promise<ClusterIds> {
-  return idsIn(JSON.parse(utf8Text(await server.call(inspectPath("Hello"), utf8Bytes("{}")))));
+  const response = await server.call(inspectPath("Hello"), utf8Bytes("{}"));
+  const ids = idsIn(JSON.parse(utf8Text(response)));
+  if (ids.historyId !== undefined) return ids;
+  // Releases before 0.9.2 report the history ID only in their status.
+  return await fromStatus(server).catch(ifRejected(async () => ids));
 }
 
 async function fromStatus(server: Server): Promise<ClusterIds> {

@@ -25,6 +25,10 @@ export function printFailedLogin(): void {
   process.stdout.write("false\n");
 }
 
+/** Whether this shell has evaluated the output of `printFailedLogin`. */
+export const hasFailedLogin = (environment: NodeJS.ProcessEnv): boolean =>
+  environment.ETCDCTL_ENDPOINTS === noEndpoint;
+
 function printExports(flags: Readonly<Record<string, string>>): void {
   for (const [flag, value] of Object.entries(flags))
     process.stdout.write(`export ${variableOf(flag)}=${shellWord(value)}\n`);

@@ -104,6 +104,12 @@ class Holder {
     if (this.#endpoints && this.#listed) return;
     await this.#files
       .saveEndpoints(endpoints)
+      .then((isSaved) => {
+        if (isSaved || this.#files.hasMembersRecord || this.#listed === endpoints) return;
+        this.#warning.failed(
+          `${this.#files.path} lists other endpoints than the members' URLs, and keeps them. To follow the members, replace the contents of its file "endpoints" with ${endpoints}`,
+        );
+      })
       .catch((error) => this.#warning.failed(reasonOf(error)));
   }
 

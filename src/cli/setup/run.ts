@@ -21,7 +21,7 @@ import { finishRotation, printAuthorities, rotateAuthorities } from "./authoriti
 import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
-import { printFailedLogin, printVariables } from "./loginVariables.ts";
+import { hasFailedLogin, printFailedLogin, printVariables } from "./loginVariables.ts";
 import { initMember, joinMember } from "./member.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
@@ -84,6 +84,12 @@ export async function runSetup(
     if (operands.length < countMin || operands.length > expected.length)
       throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
+    const isOfVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
+    if (callsMember && isOfVariable && hasFailedLogin(process.env)) {
+      throw usageError(
+        "a login has failed in this shell, so ETCD_DATA_DIR is not used: pass --data-dir, or unset ETCDCTL_ENDPOINTS",
+      );
+    }
     if (callsMember && !line.settings.isSet("data-dir")) {
       const text = (await findHostMember(line.given, process.env)) ?? "";
       if (text !== "" && process.stderr.isTTY) process.stderr.write(`${hostMemberNotice(text)}\n`);

@@ -49,7 +49,9 @@ export async function checkForce(
   if (isForceConfigured && folders) recordForced(path.dirname(folders.store), true);
   const { reason, isCopy } = objection;
   const copyRemedy = `Do not start a copy of a member's directory. ${testSystemText}`;
-  const again = isForceConfigured ? "stop those members after that start, and add the setting again" : "stop those members, and repeat this command";
+  const again = isForceConfigured
+    ? "stop those members after that start, and add the setting again"
+    : "stop those members, and repeat this command";
   const remedy = `${copyRemedy}. If this is the member itself, start it without the setting, so that it catches up. To continue with its data alone, ${again}`;
   throw new NotForcedError(`${reason}. ${isCopy ? copyRemedy : remedy}`);
 }

@@ -170,6 +170,9 @@ test("a command finds this host's member only at the default endpoint", {
     const script = `eval "$($Q credentials ${login})" || $Q get where`;
     await fails(inShell("sh", "-c", script), /no response from .*credentials-failed/);
   }
+  const revoke =
+    'eval "$($Q credentials env missing)"; ETCD_DATA_DIR=/none $Q credentials revoke app';
+  await fails(inShell("sh", "-c", revoke), /a login has failed in this shell/);
   const atTerminal = inShell("script", "-qec", "$Q member list --command-timeout=1m", "/dev/null");
   assert.match(await succeeds(atTerminal), /^Using the member on this host/);
 
