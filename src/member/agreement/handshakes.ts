@@ -7,7 +7,14 @@ import type { MemberDirectory } from "../membership/memberDirectory.ts";
 import type { PeerStatus } from "../peer/link.ts";
 import type { Divergence } from "./divergence.ts";
 import type { HistoryChecks } from "./historyChecks.ts";
-import { type Listing, type Party, type Peer, standingOf, verdictOn } from "./verdict.ts";
+import {
+  type Listing,
+  type Party,
+  type Peer,
+  type Self,
+  standingOf,
+  verdictOn,
+} from "./verdict.ts";
 
 /** What a member says about itself in a handshake with one peer. */
 export interface Statement extends Omit<Party, "listing"> {
@@ -44,14 +51,14 @@ interface Parts {
 
 const historyIdsMax = 16;
 /** A removed member loses its leader within two election timeouts. */
-const removalTimeouts = 3;
+const keptLeaderTimeouts = { long: 3, veryLong: 6 };
 
 export class Handshakes {
   readonly #context: MemberContext;
   readonly #parts: Parts;
   readonly #logId: number;
-  /** For each peer whose latest response has reported this member's removal, the tick of the first one. */
-  readonly #removalTicks = new Map<MemberId, number>();
+  /** For each peer that keeps reporting this member's removal: the first tick, and the last with a leader. */
+  readonly #removals = new Map<MemberId, { readonly firstTick: number; leaderTick: number }>();
 
   constructor(context: MemberContext, parts: Parts) {
     this.#context = context;
@@ -87,7 +94,7 @@ export class Handshakes {
       listing: directory.listingOf(id, logId),
       hasWrites: this.#hasWrites,
       isConnected: ports.link.connected(id),
-      isRemovalOld: this.#isRemovalOld(id, greeting),
+      keptLeader: this.#keptLeader(id, greeting),
     };
     const listing = this.#listingAt(id, greeting, self.listing);
     const peer: Peer = statement ? { ...statement, listing } : { listing };
@@ -144,12 +151,15 @@ export class Handshakes {
     return rejection === "logReplaced" || hasRejected ? "otherLog" : "unseen";
   }
 
-  #isRemovalOld(id: MemberId, { rejection }: Greeting): boolean {
-    const { settings, turns } = this.#context;
-    const firstTick = this.#removalTicks.get(id) ?? turns.tickCount;
-    if (rejection === "removed") this.#removalTicks.set(id, firstTick);
-    else this.#removalTicks.delete(id);
-    return turns.tickCount - firstTick > removalTimeouts * settings.timing.electionTicks;
+  #keptLeader(id: MemberId, { rejection }: Greeting): Self["keptLeader"] {
+    const { raft, settings, turns } = this.#context;
+    const removal = this.#removals.get(id) ?? { firstTick: turns.tickCount, leaderTick: 0 };
+    if (raft.leader !== noMember) removal.leaderTick = turns.tickCount;
+    if (rejection === "removed") this.#removals.set(id, removal);
+    else this.#removals.delete(id);
+    const timeouts = (removal.leaderTick - removal.firstTick) / settings.timing.electionTicks;
+    if (timeouts > keptLeaderTimeouts.veryLong) return "veryLong";
+    return timeouts > keptLeaderTimeouts.long ? "long" : "briefly";
   }
 
   get #hasWrites(): boolean {

@@ -58,8 +58,11 @@ export interface Self extends Party {
   readonly hasWrites: boolean;
   /** Whether the peer is connected already, so that this handshake may come from a copy of it. */
   readonly isConnected: boolean;
-  /** Whether the peer has been reporting this member's removal for several election timeouts. */
-  readonly isRemovalOld: boolean;
+  /**
+   * How long this member has kept a leader while the peer reported its removal. A member that its own
+   * history has removed keeps it only briefly.
+   */
+  readonly keptLeader: "briefly" | "long" | "veryLong";
 }
 
 /** Of a release before 0.9.2, only the listing is known. */
@@ -101,9 +104,9 @@ function verdictOnRemoval(self: Self, peer: Peer): Verdict {
   const [historyId] = self.historyIds;
   if (self.standing === "restored" && historyId === undefined) return "separate";
   if (peer.standing === undefined) {
-    // A member that its own history has removed soon loses its leader.
-    if (!self.hasLeader) return "leave";
-    return self.isRemovalOld ? "stopForOtherCluster" : "wait";
+    // The first member that stops takes the leader from the others, so they must have noticed by then.
+    if (self.hasLeader && self.keptLeader !== "veryLong") return "wait";
+    return self.keptLeader === "briefly" ? "leave" : "stopForOtherCluster";
   }
   const isEmpty = historyId === undefined && !self.hasWrites;
   if (isEmpty || historyId === peer.historyIds[0]) return "leave";

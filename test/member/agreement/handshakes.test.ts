@@ -9,10 +9,10 @@ test("a member that keeps its leader stops with an error if a peer keeps reporti
   const [{ handshakes }, peer] = [cluster.leader().internals, followerOf(cluster).id];
   const reject = (): unknown => handshakes.onGreeting(peer, { logId: 0, rejection: "removed" });
   assert.equal(reject(), "undecided");
-  cluster.tick(40);
+  cluster.tick(70);
   assert.equal(handshakes.onGreeting(peer, { logId: 0 }), "member");
   assert.equal(reject(), "undecided", "the time starts again after any other response");
-  cluster.tick(40);
+  cluster.tick(70);
   assert.equal(cluster.faults.length, 0);
   reject();
   assert.ok(cluster.faults[0] instanceof ExcludedError);

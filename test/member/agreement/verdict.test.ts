@@ -27,7 +27,12 @@ const parties = listings.flatMap((listing) =>
 const selves: readonly Self[] = parties.flatMap((party) =>
   booleans.flatMap((hasWrites) =>
     booleans.flatMap((isConnected) =>
-      booleans.map((isRemovalOld) => ({ ...party, hasWrites, isConnected, isRemovalOld })),
+      (["briefly", "long", "veryLong"] as const).map((keptLeader) => ({
+        ...party,
+        hasWrites,
+        isConnected,
+        keptLeader,
+      })),
     ),
   ),
 );
@@ -102,7 +107,13 @@ const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[
 ];
 for (const [name, self, peer, verdict] of rows) {
   test(`the verdict for ${name} is ${verdict}`, () => {
-    const own = { ...healthy, hasWrites: true, isConnected: false, isRemovalOld: false, ...self };
+    const own = {
+      ...healthy,
+      hasWrites: true,
+      isConnected: false,
+      keptLeader: "briefly" as const,
+      ...self,
+    };
     assert.equal(verdictOn(own, { ...healthy, ...peer }), verdict);
   });
 }
@@ -113,12 +124,17 @@ test("of an earlier release, only a rejection shows that it has another history"
     ...otherLog,
     hasWrites: true,
     isConnected: false,
-    isRemovalOld: false,
+    keptLeader: "briefly" as const,
   };
   assert.equal(verdictOn(self, { listing: "unseen" }), "rejectLog");
   assert.equal(verdictOn(self, otherLog), "separate");
   assert.equal(verdictOn(self, removed), "wait");
-  assert.equal(verdictOn({ ...self, isRemovalOld: true }, removed), "stopForOtherCluster");
+  assert.equal(verdictOn({ ...self, keptLeader: "long" }, removed), "wait");
+  assert.equal(verdictOn({ ...self, keptLeader: "veryLong" }, removed), "stopForOtherCluster");
+  assert.equal(
+    verdictOn({ ...self, keptLeader: "long", hasLeader: false }, removed),
+    "stopForOtherCluster",
+  );
   assert.equal(verdictOn({ ...self, hasLeader: false }, removed), "leave");
 });
 
