@@ -63,13 +63,16 @@ export function segmentSeed(head: Uint8Array): number {
 }
 
 /**
- * Replaces damaged fields by their copy.
+ * Replaces damaged fields by their copy, or a damaged copy by the fields. Otherwise, a second damage
+ * would leave neither. A segment that was written without a copy stays as it is.
  * @returns true if `head` was changed.
  */
 export function repairSegmentHead(head: Uint8Array): boolean {
+  const fields = head.subarray(0, fieldsBytes);
   const copy = head.subarray(copyOffset, copyOffset + fieldsBytes);
-  if (isIntact(head.subarray(0, fieldsBytes)) || !isIntact(copy)) return false;
-  head.set(copy);
+  if (isIntact(fields) === isIntact(copy) || copy.every((byte) => byte === 0)) return false;
+  if (isIntact(copy)) fields.set(copy);
+  else copy.set(fields);
   return true;
 }
 

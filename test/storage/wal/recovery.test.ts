@@ -334,6 +334,14 @@ describe("recovery rejects a log that it cannot use", () => {
     }
   });
 
+  test("a damaged copy of the header is repaired, so that it can stand in later", () => {
+    const bad = disk.clone();
+    bad.flip(first, 2048 + 20, 1);
+    open(bad).close();
+    bad.flip(first, 20, 1);
+    assert.equal(open(bad).lastIndex(), 3);
+  });
+
   test("a log is rejected if it is missing and creation is not allowed", () => {
     assert.deepEqual(
       failureOf(() => open(new FaultyDisk())),
