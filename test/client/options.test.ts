@@ -83,7 +83,7 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
         put: [["k", "v"], "dryRun ignoreValue ignoreLease"],
         delete: [[range], deletion],
       },
-      withoutOptions: "settle end keyChangedSince conditions",
+      withoutOptions: "settle end keyChangedSince finalConditions",
     },
     {
       target: op,
