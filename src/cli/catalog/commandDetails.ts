@@ -137,7 +137,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   ],
   init: [
     "The member listens on all interfaces, unless --advertise is a loopback address. With another peer port than 2380, its default name is HOST-PORT. Pass the name of a TCP load balancer in --tls-san. With a --cert-ttl below 28 days, doctor warns before each renewal.",
-    "--production creates the user root without a password, enables authentication, and sets storage-quota to 2GiB, retention to 72h and retention-min to 1h. Each run does only what is missing, and keeps the values of config set and of flags.",
+    "--production creates the user root without a password, enables authentication, and sets storage-quota to 2GiB, retention to 72h and retention-min to 1h. Each run does only what is missing, and keeps the values of config set and of flags. Before it enables authentication, it names the listed certificates that will lose all access.",
   ],
   join: [
     "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",

@@ -18,6 +18,7 @@ import { printInfo, printWarning } from "../serve/print.ts";
 import { setupCommands } from "./commandTable.ts";
 import { groupOf } from "./groupFlags.ts";
 import { initMember, joinMember, validateFlags } from "./member.ts";
+import { prepareProductionWhenReady, wantsProduction } from "./production.ts";
 import { recoveryVariables } from "./recoveryFlags.ts";
 import { autojoinRecovery } from "./recoveryRequest.ts";
 import { reporter } from "./reporter.ts";
@@ -40,6 +41,8 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   }
   if (settings.isSet("secret-file")) group.coordination.readKey();
   const recovery = group.ordinal === 0 ? autojoinRecovery(line, process.env) : undefined;
+  // Only one member does this, so that no two make the same change at once.
+  const isProduction = wantsProduction(line) && group.ordinal === 0;
   const container = { local, group, recovery, reporter };
   await checkNotMoved(container, peerUrls, settings.text("move-from"));
   const resizer = new Resizer(container);
@@ -58,6 +61,7 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   const { args, environment } = await prepare(container, line);
   isPrepared = true;
   void resizer.run();
+  if (isProduction) void prepareProductionWhenReady(local);
   return { args, environment, beforeStop: () => resizer.beforeStop() };
 }
 

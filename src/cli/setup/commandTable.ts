@@ -77,6 +77,10 @@ export const setupCommands = {
       size: flag(3, "number of members; required for member 0 with --shared-dir", [1, 64]),
       "coordination-port": flag(2382, "port for the other members' autojoin", [1, 65_535]),
       "move-from": flag("", "previous HOST or HOST:PORT of this member, with {} for its number"),
+      production: flag(
+        false,
+        "on member 0: enable authentication, and set a retention and a quota",
+      ),
       ...autojoinRecoveryFlags,
     },
   },

@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
-import { StartError } from "../../base/startError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
@@ -20,8 +19,8 @@ import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
 import { memberFlags } from "./memberFlags.ts";
+import { prepareProduction, wantsProduction } from "./production.ts";
 import { initRecovery } from "./recoveryRequest.ts";
-import { withLocal } from "./remoteAccess.ts";
 import { reporter } from "./reporter.ts";
 import { urlsOf } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
@@ -34,7 +33,7 @@ export async function initMember(
   request: RecoveryRequest | undefined = initRecovery(line),
 ): Promise<ServerCommand> {
   const ttlMs = lifetimeMs(line.settings, "token-ttl", 0);
-  const isProduction = line.given.has("production") && line.settings.bool("production");
+  const isProduction = wantsProduction(line);
   const { command, member } = validateFlags(local, line);
   if (request) await prepareRecovery(local, { request, member }, reporter);
   const action = await prepareInit(local, member, reporter);
@@ -46,15 +45,6 @@ export async function initMember(
     await printNextSteps(local, line, tokenMs);
   };
   return { ...command, printNextSteps: finish };
-}
-
-async function prepareProduction({ dataDir }: LocalMember): Promise<void> {
-  try {
-    await withLocal(dataDir, (remote) => remote.provisioner(printInfo).prepareProduction());
-  } catch (cause) {
-    const message = `--production is incomplete (${reasonOf(cause)}): repeat the command`;
-    throw new StartError(message, { cause });
-  }
 }
 
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {

@@ -1,4 +1,4 @@
-// The requests of `init --production` and `credentials --prefix`. Both do only what is missing, so
+// The requests of `--production` and `credentials --prefix`. Both do only what is missing, so
 // repeating an interrupted command completes it.
 import { utf8Bytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/kv/requests.ts";
@@ -29,10 +29,14 @@ export class Provisioner {
     this.#report = report;
   }
 
-  async prepareProduction(): Promise<void> {
+  /** @param beforeAuth is called before authentication is enabled, with the users that have access. */
+  async prepareProduction(
+    beforeAuth: (users: ReadonlySet<string>) => Promise<void>,
+  ): Promise<void> {
     if (!(await this.#auth("AuthStatus")).flag("enabled")) {
       if (!(await this.#hasRole("root"))) await this.#auth("RoleAdd", { name: "root" });
       await this.#addUserWithRole("root");
+      await beforeAuth(await this.#usersWithAccess());
       await this.#auth("AuthEnable");
       this.#report("Enabled authentication.");
     }
@@ -120,6 +124,18 @@ export class Provisioner {
   async #rolesOf(name: string): Promise<readonly string[] | undefined> {
     const exists = (await this.#auth("UserList")).texts("users").includes(name);
     return exists ? (await this.#auth("UserGet", { name })).texts("roles") : undefined;
+  }
+
+  async #usersWithAccess(): Promise<ReadonlySet<string>> {
+    const roles = new Set(["root"]);
+    for (const role of (await this.#auth("RoleList")).texts("roles"))
+      if ((await this.#auth("RoleGet", { role })).parts("perm").length > 0) roles.add(role);
+    const users = new Set<string>();
+    for (const name of (await this.#auth("UserList")).texts("users")) {
+      const own = (await this.#auth("UserGet", { name })).texts("roles");
+      if (own.some((role) => roles.has(role))) users.add(name);
+    }
+    return users;
   }
 
   async #hasRole(name: string): Promise<boolean> {

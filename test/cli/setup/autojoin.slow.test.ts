@@ -71,6 +71,22 @@ test("containers form one cluster, replace a lost volume and follow the size", a
   assert.deepEqual(await membership(), { ...formed, names: ["m0", "m1"] });
 });
 
+test("--production configures a new cluster, and an existing one after a warning", async (t) => {
+  const host = new SetupHost();
+  t.after(() => host.kill());
+  const [clientPort, peerPort, ownPort] = await freePorts(3);
+  const line = `autojoin --hosts 127.0.0.1{} --advertise 127.0.0.10 --size 1 --production --client-port ${clientPort} --peer-port ${peerPort} --coordination-port ${ownPort} --shared-dir ${tempDir()}`;
+  const created = host.quorlet(line.split(" "));
+  await prints(created, /Set retention-min/);
+  assert.match(created.output, /Enabled authentication/);
+  await succeeds(host.quorlet(["auth", "disable"]));
+  await succeeds(host.quorlet(["credentials", "webshop", "--out", tempDir()]));
+  await created.stop();
+  const restarted = host.quorlet(line.split(" "));
+  await prints(restarted, /Enabled authentication/);
+  await prints(restarted, /webshop/);
+});
+
 test("a surplus member that is running does not delay the removal of one that is down", async () => {
   const line = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
   const group = groupOf(parseSetupLine("autojoin", line, {}).settings);

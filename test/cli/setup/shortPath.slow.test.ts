@@ -22,7 +22,7 @@ import { ownCtl, runPrinted } from "../testEnvironment.ts";
 test("a production cluster gives an application access with one command", async (t) => {
   const host = new SetupHost();
   t.after(() => host.kill());
-  const [clientPort, peerPort] = await freePorts(2);
+  const [clientPort, peerPort, plainPort] = await freePorts(3);
   const init =
     `init --production --advertise=127.0.0.1 --client-port=${clientPort} --peer-port=${peerPort} --quota-backend-bytes=900000000`.split(
       " ",
@@ -131,6 +131,24 @@ test("a production cluster gives an application access with one command", async 
       );
     },
   );
+
+  await t.test("init names the clients that authentication locks out", async () => {
+    for (const name of ["webshop", "idle", "former", "root"])
+      await succeeds(host.quorlet(["credentials", name, "--out", join(folder, name)]));
+    await succeeds(host.quorlet(["credentials", "revoke", "former"]));
+    for (const line of ["user add idle --no-password", "user grant-role idle shared"])
+      await asRoot(line);
+    await host.kill();
+    const plainUrl = `http://127.0.0.1:${plainPort}`;
+    const member = host.quorlet([
+      ...init,
+      `--listen-client-urls=https://127.0.0.1:${clientPort},${plainUrl}`,
+    ]);
+    const { output } = await ready(member);
+    assert.match(output, /no permissions:\n {2}idle\n {2}webshop\nThis command/);
+    assert.ok(output.includes(`locks out the clients of ${plainUrl} `), output);
+    assert.match(output, /Enabled authentication/);
+  });
 });
 
 test("a command finds this host's member only at the default endpoint", {
