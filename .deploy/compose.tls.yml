@@ -1,5 +1,6 @@
 # A cluster with mutual TLS on one machine: docker compose --file .deploy/compose.tls.yml up
 # For five members, set QUORLET_SIZE=5 and add --profile five.
+# QUORLET_PRODUCTION=true enables authentication, and sets a retention and a storage quota.
 name: quorlet-tls
 
 x-member: &member
@@ -18,7 +19,8 @@ services:
     build:
       context: ..
       dockerfile: .deploy/Dockerfile
-    command: [--advertise=m0, "--size=${QUORLET_SIZE:-3}"]
+    # Not a list, in which an unset variable would leave an empty argument.
+    command: --advertise=m0 --size=${QUORLET_SIZE:-3} ${QUORLET_PRODUCTION:+--production=${QUORLET_PRODUCTION}}
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["m0:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
 
@@ -46,7 +48,7 @@ services:
     command: [--advertise=m4]
     volumes: ["m4:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
 
-  # Keeps the client certificate in the checkout's folder "app" renewed. It runs as root, so that the
+  # Keeps the client certificate in the directory QUORLET_APP_DIR renewed. It runs as root, so that the
   # new files keep the owner of the old ones.
   renew:
     image: quorlet
@@ -57,7 +59,7 @@ services:
     command: [quorlet, credentials, renew, /app, --daemon, "--endpoints=m0:2379,m1:2379,m2:2379"]
     # The image's health check is for members.
     healthcheck: { disable: true }
-    volumes: ["../app:/app"]
+    volumes: ["${QUORLET_APP_DIR:-../app}:/app"]
 
 volumes:
   m0:

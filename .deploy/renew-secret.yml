@@ -1,5 +1,6 @@
 # Renews the client certificate in a Kubernetes Secret every day. The container guide shows how to
-# fill in the names of the Secret and the image. On OpenShift, remove runAsUser and runAsGroup.
+# fill in the Secret's name, and the members' image, pull policy and pull secrets. On OpenShift, remove
+# runAsUser and runAsGroup.
 #
 # A sidecar could renew only its pod's copy, so new pods would eventually get an expired certificate.
 apiVersion: v1
@@ -36,6 +37,7 @@ spec:
           serviceAccountName: SECRET_NAME-renew
           restartPolicy: Never
           enableServiceLinks: false
+          imagePullSecrets:
           securityContext:
             runAsNonRoot: true
             runAsUser: 10001
@@ -44,6 +46,7 @@ spec:
           containers:
             - name: renew
               image: IMAGE_NAME
+              imagePullPolicy: IfNotPresent
               workingDir: /work
               env:
                 - { name: SOURCE, value: /credentials }

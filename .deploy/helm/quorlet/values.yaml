@@ -1,6 +1,10 @@
 # The number of members. Use an odd number. 0 stops the cluster and keeps its membership.
 replicas: 3
 
+# true enables authentication, and sets a retention and a storage quota, as `quorlet init --production`
+# does. Existing clients need users first. Changing it to false undoes nothing.
+production: false
+
 image:
   # There is no published image: build .deploy/Dockerfile and push it to your registry.
   repository: quorlet

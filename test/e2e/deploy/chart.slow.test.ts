@@ -39,6 +39,12 @@ test("the number of replicas may be in quotes", needsHelm, () => {
   assert.throws(() => render({ replicas: "five" }), /replicas/);
 });
 
+test("the members get --production only if the value is set", needsHelm, () => {
+  const argsOf = (values: object): string[] => podsOf(render(values))[0].spec.containers[0].args;
+  assert.deepEqual(argsOf({ production: true }), [...argsOf({}), "--production"]);
+  assert.throws(() => render({ production: "false" }), /production/);
+});
+
 test("numbers keep their digits, or are rejected", needsHelm, () => {
   const recovery = { from: backup.to, toRevision: 220_000_000_000_001 };
   const objects = render({ image: { tag: 20261226 }, storage: { size: 8e9 }, backup, recovery });

@@ -76,6 +76,9 @@ spec:
             - --secret-file=/etc/quorlet/secret
             - --tls-san={{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ $domain }}
             - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if .Values.production }}
+            - --production
+            {{- end }}
             {{- range $key, $flag := dict "from" "from-backup" "toTime" "to-time" "toRevision" "to-revision" "period" "period" "newestPeriod" "newest-period" }}
             {{- with index $recovery $key }}
             - {{ printf "--%s=%s" $flag (include "quorlet.text" .) | quote }}
