@@ -18,6 +18,8 @@ export interface DialOptions {
   readonly tls?: ConnectionOptions | undefined;
   /** Default: the system's resolver. */
   readonly resolve?: (host: string) => Promise<readonly LookupAddress[]>;
+  /** While no address responds, the name is resolved again at this interval. Default: never. */
+  readonly refreshMs?: number;
   /** Cancels the attempt. It has no effect on an established connection. */
   readonly signal?: AbortSignal | undefined;
   /** Limits each step: the lookup, the TCP handshake and the TLS handshake. Default: no limit. */
@@ -35,10 +37,11 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   const isSecure = url.protocol === "https:" || url.protocol === "wss:";
   const port = Number(url.port || (isSecure ? 443 : 80));
   const isName = isIP(host) === 0;
-  const addresses =
-    isName && !socketPath ? interleave(await limit(resolve(host), options)) : [host];
-  const targets = addresses.map((host) => (socketPath ? { path: socketPath } : { host, port }));
-  const socket = await connectToFirst(targets, options);
+  const lookUp = isName && !socketPath ? () => resolve(host).then(interleave) : undefined;
+  const addresses = lookUp ? await limit(lookUp(), options) : [host];
+  const targetOf = (host: string): NetConnectOpts =>
+    socketPath ? { path: socketPath } : { host, port };
+  const socket = await connectToFirst(addresses, targetOf, lookUp, options);
   if (!isSecure) return socket;
   try {
     const secure = connectTls({ host, ...(isName && { servername: host }), ...tls, socket });
@@ -77,29 +80,49 @@ function interleave(found: readonly LookupAddress[]): readonly string[] {
   return [...new Set(ordered.flatMap((entry) => entry?.address ?? []))];
 }
 
+/** @param lookUpAgain is called every `refreshMs` until a connection is established. */
 async function connectToFirst(
-  targets: readonly NetConnectOpts[],
+  addresses: readonly string[],
+  targetOf: (address: string) => NetConnectOpts,
+  lookUpAgain: (() => Promise<readonly string[]>) | undefined,
   options: DialOptions,
 ): Promise<Socket> {
-  const attempts: Socket[] = [];
-  const errors: NodeJS.ErrnoException[] = [];
+  const queued = [...addresses];
+  const attempts = new Map<string, Socket>();
+  const errors = new Map<string, NodeJS.ErrnoException>();
+  let refreshTimer: NodeJS.Timeout | undefined;
   let isOver = false;
   const connected = new Promise<Socket>((resolve, reject) => {
     const startNext = (): void => {
-      const target = targets[attempts.length];
-      if (target === undefined) return;
+      const address = queued.shift();
+      if (address === undefined) return;
       // The socket's own timer works even if the application has installed fake timers.
-      const socket = connect({ ...target, noDelay: true, timeout: attemptDelayMs });
-      attempts.push(socket);
+      const socket = connect({ ...targetOf(address), noDelay: true, timeout: attemptDelayMs });
+      attempts.set(address, socket);
       socket.once("timeout", startNext);
       socket.on("connect", () => resolve(socket.off("timeout", startNext).setTimeout(0)));
       socket.on("error", (error) => {
         if (isOver) return;
-        if (errors.push(error) < targets.length) startNext();
-        else reject(errors.length === 1 ? error : combine(errors));
+        attempts.delete(address);
+        errors.set(address, error);
+        if (attempts.size + queued.length > 0) startNext();
+        else reject(errors.size === 1 ? error : combine([...errors.values()]));
       });
     };
+    const refreshLater = (): void => {
+      if (lookUpAgain === undefined || options.refreshMs === undefined) return;
+      refreshTimer = setTimeout(async () => {
+        const found = await lookUpAgain().catch(() => []);
+        if (isOver) return;
+        // This includes an address that has refused, since its server may have started meanwhile.
+        const untried = found.filter((one) => !attempts.has(one) && !queued.includes(one));
+        queued.unshift(...untried);
+        if (untried.length > 0) startNext();
+        refreshLater();
+      }, options.refreshMs);
+    };
     startNext();
+    refreshLater();
   });
   let winner: Socket | undefined;
   try {
@@ -107,7 +130,8 @@ async function connectToFirst(
     return winner;
   } finally {
     isOver = true;
-    for (const socket of attempts) if (socket !== winner) socket.destroy();
+    clearTimeout(refreshTimer);
+    for (const socket of attempts.values()) if (socket !== winner) socket.destroy();
   }
 }
 

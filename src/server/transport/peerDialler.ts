@@ -54,6 +54,9 @@ export interface DialLimits {
   readonly redialMsMax: number;
 }
 
+/** The old address of a replaced container does not respond, while its name may have the new one. */
+const nameRefreshMs = 500;
+
 export class PeerDialler {
   readonly #target: DialTarget;
   readonly #limits: DialLimits;
@@ -98,6 +101,7 @@ export class PeerDialler {
         socketPath: unix?.path,
         tls: tls?.callOptions(),
         resolve: peerNames.resolve,
+        refreshMs: nameRefreshMs,
         signal,
         timeoutMs,
       }),

@@ -52,6 +52,30 @@ test("a failed address is followed immediately by one of the other family, and a
   await rejected;
 });
 
+test("a new address of the name is tried while the old one is silent, and again if it refuses", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let lookUp = resolveTo(["127.0.0.1"]);
+  const { attempts, result } = await start(t, [], { resolve: () => lookUp(), refreshMs: 500 });
+  const old = attempts.get("127.0.0.1");
+  const refresh = async (next: typeof lookUp): Promise<void> => {
+    lookUp = next;
+    t.mock.timers.tick(500);
+    await turn();
+  };
+  await refresh(lookUp);
+  await refresh(() => Promise.reject(errorWith("ENOTFOUND")));
+  assert.deepEqual([...attempts.values()], [old]);
+  await refresh(resolveTo(["127.0.0.2"]));
+  const refused = attempts.get("127.0.0.2") ?? assert.fail("the new address is not tried");
+  refused.destroy(errorWith("ECONNREFUSED"));
+  await turn();
+  await refresh(lookUp);
+  attempts.get("127.0.0.2")?.emit("connect");
+  assert.equal(await result, attempts.get("127.0.0.2"));
+  assert.deepEqual([(await result).destroyed, old?.destroyed], [false, true]);
+  await refresh(() => assert.fail("the name is resolved after the connection was established"));
+});
+
 test("an aborted signal closes all pending attempts", async (t) => {
   const controller = new AbortController();
   const { attempts, result } = await start(t, ["127.0.0.1", "::1"], { signal: controller.signal });
