@@ -33,6 +33,8 @@ export class MemberThread {
   readonly #drainMs: number;
   #onDrained: (() => void) | undefined;
   #onWaitersEnded: (() => void) | undefined;
+  /** Time that the member has requested in addition to the limit of its stop. */
+  #stopDelayMs = 0;
   #error: Error | undefined;
   /** The gate of the latest pause, which must not delay the exit of the process. */
   #pauseGate: Int32Array | undefined;
@@ -64,6 +66,7 @@ export class MemberThread {
     this.#worker.on("message", (message: FromMember) => {
       if (message.kind === "drained") this.#onDrained?.();
       else if (message.kind === "waitersEnded") this.#onWaitersEnded?.();
+      else if (message.kind === "stopDelayed") this.#stopDelayMs = message.ms;
       else hooks.onMessage(message);
     });
     this.#worker.on("error", (error: unknown) => {
@@ -132,10 +135,12 @@ export class MemberThread {
   }
 
   async #leave(extraMs = 0): Promise<void> {
-    const endMs = realTime.nowMs() + extraMs + batchMsMax;
+    const dueMs = realTime.nowMs() + extraMs;
     // Terminating a thread during a batch of its store would end the whole process.
     const retryTerminate = (): void => {
-      if (this.#gate.close() || realTime.nowMs() > endMs) void this.#worker.terminate();
+      const lateMs = realTime.nowMs() - dueMs - this.#stopDelayMs;
+      const isDue = lateMs >= leaveMsMax && (this.#gate.close() || lateMs > batchMsMax);
+      if (isDue) void this.#worker.terminate();
       else timer = realTime.start(retryTerminate, terminateRetryMs);
     };
     let timer = realTime.start(retryTerminate, extraMs + leaveMsMax);

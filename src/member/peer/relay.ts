@@ -15,9 +15,10 @@
 // ends of their links ping.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { defaultFrameLimits, firstMessageKind } from "./frame.ts";
+import { defaultFrameLimits, FrameKind, firstMessageKind } from "./frame.ts";
 import { type PeerLink, type PeerRoute, peerProtocolVersion, supportsVersion2 } from "./link.ts";
 import { Kind } from "./messageCodec.ts";
+import { RelayedPairs } from "./relayedPairs.ts";
 import {
   decodeRelayFrame,
   type Envelope,
@@ -95,6 +96,8 @@ export class RelayLink implements PeerLink {
   readonly #link: PeerLink;
   readonly #options: RelayOptions;
   readonly #pingTicks: number;
+  readonly #pairs: RelayedPairs;
+  #isStopping = false;
   #peers = new Map<MemberId, Routes>();
   #tick = 0;
   /** Earlier ticks have nothing to do. */
@@ -105,6 +108,7 @@ export class RelayLink implements PeerLink {
     this.#link = link;
     this.#options = options;
     this.#pingTicks = Math.ceil(options.timeoutTicks / pingsPerTimeout);
+    this.#pairs = new RelayedPairs(this.#pingTicks, options.timeoutTicks);
     link.onFrame = this.receive;
     this.separatesLongFrames = link.separatesLongFrames === true;
   }
@@ -112,11 +116,25 @@ export class RelayLink implements PeerLink {
   /** Sets the peers that take part in relaying. Frames to others are always sent directly. */
   setPeers(ids: readonly MemberId[]): void {
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newRoutes(this.#tick)]));
+    this.#pairs.keep(ids);
     this.#dueTick = 0;
   }
 
   tick(): void {
     if (++this.#tick >= this.#dueTick) this.#checkRoutes();
+    if (this.#isStopping) this.#probePairs();
+  }
+
+  /** Begins to check whether the peers that have asked for a relay are now linked directly. */
+  prepareToStop(): void {
+    this.#isStopping = true;
+    this.#probePairs();
+  }
+
+  /** The voters that need this member as a relay to reach a majority. Call `prepareToStop` first. */
+  dependents(voters: readonly MemberId[]): readonly MemberId[] {
+    const running = [...this.#peers.keys()].filter((id) => this.route(id).state !== "down");
+    return this.#pairs.dependents(voters, running, this.#tick);
   }
 
   /** Stops waiting for the peer's next ping. */
@@ -220,7 +238,11 @@ export class RelayLink implements PeerLink {
 
   #forward(origin: MemberId, envelope: Envelope): void {
     const { member: to, isLong } = envelope;
-    if (to === origin || !this.#peers.has(origin) || !this.#canCarry(to)) return;
+    if (to === origin || !this.#peers.has(origin) || !this.#peers.has(to)) return;
+    const kind = envelope.frame[1] === FrameKind.relay ? "probe" : "frame";
+    const forwarded = this.#canCarry(to) ? kind : "nothing";
+    this.#pairs.onRequest([origin, to], forwarded, this.#tick, this.#options.clock.nowMs());
+    if (forwarded === "nothing") return;
     this.#link.send(to, encodeRelayFrame({ ...envelope, type: "deliver", member: origin }), isLong);
   }
 
@@ -247,6 +269,7 @@ export class RelayLink implements PeerLink {
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
     // If the pong names no version, only the one that introduced relaying is certain.
     const version = Math.min(probe.version || 2, peerProtocolVersion);
+    if (via !== undefined) this.#pairs.onDirect(via, peer, this.#tick);
     if (via === undefined) routes.direct = pong;
     else if (routes.relay?.via === via) routes.relay = { ...pong, via, version };
     else if (routes.relay === undefined && !this.#isDirectUp(peer)) {
@@ -287,6 +310,16 @@ export class RelayLink implements PeerLink {
     if (relay !== undefined) ping(relay.via);
     else if (!this.#isDirectUp(peer)) {
       for (const via of this.#peers.keys()) if (this.#canCarry(via)) ping(via);
+    }
+  }
+
+  /** Pings each member of a pair through the other, which forwards only over a direct link. */
+  #probePairs(): void {
+    const sentMs = this.#options.clock.nowMs();
+    const ping = encodeRelayFrame({ type: "ping", sentMs, confirms: false, version: 0 });
+    for (const [a, b] of this.#pairs.requested(this.#tick)) {
+      if (this.#canCarry(a)) this.#sendVia(a, b, ping, false);
+      if (this.#canCarry(b)) this.#sendVia(b, a, ping, false);
     }
   }
 

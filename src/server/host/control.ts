@@ -199,6 +199,8 @@ export type FromMember =
   | { readonly kind: "proxyBound"; readonly name: string; readonly binding: ProxyBinding }
   | { readonly kind: "drained" }
   | { readonly kind: "waitersEnded" }
+  /** The stop may take up to `ms` longer, because other voters need this member as their relay. */
+  | { readonly kind: "stopDelayed"; readonly ms: number }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }
   /** See `MemberPorts.onFeatureLevel`. */

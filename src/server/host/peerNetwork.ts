@@ -111,6 +111,11 @@ export class PeerNetwork {
     return this.#relay ?? this.#ports;
   }
 
+  /** Undefined if all peers are in this process. */
+  get relay(): Pick<RelayLink, "prepareToStop" | "dependents"> | undefined {
+    return this.#relay;
+  }
+
   /** @throws {BindError} for an address that is in use or not on this machine. */
   async listen(
     { listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint,

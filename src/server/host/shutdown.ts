@@ -1,9 +1,12 @@
 // Stops a running member in order: it transfers the leadership, finishes the open requests, ends the
-// calls that wait for a lock, and waits until clients have read their responses.
+// calls that wait for a lock, relays until the other voters can continue without it, and waits until
+// clients have read their responses.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberId } from "../../base/brand.ts";
+import { votersOf } from "../enrollment/tokenExchange.ts";
 import type { HostResources } from "./resources.ts";
-import { drainMsMax, endWaitersMsMax, handOverMsMax } from "./shutdownLimits.ts";
+import { drainMsMax, endWaitersMsMax, handOverMsMax, relayMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
 
 /** Connections that stay open, such as those of watches, are closed after this time without output. */
@@ -11,6 +14,8 @@ export const graceMs = 500;
 /** Time for requests that clients sent before they learned of the shutdown. */
 const inTransitMs = 150;
 const pollMs = 10;
+/** A shorter wait for the peers is not logged, since it only confirms that they are linked. */
+const quietRelayMs = 200;
 
 export class Shutdown {
   readonly #host: HostResources;
@@ -26,8 +31,11 @@ export class Shutdown {
 
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     if (handOver) {
+      const relayUntilMs = performance.now() + relayMsMax;
+      this.#host.peers.relay?.prepareToStop();
       await this.#handOver();
       await this.drain();
+      await this.#relayWhileNeeded(relayUntilMs);
     }
     this.#running.member.handle({ kind: "stop" });
     this.#host.flush();
@@ -74,6 +82,38 @@ export class Shutdown {
       this.#running.member.handOver(resolve);
       setTimeout(resolve, handOverMsMax).unref();
     });
+  }
+
+  /** Continues to vote and to relay, without clients, while other voters need this member as their relay. */
+  async #relayWhileNeeded(deadlineMs: number): Promise<void> {
+    const { log, post, sockets } = this.#host;
+    const startMs = performance.now();
+    const waitUntil = async (untilMs: number): Promise<string> => {
+      while (this.#dependents.length > 0 && performance.now() < untilMs) await sleep(pollMs);
+      return this.#dependents.map((id) => id.toString(16)).join();
+    };
+    if (this.#dependents.length === 0 || startMs >= deadlineMs) return;
+    post({ kind: "stopDelayed", ms: deadlineMs - startMs + handOverMsMax });
+    sockets.goAway();
+    const members = await waitUntil(startMs + quietRelayMs);
+    if (members === "") return;
+    log.warn("delaying the shutdown: other voters reach a majority only through this member", {
+      members,
+      "max-wait": `${Math.round((deadlineMs - startMs) / 1_000)}s`,
+    });
+    const remaining = await waitUntil(deadlineMs);
+    if (remaining === "") log.info("continuing the shutdown: no voter needs this relay", {});
+    else
+      log.warn("stopping although other voters reach a majority only through this member", {
+        members: remaining,
+        hint: "check the name resolution and the network between the members",
+      });
+    // This member may have been elected again meanwhile.
+    await this.#handOver();
+  }
+
+  get #dependents(): readonly MemberId[] {
+    return this.#host.peers.relay?.dependents(votersOf(this.#running.member.service)) ?? [];
   }
 
   /** Waits while clients are still reading their responses. */

@@ -133,9 +133,13 @@ export class HostCluster implements Reachable, AsyncDisposable {
     of.child = undefined;
   }
 
-  /** Sends SIGTERM, then restarts the member. */
+  /** Sends SIGTERM, and waits for the exit. */
+  stop(host: number): Promise<void> {
+    return this.#child(host).stop();
+  }
+
   async restartGracefully(host: number): Promise<void> {
-    await this.#child(host).stop();
+    await this.stop(host);
     await this.restart(host);
   }
 

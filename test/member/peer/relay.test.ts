@@ -5,9 +5,11 @@ import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { FrameKind, FrameWriter } from "../../../src/member/peer/frame.ts";
 import { RelayLink } from "../../../src/member/peer/relay.ts";
+import { relayedMsMax } from "../../../src/member/peer/relayedPairs.ts";
 import type { Message } from "../../../src/raft/message.ts";
 
 const timeoutTicks = 10;
+const tickMs = 100;
 const idOf = (n: number): MemberId => MemberId(BigInt(n));
 
 function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
@@ -17,6 +19,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
   /** Directions without a connection. */
   const closed = new Set<string>();
   const received: string[] = [];
+  let nowMs = 0;
   /** Directions of the relay frames that were sent. */
   const sent: string[] = [];
   const link = (n: number | bigint): RelayLink => links[Number(n) - 1] ?? assert.fail();
@@ -26,7 +29,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
       if (frame[1] === FrameKind.relay) sent.push(`${id}>${to}`);
       // Release 0.4.0 neither sets nor reads the sign of a ping's time.
       if ([id, to].includes(idOf(unmarked)) && frame[2] === 0) frame[10] = 0;
-      if (!dropped.has(`${id}>${to}`)) link(to).receive(id, frame);
+      if (!dropped.has(`${id}>${to}`) && !closed.has(`${id}>${to}`)) link(to).receive(id, frame);
       return true;
     };
     const relay = new RelayLink(
@@ -41,7 +44,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
       },
       {
         self: id,
-        clock: { nowMs: () => 0 },
+        clock: { nowMs: () => nowMs },
         log: silentLog,
         timeoutTicks,
         logId: id === idOf(lostData) ? 99 : Number(id),
@@ -54,7 +57,10 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
   });
   /** @returns the route from member 1 to member 2. */
   const routeAfter = (ticks: number): string => {
-    for (let i = 0; i < ticks; i++) for (const each of links) each.tick();
+    for (let i = 0; i < ticks; i++) {
+      nowMs += tickMs;
+      for (const each of links) each.tick();
+    }
     return link(1).route(idOf(2)).state;
   };
   return { link, dropped, closed, received, sent, routeAfter };
@@ -182,4 +188,78 @@ test("malformed relay frames are passed to the member, which counts them", () =>
   const bodies = [[], [0], [1, 2], [2, 0], [3, ...new Array(30).fill(255)], [9]];
   for (const body of bodies) link(1).receive(idOf(2), Uint8Array.of(1, FrameKind.relay, ...body));
   assert.equal(received.length, bodies.length);
+});
+
+/** Member 3 is asked to stop after the given links have failed. */
+function stoppingRelay(count: number, links: readonly string[]) {
+  const net = network(count);
+  const voters = Array.from({ length: count }, (_, i) => idOf(i + 1));
+  net.routeAfter(30);
+  for (const [a, b] of links) net.closed.add(`${a}>${b}`).add(`${b}>${a}`);
+  net.routeAfter(15);
+  net.link(3).prepareToStop();
+  return { ...net, dependents: (ids = voters) => net.link(3).dependents(ids).join() };
+}
+
+test("voters depend on their relay until they have stopped sending frames through it", () => {
+  const { link, closed, routeAfter, dependents } = stoppingRelay(3, ["12"]);
+  assert.equal(dependents(), "1,2");
+  closed.clear();
+  do {
+    link(1).send(idOf(2), Uint8Array.of(1));
+    assert.equal(dependents(), "1,2");
+  } while (routeAfter(1) === "relayed");
+  routeAfter(4);
+  assert.equal(dependents(), "");
+});
+
+test("a healthy member that stops has no dependents, and sends no frame to find that out", () => {
+  const { link, sent, routeAfter } = network(3);
+  routeAfter(30);
+  sent.length = 0;
+  link(3).prepareToStop();
+  assert.deepEqual([link(3).dependents([1, 2, 3].map(idOf)), sent], [[], []]);
+});
+
+test("a member that has just returned depends on the relay only if it has no direct link", () => {
+  for (const isLinked of [true, false]) {
+    const { link, closed, routeAfter } = network(3);
+    for (const direction of ["1>2", "2>1", "3>2", "2>3"]) closed.add(direction);
+    routeAfter(5);
+    for (const direction of ["3>2", "2>3", ...(isLinked ? ["1>2", "2>1"] : [])])
+      closed.delete(direction);
+    link(3).prepareToStop();
+    assert.equal(link(3).dependents([1, 2, 3].map(idOf)).join(), isLinked ? "" : "1,2");
+  }
+});
+
+test("only voters that would lose a running majority depend on a relay", () => {
+  assert.equal(stoppingRelay(3, ["12", "23"]).dependents(), "", "member 2 is down");
+  assert.equal(stoppingRelay(3, ["12"]).dependents([1, 3].map(idOf)), "", "2 is a learner");
+  assert.equal(stoppingRelay(3, ["12"]).dependents([1, 2].map(idOf)), "1,2", "3 is a learner");
+  assert.equal(stoppingRelay(5, ["12"]).dependents(), "");
+  assert.equal(stoppingRelay(5, ["12", "14"]).dependents(), "", "member 5 can relay");
+  assert.equal(stoppingRelay(5, ["12", "14", "15"]).dependents(), "1");
+});
+
+test("a link that has long been relayed has no dependents, even after a restart of one end", () => {
+  const { closed, routeAfter, dependents } = stoppingRelay(3, ["12"]);
+  const longTicks = relayedMsMax / tickMs;
+  const restart = (ticks: number): void => {
+    closed.add("2>3").add("3>2");
+    routeAfter(ticks);
+    for (const direction of ["2>3", "3>2"]) closed.delete(direction);
+    routeAfter(15);
+  };
+  restart(longTicks);
+  assert.equal(dependents(), "1,2", "the time for which a member is down does not count");
+  routeAfter(longTicks);
+  assert.equal(dependents(), "");
+  restart(30);
+  assert.equal(dependents(), "");
+  closed.clear();
+  routeAfter(50);
+  closed.add("1>2").add("2>1");
+  routeAfter(15);
+  assert.equal(dependents(), "1,2", "the link was direct meanwhile");
 });

@@ -1,0 +1,55 @@
+// Planned restarts of members in separate processes: when a member may stop, and when it is ready.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { retryTransient } from "../../support/turns.ts";
+import { HostCluster } from "./hostCluster.ts";
+import { LoopbackLab } from "./loopbackLab.ts";
+
+const skip = process.platform !== "linux" && "needs Linux";
+
+async function post(endpoint: string, method: string, fields: object): Promise<void> {
+  const body = JSON.stringify(fields);
+  const response = await fetch(`http://${endpoint}/v3/${method}`, { method: "POST", body });
+  assert.ok(response.ok, await response.text());
+}
+
+test("a member that is asked to stop relays until the others are linked, or stop too", {
+  skip,
+}, async () => {
+  await using lab = await LoopbackLab.start(3);
+  await using cluster = new HostCluster(lab, { tickMs: 100, electionMs: 1_000 });
+  const logs = (host: number, pattern: RegExp): Promise<void> =>
+    retryTransient(async () => assert.match(cluster.outputOf(host), pattern), `${pattern}`);
+  const put = (host: number): Promise<void> =>
+    retryTransient(() => post(lab.endpoint(host), "kv/put", { key: btoa("k") }), "a put");
+  /** Resolves when the relay has begun to wait. */
+  const stopRelay = async (relay: number, a: number, b: number) => {
+    const id = (await cluster.members()).find(({ host }) => host === b)?.id.toString(16);
+    await Promise.all([lab.cut(a, b), lab.cut(b, a)]);
+    await retryTransient(async () => {
+      const metrics = await (await fetch(`http://${lab.endpoint(a)}/metrics`)).text();
+      assert.ok(metrics.includes(`{peer="${id}",state="relayed"} 1`));
+    }, "the link is relayed");
+    const stopped = cluster.stop(relay);
+    await logs(relay, /delaying the shutdown/);
+    return { stopped };
+  };
+  await cluster.begin([1, 2, 3]);
+  const leader = await cluster.leader();
+  const [a = 0, b = 0] = [1, 2, 3].filter((host) => host !== leader);
+
+  const first = await stopRelay(leader, a, b);
+  await Promise.all([put(a), put(b)]);
+  await assert.rejects(fetch(`http://${lab.endpoint(leader)}/version`));
+  assert.ok(cluster.isRunning(leader));
+  await lab.heal();
+  await first.stopped;
+  assert.match(cluster.outputOf(leader), /no voter needs this relay/);
+  await put(a);
+
+  await cluster.restart(leader);
+  const second = await stopRelay(leader, a, b);
+  await Promise.all([second.stopped, cluster.stop(a), cluster.stop(b)]);
+  assert.match(cluster.outputOf(leader), /no voter needs this relay/);
+  for (const host of [a, b]) assert.doesNotMatch(cluster.outputOf(host), /delaying the shutdown/);
+});
