@@ -166,6 +166,15 @@ export class SoloMember {
   }
 
   /**
+   * Resolves when clients no longer wait for --initial-corrupt-check.
+   *
+   * @throws {StartError} if the member failed permanently, or `close` was called.
+   */
+  acceptsClients(): Promise<void> {
+    return this.#waiters.until(() => this.#isReached(() => this.#supervisor.acceptsClients));
+  }
+
+  /**
    * Resolves when the member serves and knows a leader, which means that a majority of members is
    * running.
    *
@@ -246,6 +255,7 @@ export class SoloMember {
         this.#notify("serving", "");
         this.#waiters.wake();
       },
+      onAcceptsClients: () => this.#waiters.wake(),
       onLeader: () => this.#waiters.wake(),
       onDown: (_supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.

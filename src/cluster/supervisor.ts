@@ -34,6 +34,7 @@ export interface SupervisorHooks {
   /** A thread has bound its port: provide incarnation, peers and clients. */
   onBound(supervisor: Supervisor): void;
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
+  onAcceptsClients?(): void;
   onLeader(supervisor: Supervisor): void;
   onDown(supervisor: Supervisor, reason: string): void;
   /** A restart cannot help. */
@@ -83,6 +84,8 @@ export class Supervisor {
   leader = 0n;
   term = 0;
   featureLevel = 0;
+  /** False until the thread has finished --initial-corrupt-check. */
+  acceptsClients = false;
 
   constructor(
     data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
@@ -270,6 +273,10 @@ export class Supervisor {
         void this.#writeToDirectory((boot) => boot.started());
         this.#hooks.onServing(this, message);
         break;
+      case "acceptsClients":
+        this.acceptsClients = true;
+        this.#hooks.onAcceptsClients?.();
+        break;
       case "leader":
         this.role = message.role;
         this.leader = message.leader;
@@ -325,6 +332,7 @@ export class Supervisor {
     const lived = this.#state === "serving" ? systemClock.nowMs() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;
+    this.acceptsClients = false;
     this.#state = "down";
     const reason = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
     if (this.#fault?.removed === true) {

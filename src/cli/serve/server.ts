@@ -338,6 +338,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
     manageFreedMemory(options.settings?.memoryBudgetBytes, printWarning);
     await secured?.onStarted();
     printMember(member, options, waiting);
+    await member.acceptsClients();
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);
     await member
       .leaderKnown()

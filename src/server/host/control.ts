@@ -182,6 +182,8 @@ export type FromMember =
   /** Sent regularly between "start" and "started". */
   | ({ readonly kind: "progress" } & StartProgress)
   | { readonly kind: "started"; readonly lastIndex: number; readonly lastTerm: number }
+  /** Sent before "started", unless clients have to wait for --initial-corrupt-check. */
+  | { readonly kind: "acceptsClients" }
   | {
       readonly kind: "leader";
       readonly leader: bigint;

@@ -361,6 +361,7 @@ function serve(
     if (lifecycle.isEnding) return;
     host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
     host.embedded.serve(methods);
+    host.post({ kind: "acceptsClients" });
   });
   return { claims: bound.claims, dashboard, frontend };
 }

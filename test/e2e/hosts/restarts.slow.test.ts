@@ -1,6 +1,7 @@
 // Planned restarts of members in separate processes: when a member may stop, and when it is ready.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { HostCluster } from "./hostCluster.ts";
 import { LoopbackLab } from "./loopbackLab.ts";
@@ -52,4 +53,30 @@ test("a member that is asked to stop relays until the others are linked, or stop
   await Promise.all([second.stopped, cluster.stop(a), cluster.stop(b)]);
   assert.match(cluster.outputOf(leader), /no voter needs this relay/);
   for (const host of [a, b]) assert.doesNotMatch(cluster.outputOf(host), /delaying the shutdown/);
+});
+
+test("a member is ready only after the initial corruption check", { skip }, async () => {
+  const flags = ["--initial-corrupt-check", "--log-format=json"];
+  await using cluster = await ProcessCluster.start({ members: 2, flags });
+  // The check waits three seconds for the learner, but the election does not.
+  const { peerUrl } = await cluster.plan();
+  const learner = { peerURLs: [peerUrl], isLearner: true };
+  await retryTransient(() => post(cluster.endpoint, "cluster/member/add", learner), "it is added");
+  // In this order, the member has a peer even if its store lacks the latest changes at the restart.
+  const status = { method: "POST", body: "{}" };
+  const other = await fetch(`http://${cluster.member(1).endpoint}/v3/maintenance/status`, status);
+  const ID = JSON.parse(await other.text()).header.member_id;
+  await retryTransient(
+    () => post(cluster.endpoint, "cluster/member/remove", { ID }),
+    "it is removed",
+  );
+  await cluster.stop(0);
+  await cluster.run(0);
+  const timeOf = async (message: string): Promise<number> => {
+    const pattern = new RegExp(`^\\{.*"${message}.*`);
+    const match = await cluster.member(0).child?.line({ pattern, timeoutMs: 30_000 });
+    return Date.parse(JSON.parse(match?.[0] ?? "").ts);
+  };
+  const checkedMs = await timeOf("serving clients without the initial corruption check");
+  assert.ok(checkedMs <= (await timeOf("ready to serve client requests")), cluster.output);
 });
