@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { handOverMsMax, relayMsMax } from "../../../src/server/host/shutdownLimits.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 type Parsed = ReturnType<typeof parse>;
@@ -88,6 +89,14 @@ test("the values of 0.4.1 render the same pods without the new defaults", needsH
   const pods = podsOf(render({ backup }, [old]));
   assert.deepEqual(pods, podsOf(render({ backup })));
   for (const { spec } of pods) assert.equal(spec.securityContext.runAsUser, 10_001);
+});
+
+test("a pod serves until the Service has removed it, and then has time to relay", needsHelm, () => {
+  const [{ spec }] = podsOf(render({}));
+  const [command, seconds] = spec.containers[0].lifecycle.preStop.exec.command;
+  assert.equal(command, "sleep");
+  const stopMs = 1_000 * Number(seconds) + relayMsMax + handOverMsMax;
+  assert.ok(stopMs < 1_000 * spec.terminationGracePeriodSeconds);
 });
 
 test("OpenShift assigns the IDs, and values override security contexts", needsHelm, () => {

@@ -37,7 +37,7 @@ spec:
       serviceAccountName: {{ $name }}
       # A Service named etcd or quorlet would add variables that the server reads.
       enableServiceLinks: false
-      # Allows time to leave the cluster, or to transfer the leadership.
+      # Allows time to leave the cluster, or to transfer the leadership and relay for the other members.
       terminationGracePeriodSeconds: 60
       securityContext:
         {{- include "quorlet.podSecurityContext" . | nindent 8 }}
@@ -129,6 +129,11 @@ spec:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 5
             timeoutSeconds: 3
+          # The Service sends new connections to a deleted pod until every node has updated its rules.
+          # The built-in sleep action would require Kubernetes 1.30.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           resources: {{ toJson .Values.resources }}
           securityContext:
             {{- include "quorlet.securityContext" . | nindent 12 }}
