@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberId } from "../../base/brand.ts";
-import { votersOf } from "../enrollment/tokenExchange.ts";
+import { isMajority, votersOf } from "../enrollment/tokenExchange.ts";
 import type { HostResources } from "./resources.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax, relayMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
@@ -77,11 +77,20 @@ export class Shutdown {
     this.#host.log.warn(message, { calls: claims.calls.size });
   }
 
+  /** Ends early if the others are stopping too, since no successor can be elected without a majority. */
   #handOver(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#running.member.handOver(resolve);
-      setTimeout(resolve, handOverMsMax).unref();
-    });
+    const { member } = this.#running;
+    const { link } = this.#host.peers;
+    const deadlineMs = performance.now() + handOverMsMax;
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<void>((resolve) => {
+      timer = setInterval(() => {
+        const voters = votersOf(member.service);
+        const running = new Set(voters.filter((id) => id === member.id || link.connected(id)));
+        if (!isMajority(voters, running) || performance.now() >= deadlineMs) resolve();
+      }, pollMs);
+      member.handOver(resolve);
+    }).finally(() => clearInterval(timer));
   }
 
   /** Continues to vote and to relay, without clients, while other voters need this member as their relay. */
