@@ -104,6 +104,8 @@ export interface BatchChannelOptions extends ClientOptions {
    * @returns true if another connection to the same member is being opened.
    */
   onSilent?(key: string): boolean;
+  /** Called when a member announces its shutdown. Its connection finishes the calls in progress. */
+  onGoAway?(key: string): void;
   /** The error of calls while there is no connection to any member. */
   connectionFailureReason?(): EtcdError;
 }
@@ -171,6 +173,10 @@ export class BatchChannel implements Channel {
         this.#waiting.onOpened(key);
         this.#sendWaiting();
         this.#pool.leaveSilentMembers();
+      },
+      onGoAway: ({ key }) => {
+        options.onGoAway?.(key);
+        this.#sendWaiting();
       },
       requestFlush: () => this.#requestFlush(),
       onLost: (connection, calls, streams) => this.#onLost(connection, calls, streams),
@@ -458,7 +464,8 @@ export class BatchChannel implements Channel {
     for (const stream of streams) stream.onEnd(error);
     if (this.#closed) return;
     if (!connection.wasOpen) this.#waiting.onRejected(connection.key);
-    for (const call of this.#waiting.takeRejectedByAll([...this.#pool.connections.keys()])) {
+    const usable = [...this.#pool.connections.values()].filter(({ isGoingAway }) => !isGoingAway);
+    for (const call of this.#waiting.takeRejectedByAll(usable.map(({ key }) => key))) {
       this.#fail(call, this.#noConnection());
     }
     this.#sendWaiting();

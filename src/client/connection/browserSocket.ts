@@ -31,6 +31,7 @@ export function dialWith(Socket: WebSocketClass): Dial {
             send: (batch) => socket.send(batch),
             hold() {},
             progress: () => socket.bufferedAmount,
+            canReconnect: true,
           }),
         );
       }

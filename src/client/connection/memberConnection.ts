@@ -71,6 +71,8 @@ export interface ConnectionHooks {
   onLeader(leader: MemberId, term: number): void;
   /** The connection accepts calls. */
   onOpen(connection: MemberConnection): void;
+  /** The member is stopping, and the connection gets no further calls. */
+  onGoAway(connection: MemberConnection): void;
   /** Requests a call of `flush`. */
   requestFlush(): void;
   /** The connection was lost with these calls and streams open. */
@@ -116,6 +118,7 @@ export class MemberConnection implements TransportListener {
   #checksSinceActivity = 0;
   #progress = 0;
   #retired = false;
+  #isGoingAway = false;
   #wasSilent = false;
   #heartbeatTimer: { stop(): void } | undefined;
   #missedHeartbeats = 0;
@@ -175,6 +178,11 @@ export class MemberConnection implements TransportListener {
    */
   get isRetired(): boolean {
     return this.#retired;
+  }
+
+  /** Whether the member has announced its shutdown. The connection closes when it is idle. */
+  get isGoingAway(): boolean {
+    return this.#isGoingAway;
   }
 
   /** A connection that is replaced because it is silent counts as silent from then on. */
@@ -302,6 +310,7 @@ export class MemberConnection implements TransportListener {
     if (this.#closed) return;
     this.onActivity();
     if (!(isUint8Array(batch) && readResponses(batch, this))) this.close();
+    else if (this.#isGoingAway && !this.isBusy) this.onClose("the member is stopping");
   }
 
   onClose(reason: string, code?: number): void {
@@ -351,6 +360,12 @@ export class MemberConnection implements TransportListener {
     this.leaderlessChecks = leader === 0n ? (this.leaderlessChecks ?? 0) : undefined;
     if (self !== 0n) this.#member = MemberId(self);
     if (leader !== 0n) this.#hooks.onLeader(MemberId(leader), term);
+  }
+
+  onGoAway(): void {
+    if (this.#isGoingAway) return;
+    this.#isGoingAway = true;
+    this.#hooks.onGoAway(this);
   }
 
   onMessage(id: number, message: Uint8Array): void {

@@ -69,6 +69,7 @@ export class MemberPool {
     let best: MemberConnection | undefined;
     let bestRank = -1;
     for (const connection of this.#connections.values()) {
+      if (connection.isGoingAway) continue;
       const rank = this.#rankOf(connection);
       const failedEarlier = (connection.failedAtMs ?? 0) < (best?.failedAtMs ?? 0);
       if (rank < bestRank || (rank === bestRank && !failedEarlier)) continue;

@@ -45,6 +45,7 @@ export async function openWebSocket(
           send: (batch) => webSocket.send(batch, { binary: true, compress: false }),
           hold: (isHeld) => (isHeld ? socket.ref() : socket.unref()),
           progress: () => socket.bytesRead - webSocket.bufferedAmount,
+          canReconnect: true,
         }),
       );
       resolve(undefined);

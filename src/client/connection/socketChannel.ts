@@ -53,7 +53,8 @@ export class SocketChannel extends BatchChannel {
       ...(limits && { limits }),
       onOpen: (key) => this.#onOpen(key),
       onLost: (connection) => this.#onLost(connection),
-      onSilent: (key) => this.#onSilent(key),
+      onSilent: (key) => this.#replace(key),
+      onGoAway: (key) => this.#replace(key),
       onUse: () => this.#reconnectIfPaused(),
       onClose: () => {
         this.#pauseTimer?.stop();
@@ -126,8 +127,11 @@ export class SocketChannel extends BatchChannel {
     this.attach(key, (listener) => this.#dial(url, listener), { hasHeartbeats: true });
   }
 
-  /** Opens a second connection to a silent member, since the first one may be dead. */
-  #onSilent(key: string): boolean {
+  /**
+   * Opens a second connection to the same URL. That of a silent member may be dead, and a load balancer
+   * sends the new one to another member than the one that is stopping.
+   */
+  #replace(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint !== undefined) this.#connectAgain(endpoint);
     return endpoint !== undefined;

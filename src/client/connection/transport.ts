@@ -3,6 +3,7 @@
 import {
   type BatchedCallHead,
   BatchWriter,
+  goAwayHeader,
   type OpenHead,
   type ResponseVisitor,
 } from "../../protocol/batch/callBatch.ts";
@@ -63,6 +64,8 @@ const batchBytesMax = 1 << 20;
 interface BatchSocket extends Pick<Transport, "hold" | "progress"> {
   /** Takes ownership of the bytes. */
   send(batch: Uint8Array): void;
+  /** Whether the client opens a new connection when the member announces its shutdown. */
+  readonly canReconnect?: boolean;
 }
 
 /** Sends everything that is written in one turn as one batch. */
@@ -72,11 +75,12 @@ export class BatchTransport extends BatchWriter implements Transport {
   readonly progress: BatchSocket["progress"];
   readonly #send: BatchSocket["send"];
 
-  constructor({ send, hold, progress }: BatchSocket) {
+  constructor({ send, hold, progress, canReconnect }: BatchSocket) {
     super();
     this.#send = send;
     this.hold = hold;
     this.progress = progress;
+    if (canReconnect) this.header(goAwayHeader, "1");
   }
 
   override call(head: BatchedCallHead, message: Uint8Array): void {

@@ -7,6 +7,7 @@
 //   [2, id, method, timeoutMs, message]       [5, id, code, text]    a call or stream failed
 //   [3, id]             cancel                [6, leader, term, self]  whom to ask; 0: unknown
 //   [7, name, value]    header of all calls   [8, id, bytes]         a part; 4 or 17 brings the end
+//                                             [9]                    go away: the member is stopping
 //                                             [17, id, message]      of a stream
 //   [16, id, method, creditBytes, flags]      [18, id]               a stream ended well
 //   [17, id, message]   to a stream
@@ -27,6 +28,10 @@
 // Large responses are sent in parts (8), one per turn, alternating between calls. Messages of a
 // stream are split only if the client set the flag for it in record 16. Record 6 carries the term,
 // so that a stale one is ignored.
+//
+// Record 9 corresponds to GOAWAY in HTTP/2. Only a client that has sent `goAwayHeader` receives it, since
+// those of releases up to 0.9.1 reject it. The member still performs the calls that are in transit. The
+// client uses a new connection for later ones, and closes this one when it has all responses.
 
 import { allocateBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { StatusCode } from "../../base/errors.ts";
@@ -41,6 +46,7 @@ const Kind = {
   leader: 6,
   header: 7,
   part: 8,
+  goAway: 9,
   open: 16,
   message: 17,
   end: 18,
@@ -49,6 +55,9 @@ const Kind = {
 
 /** Longest interval between two messages of a member to a client behind a socket. */
 export const heartbeatMs = 10_000;
+
+/** A client sends this header, with any value, if it understands record 9. */
+export const goAwayHeader = "quorlet-go-away";
 
 /** Flags for opening a stream. Clients of release 0.1.0 take messages only whole. */
 export const StreamFlag = { requiresLeader: 1, takesParts: 2 } as const;
@@ -153,6 +162,10 @@ export class BatchWriter {
     this.#number64(leader);
     this.#number64(BigInt(term));
     this.#number64(self);
+  }
+
+  goAway(): void {
+    this.#begin(1, Kind.goAway, 0);
   }
 
   header(name: string, value: string): void {
@@ -275,6 +288,7 @@ export interface ResponseVisitor {
   onResponse(id: number, message: Uint8Array): void;
   onFailure(id: number, error: Failure): void;
   onLeader(change: LeaderChange): void;
+  onGoAway?(): void;
   onMessage(id: number, message: Uint8Array): void;
   onEnd(id: number): void;
 }
@@ -389,6 +403,9 @@ function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisit
       if (!reader.failed) visitor.onFailure(id, { code, message });
       break;
     }
+    case shapeOf(1, Kind.goAway):
+      visitor.onGoAway?.();
+      break;
     case shapeOf(4, Kind.leader): {
       const change = { leader: reader.u64(), term: Number(reader.u64()), self: reader.u64() };
       if (!reader.failed) visitor.onLeader(change);

@@ -71,7 +71,7 @@ export class BatchServer {
     for (const session of this.#sessions) session.flush();
   }
 
-  /** Rejects new calls of the connected clients. */
+  /** Makes the connected clients send their new calls elsewhere. */
   drain(): void {
     for (const session of this.#sessions) session.drain();
   }

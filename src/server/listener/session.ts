@@ -7,6 +7,7 @@ import {
   errNoLeader,
   errResponseBacklog,
   errServiceNotServed,
+  errStopped,
   errTooManyRequests,
   errUnknownMethod,
 } from "../../base/errors.ts";
@@ -15,6 +16,7 @@ import {
   type BatchedCallHead,
   BatchWriter,
   type CallVisitor,
+  goAwayHeader,
   type LeaderChange,
   messageCostBytes,
   type OpenHead,
@@ -94,6 +96,9 @@ type Route =
   | { readonly kind: "stream"; readonly method: StreamMethod; readonly isFinite: boolean }
   | { readonly kind: "none"; readonly rejection: EtcdError };
 
+/** Time for a client to react to "go away". It usually closes the connection after one round trip. */
+const goAwayMsMax = 500;
+
 export class Session implements CallVisitor, CallOwner {
   readonly memory: SessionMemory | undefined;
   readonly #port: SessionPort;
@@ -104,7 +109,9 @@ export class Session implements CallVisitor, CallOwner {
   readonly #streams = new Map<number, SessionStream>();
   /** The calls and streams that a graceful shutdown does not wait for. */
   readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
-  #isDraining = false;
+  #understandsGoAway = false;
+  /** Set by `drain`. Until then, calls that were sent before the client knew of it are accepted. */
+  #acceptsUntilMs: number | undefined;
   readonly #largeResponses = new LargeResponses({
     onPart: () => this.#sendPartLater(),
     onSent: (id) => this.#streams.get(id)?.onPartsSent(),
@@ -168,17 +175,32 @@ export class Session implements CallVisitor, CallOwner {
   onHeader(name: string, value: string): void {
     const { headersMax, headerBytesMax } = this.#limits;
     const full = this.#headers.size >= headersMax && !this.#headers.has(name);
-    if (full || name.length + value.length > headerBytesMax) this.close();
+    if (name === goAwayHeader) this.#understandsGoAway = true;
+    else if (full || name.length + value.length > headerBytesMax) this.close();
     else this.#headers.set(name, value);
   }
 
-  /** Rejects new calls from now on. */
+  /** Asks the client to use another connection. If it cannot be asked, rejects its calls from now on. */
   drain(): void {
-    this.#isDraining = true;
+    if (this.#acceptsUntilMs !== undefined) return;
+    this.#acceptsUntilMs = this.#host.clock.nowMs() + (this.#understandsGoAway ? goAwayMsMax : 0);
+    if (!this.#understandsGoAway) return;
+    this.#requestFlushOnce();
+    this.#responses.goAway();
+    for (const [id, stream] of [...this.#streams]) {
+      if (!this.#openEnded.has(stream)) continue;
+      this.onCancel(id);
+      this.onFailed(id, errStopped);
+    }
   }
 
-  /** Whether a request for a finite method is in progress. */
+  get #rejectsCalls(): boolean {
+    return this.#acceptsUntilMs !== undefined && this.#host.clock.nowMs() >= this.#acceptsUntilMs;
+  }
+
+  /** Whether a request for a finite method is in progress, or may be in transit during a drain. */
   get hasOpenRequests(): boolean {
+    if (this.#acceptsUntilMs !== undefined && !this.#rejectsCalls) return true;
     const open = [...this.#calls.values(), ...this.#streams.values()];
     return !this.#largeResponses.isEmpty || open.some((each) => !this.#openEnded.has(each));
   }
@@ -190,7 +212,7 @@ export class Session implements CallVisitor, CallOwner {
     else if (route.kind === "stream") this.onFailed(head.id, errNotUnary);
     else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
     // This error means that the request was not applied, and sends clients to another member.
-    else if (this.#isDraining) this.onFailed(head.id, errNoLeader);
+    else if (this.#rejectsCalls) this.onFailed(head.id, errNoLeader);
     else if (this.memory?.open(head.id, message.length) === false)
       this.onFailed(head.id, errTooManyRequests);
     else this.#run(route, head, message);
@@ -203,6 +225,8 @@ export class Session implements CallVisitor, CallOwner {
       this.close();
     } else if (route.kind === "none") this.onFailed(head.id, route.rejection);
     else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
+    else if (this.#understandsGoAway && this.#acceptsUntilMs !== undefined && !route.isFinite)
+      this.onFailed(head.id, errStopped);
     else if (this.#streams.size >= streamsMax || this.memory?.openStream(head.id) === false)
       this.onFailed(head.id, errTooManyRequests);
     else {
