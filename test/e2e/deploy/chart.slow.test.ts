@@ -1,4 +1,4 @@
-// What the Helm chart renders from its values. `npm run test:containers` runs the result.
+// What the Helm chart renders from its values. `npm run test:containers` runs it on Kubernetes.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";

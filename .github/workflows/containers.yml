@@ -1,0 +1,58 @@
+# Runs the container guides on the runner's Docker engine and on kind. Start it before a release.
+name: containers
+on:
+  workflow_dispatch:
+    inputs:
+      previous:
+        description: The commit of the previous release
+        required: true
+permissions:
+  contents: read
+jobs:
+  containers:
+    strategy:
+      fail-fast: false
+      matrix:
+        ip-family: [ipv4, ipv6]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/checkout@v4
+        with:
+          ref: ${{ inputs.previous }}
+          path: previous
+      - run: mv previous "$RUNNER_TEMP"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - uses: azure/setup-helm@v4
+        with:
+          version: v4.0.0
+      - run: sudo apt-get update && sudo apt-get install --yes golang-go golang-etcd-server-dev
+      - run: npm ci
+      - name: Build the images
+        run: |
+          docker build --file .deploy/Dockerfile --tag quorlet:current .
+          cd "$RUNNER_TEMP/previous"
+          docker build --file .deploy/Dockerfile --tag quorlet:previous .
+      - name: Describe the cluster
+        run: |
+          cat > "$RUNNER_TEMP/kind.yaml" <<END
+          kind: Cluster
+          apiVersion: kind.x-k8s.io/v1alpha4
+          networking: { ipFamily: ${{ matrix.ip-family }} }
+          nodes: [{ role: control-plane }, { role: worker }, { role: worker }, { role: worker }]
+          END
+      - uses: helm/kind-action@v1
+        with:
+          cluster_name: quorlet
+          config: ${{ runner.temp }}/kind.yaml
+      - run: kind load docker-image --name quorlet quorlet:current quorlet:previous
+      # A paused node keeps its address, which a stopped one may lose.
+      - run: |
+          # shellcheck disable=SC2016
+          npm run test:containers -- --image quorlet:current \
+            --docker-host unix:///var/run/docker.sock --kube-context kind-quorlet \
+            --previous-image quorlet:previous --previous-chart "$RUNNER_TEMP/previous/.deploy/helm/quorlet" \
+            --stop-node 'docker pause "$1"' --start-node 'docker unpause "$1"'
