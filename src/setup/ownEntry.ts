@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../base/startError.ts";
 import type { MemberSeed } from "../cluster/identity.ts";
 import { parseMembers } from "../cluster/joining.ts";
-import { reasonOf } from "../server/enrollment/protocol.ts";
+import { type Json, reasonOf } from "../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { LocalMember } from "./localMember.ts";
 import { RepeatedWarning } from "./repeatedWarning.ts";
@@ -11,8 +11,9 @@ import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";
 
 const pollMs = 100;
-/** The old address of a moved host often drops packets. */
-const oldAddressMsMax = 2_000;
+const moveRetryMs = 500;
+/** The old address of a moved host often drops packets, and so may its own address behind NAT. */
+const probeMsMax = 2_000;
 /** Time for another new member with the same name to leave. */
 const duplicateMsMax = 5_000;
 
@@ -21,14 +22,19 @@ export async function checkStoppedAt(local: LocalMember, urls: readonly string[]
   const found = await inspectDataDir(local.dataDir);
   const id = found.kind === "ours" ? found.marker.members[0]?.id.toString(16) : undefined;
   for (const url of urls) {
-    const query = async () => send({ ...local.target(url), timeoutMs: oldAddressMsMax }, "members");
-    const response = await query().catch(() => undefined);
+    const response = await probe(local, url);
     // Releases before 0.4.0 do not send their ID.
     if (response === undefined || (response.memberId ?? id) !== id) continue;
     throw new StartError(
       `the member in ${local.dataDir} is still running at ${url}: stop it before you move it; to add a member, join with an empty data directory`,
     );
   }
+}
+
+/** @returns the member list of whichever member responds at the URL; undefined if none does. */
+function probe(local: LocalMember, url: string): Promise<Json | undefined> {
+  const query = async () => send({ ...local.target(url), timeoutMs: probeMsMax }, "members");
+  return query().catch(() => undefined);
 }
 
 async function entriesOf(local: LocalMember): Promise<{ own?: MemberSeed; others: MemberSeed[] }> {
@@ -41,6 +47,7 @@ async function entriesOf(local: LocalMember): Promise<{ own?: MemberSeed; others
 /**
  * Stores the configured peer URLs in the membership after a move, or in place of URLs without TLS,
  * which a restored snapshot can have. Other differences come from `member update`, and stay.
+ * Resolves when the other members can reach this one, which may be before the move has finished.
  */
 export async function publishPeerUrls(local: LocalMember, reporter: Reporter): Promise<void> {
   const { isMoving, peerUrls = [] } = await local.record();
@@ -48,13 +55,59 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
   const isPlain = (url: string): boolean => /^(http|ws|unix):/.test(url);
   if (!isMoving && !own?.peerUrls.some(isPlain)) return;
   const warning = new RepeatedWarning((message) => reporter.warn(message));
-  for (; ; await sleep(5 * pollMs)) {
-    const reason = await local.request("move", { peerUrls }).then(() => undefined, reasonOf);
-    if (reason === undefined) break;
+  const attempt = async (): Promise<"moved" | "reachable" | "blocked"> => {
+    const obstacle = await move(local, peerUrls).catch(
+      (error): Obstacle => ({ reason: reasonOf(error), isReachable: false }),
+    );
+    if (obstacle === undefined) {
+      reporter.info(`The member's peer URL is now ${peerUrls.join()}.`);
+      return "moved";
+    }
+    const { reason, isReachable } = obstacle;
     warning.failed(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
+    return isReachable ? "reachable" : "blocked";
+  };
+  let state = await attempt();
+  for (; state === "blocked"; state = await attempt()) await sleep(moveRetryMs);
+  void (async () => {
+    for (; state !== "moved"; state = await attempt())
+      await sleep(moveRetryMs, undefined, { ref: false });
+  })();
+}
+
+interface Obstacle {
+  readonly reason: string;
+  /** Whether the membership has an address at which this member has responded. */
+  readonly isReachable: boolean;
+}
+
+/**
+ * No two members may have the same peer URL, so hosts that have exchanged addresses would wait for
+ * each other. While another member is listed with the new URL, this one therefore gives up its old
+ * URL for the new address with the scheme wss, which peers dial in the same way as https.
+ *
+ * @returns undefined if the move has finished.
+ */
+async function move(local: LocalMember, urls: readonly string[]): Promise<Obstacle | undefined> {
+  const { own, others } = await entriesOf(local);
+  const isWanted = (url: string): boolean => urls.includes(url);
+  const holder = others.find(({ peerUrls }) => peerUrls.some(isWanted));
+  if (own === undefined || holder === undefined) {
+    await local.request("move", { peerUrls: urls });
+    await local.update({ isMoving: undefined });
+    return undefined;
   }
-  await local.update({ isMoving: undefined });
-  reporter.info(`The member's peer URL is now ${peerUrls.join()}.`);
+  const name = holder.name || holder.id.toString(16);
+  const response = await probe(local, holder.peerUrls.find(isWanted) ?? "");
+  if (response !== undefined && response.memberId !== own.id.toString(16)) {
+    return { reason: "another member is running there: check --advertise", isReachable: false };
+  }
+  const interim = urls.map((url) => url.replace(/^https:/, "wss:"));
+  if (own.peerUrls.join() !== interim.join()) await local.request("move", { peerUrls: interim });
+  return {
+    reason: `member ${name} is still listed with it: move that member too, or remove it if it is lost`,
+    isReachable: response !== undefined,
+  };
 }
 
 /**
