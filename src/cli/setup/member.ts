@@ -33,18 +33,22 @@ export async function initMember(
   request: RecoveryRequest | undefined = initRecovery(line),
 ): Promise<ServerCommand> {
   const ttlMs = lifetimeMs(line.settings, "token-ttl", 0);
-  const isProduction = wantsProduction(line);
   const { command, member } = validateFlags(local, line);
   if (request) await prepareRecovery(local, { request, member }, reporter);
   const action = await prepareInit(local, member, reporter);
   // Under systemd, standard output is a log.
   const isLogged = process.env.JOURNAL_STREAM !== undefined && !process.stdout.isTTY;
   const tokenMs = action === "restart" || isLogged ? 0 : ttlMs;
-  const finish = async (): Promise<void> => {
-    if (isProduction) await prepareProduction(local);
-    await printNextSteps(local, line, tokenMs);
-  };
-  return { ...command, printNextSteps: finish };
+  return { ...command, printNextSteps: () => finishSetup(local, line, tokenMs) };
+}
+
+/**
+ * The part of `init` and `join` that needs the running member.
+ * @param tokenMs lifetime of the join token to print; 0 for none.
+ */
+export async function finishSetup(local: LocalMember, line: SetupLine, tokenMs = 0): Promise<void> {
+  if (wantsProduction(line)) await prepareProduction(local);
+  await printNextSteps(local, line, tokenMs);
 }
 
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
@@ -58,7 +62,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   const { command, member } = validateFlags(local, line);
   const replace = settings.text("replace");
   await prepareJoin(local, { ...member, token, replace, timeoutMs }, reporter);
-  return { ...command, printNextSteps: () => printNextSteps(local, line, 0) };
+  return { ...command, printNextSteps: () => finishSetup(local, line) };
 }
 
 export async function joinTokenOf(
@@ -126,7 +130,6 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   return { command, member: { name, urls, ...addresses, config, walDir, storeEngine } };
 }
 
-/** @param tokenMs lifetime of the join token to print; 0 for none. */
 async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: number): Promise<void> {
   const quorlet = ownName(process.env);
   const directory = ` --data-dir ${shellWord(local.dataDir)}`;

@@ -1,16 +1,18 @@
 // `init` and `join` without --data-dir: prepares the directory of the systemd unit, and starts it.
+// A service that already runs with the same settings is not restarted.
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, mkdir } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { checkJoin } from "../../setup/prepare.ts";
 import { checkRecovery } from "../../setup/prepareRecovery.ts";
+import type { MemberConfig } from "../../setup/setupRecord.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
@@ -18,9 +20,9 @@ import { syncParent } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
-import { initMember, joinMember, joinTokenOf, validateFlags } from "./member.ts";
+import { finishSetup, initMember, joinMember, joinTokenOf, validateFlags } from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
-import type { SetupLine } from "./setupLine.ts";
+import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 
 const unit = "quorlet.service";
 const dataDir = "/var/lib/quorlet";
@@ -42,6 +44,8 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   await checkService(line);
   const recovery = name === "init" ? initRecovery(line) : undefined;
   const { member } = validateFlags(local, line);
+  if (name === "init") lifetimeMs(line.settings, "token-ttl", 0);
+  else lifetimeMs(line.settings, "join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
   if (name === "join") await checkJoin(local, await joinTokenOf(local, line, () => {}));
   const recoveryNote = recovery ? `# Restored with --from-backup (${recovery.id}).\n` : "";
@@ -53,12 +57,46 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
       `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to ${recovery ? "restore the backup again" : "create a new cluster"}`,
     );
   }
+  const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
+  const command = isCurrent ? undefined : await stopAndPrepare(name, local, line);
+  await mkdir(path.dirname(dropIn), { recursive: true });
+  await syncParent(path.dirname(dropIn));
+  await writeFileDurably(dropIn, dropInText + recoveryNote);
+  await chmod(dropIn, 0o644);
+  await systemctl("daemon-reload");
+  await systemctl("enable", unit);
+  printInfo(
+    isCurrent
+      ? `${unit} already runs with these settings, and is not restarted.\n`
+      : `Starting ${unit} with the data in ${dataDir}. Its log: journalctl -u quorlet\n`,
+  );
+  await start(local);
+  await (command?.printNextSteps?.() ?? finishSetup(local, line));
+  printReady((await local.record()).clientUrls?.join() ?? "");
+}
+
+/** The stored settings change only while the member is stopped, so a running member uses them. */
+async function hasConfig(local: LocalMember, wanted: MemberConfig): Promise<boolean> {
+  const { config: stored } = await local.record();
+  if (stored === undefined || (await local.phase()) !== "member") return false;
+  const comparable = ({ flags, tlsSans, certTtlMs }: MemberConfig): unknown => [
+    flags,
+    new Set(tlsSans),
+    certTtlMs,
+  ];
+  return isDeepStrictEqual(comparable(stored), comparable(wanted));
+}
+
+async function stopAndPrepare(
+  name: "init" | "join",
+  local: LocalMember,
+  line: SetupLine,
+): Promise<ServerCommand> {
   const prepare = name === "init" ? initMember : joinMember;
   const wasRunning = await isRunning();
   await systemctl("stop", unit);
-  let command: ServerCommand;
   try {
-    command = await prepare(local, line).finally(async () => {
+    return await prepare(local, line).finally(async () => {
       await local.unlock();
       if (existsSync(local.pki.path)) inheritOwner({ file: local.pki.path, reference: dataDir });
     });
@@ -66,16 +104,6 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
     if (wasRunning) await systemctl("start", "--no-block", unit);
     throw error;
   }
-  await mkdir(path.dirname(dropIn), { recursive: true });
-  await syncParent(path.dirname(dropIn));
-  await writeFileDurably(dropIn, dropInText + recoveryNote);
-  await chmod(dropIn, 0o644);
-  await systemctl("daemon-reload");
-  await systemctl("enable", unit);
-  printInfo(`Starting ${unit} with the data in ${dataDir}. Its log: journalctl -u quorlet\n`);
-  await start(local);
-  await command.printNextSteps?.();
-  printReady((await local.record()).clientUrls?.join() ?? "");
 }
 
 /** Everything that can be checked while the service keeps running. */

@@ -105,6 +105,10 @@ rebooted() {
   fails election-timeout quorlet init --advertise 127.0.0.1 --election-timeout 1
   kill -0 "$pid"
 
+  echo "== an unchanged init leaves the service running"
+  quorlet init --advertise 127.0.0.1 --name one
+  kill -0 "$pid"
+
   echo "== move"
   quorlet init --advertise 127.0.0.4 --name one
   quorlet member list --data-dir /srv/other2 | grep 'one, https://127.0.0.4:2380'

@@ -39,11 +39,16 @@ export class Hosts implements AsyncDisposable {
       // With -e alone, bash ignores a failure in the middle of a list with &&.
       .replaceAll("&&\n", "\n")
       .replaceAll(/# exits with (\d+).*/g, "&& exit 1 || test $? = $1");
-    const args = [...this.#enter(name), "bash", "-euc", strict];
-    const child = new Child({ command: "nsenter", args, env: this.#env });
+    const child = this.spawn(name, strict);
     const ending = await child.ended({ timeoutMs });
     if (ending === "ended with 0") return child.output;
     throw new Error(`a script on ${name} ${ending}:\n${script.trim()}\n${child.output}`);
+  }
+
+  /** Starts a script as root. It ends at the latest with its host. */
+  spawn(name: string, script: string): Child {
+    const args = [...this.#enter(name), "bash", "-euc", script];
+    return new Child({ command: "nsenter", args, env: this.#env });
   }
 
   /** @returns an archive of a file or directory, or undefined if the host does not have it. */

@@ -14,7 +14,7 @@ export interface Step {
 }
 
 /** The directory of an earlier release's pages, whose commands must keep working. */
-const releasedGuide = process.env.QUORLET_GUIDE;
+export const releasedGuide = process.env.QUORLET_GUIDE;
 const guides = [join(projectRoot, "src/docs/guide"), ...(releasedGuide ? [releasedGuide] : [])];
 
 const blockOrLink = /^( *)```sh\n([\s\S]*?)^\1```$|\]\((production\.md#[\w-]+)\)/gm;

@@ -5,10 +5,11 @@ import { spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hasSeaweed, noSeaweedReason, startSeaweed } from "../../../support/servers/seaweed.ts";
+import { succeeds, timeoutMs } from "../../../support/servers/setupHost.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { Lab, noLabReason } from "../../hosts/lab.ts";
 import { Hosts, hostNames } from "./hosts.ts";
-import { type Step, sections, stepsOf } from "./pages.ts";
+import { releasedGuide, type Step, sections, stepsOf } from "./pages.ts";
 
 const members = ["host1", "host2", "host3"];
 const checkSection = "production.md#check-the-cluster";
@@ -19,6 +20,18 @@ const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt"
 /** The words in capitals whose values the reader takes from an earlier command's output. */
 const printedValues = { TOKEN: /(qjt1\.\S+)/, ID: /^Cluster ID: +(\w+)/m };
 const pollMs = 300;
+/** Ends with an error at the first write that fails. */
+const writerProgram = `
+import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connectFromDirectory } from "/run/project/.build/src/client.js";
+const client = connectFromDirectory("/etc/quorlet/app");
+for (let count = 0; !existsSync("stop-writing"); count++) {
+  await client.put("/app/counter", String(count));
+  if (count === 0) console.log("writing");
+  await sleep(50);
+}
+await client.close();`;
 
 /** With the pages' intervals, the test would wait for minutes. */
 const withShortIntervals = (script: string): string =>
@@ -51,6 +64,11 @@ class Operator {
     }
     if (steps.some(({ section }) => section === checkSection)) await this.#check();
     return output;
+  }
+
+  /** The next step that needs this file copies it again. */
+  forget(file: string): void {
+    this.#files.delete(file);
   }
 
   /** Runs a command with the application's certificate. */
@@ -144,15 +162,48 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     return output;
   };
 
+  const page = [...sections.keys()].filter((name) => name.startsWith("production.md"));
+  const walkthrough = page.slice(0, page.indexOf(checkSection) + 1).flatMap(stepsOf);
+  const servicesOf = (host: string): Promise<string> =>
+    hosts.run(host, "cat /run/units/quorlet*/pid; grep -c '^ready ' /run/units/quorlet/log");
+
   await part("the walkthrough creates a monitored cluster with users and a backup", async () => {
-    const walkthrough = [...sections.keys()].filter((name) => name.startsWith("production.md"));
-    const output = await operator.follow(
-      walkthrough.slice(0, walkthrough.indexOf(checkSection) + 1).flatMap(stepsOf),
-    );
+    const output = await operator.follow(walkthrough);
     const renewal = await hosts.run("client", "cat /run/units/quorlet-renew*/log");
     assert.match(renewal, /^Keeping the certificate in \S+app renewed\.$/);
     assert.match(output, /"user":"app".*"method":"KV\/Put"/);
   });
+  // The walkthroughs of earlier releases cannot be repeated.
+  if (releasedGuide === undefined) {
+    await part("repeating the walkthrough restarts no member and fails no write", async () => {
+      const before = await Promise.all(members.map(servicesOf));
+      const writer = hosts.spawn(
+        "client",
+        `exec node --input-type=module <<'END'\n${writerProgram}\nEND`,
+      );
+      await writer.line({ pattern: /^writing$/, timeoutMs });
+      operator.forget("app");
+      const steps = walkthrough.filter(({ section }) => section !== checkSection);
+      const [init, join, ...rest] = steps.map((step) => [step]);
+      assert.ok(init && join);
+      // A provisioning tool runs on all hosts at once.
+      await Promise.all([operator.follow(init), operator.follow(join)]);
+      await operator.follow(rest.flat());
+      await hosts.run("client", "touch stop-writing");
+      await succeeds(writer);
+      assert.deepEqual(await Promise.all(members.map(servicesOf)), before);
+      await follow(checkSection);
+    });
+    await part("a changed setting restarts the member, and an invalid one does not", async () => {
+      const [{ script } = assert.fail()] = stepsOf("production.md#join-the-other-hosts");
+      const join = script.trim().replace("TOKEN", "");
+      const before = await servicesOf("host3");
+      await assert.rejects(hosts.run("host3", `${join} --join-timeout 0`), /join-timeout/);
+      assert.equal(await servicesOf("host3"), before);
+      await hosts.run("host3", `${join} --tls-san other`);
+      assert.notEqual(await servicesOf("host3"), before);
+    });
+  }
   // Taken before the drill, because members know the time of a write only to within a second.
   operator.values.set("TIME", new Date().toISOString());
   await part("a drill restores the data beside the running cluster", async () => {
