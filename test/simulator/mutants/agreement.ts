@@ -6,7 +6,7 @@ import type { Mutant } from "./mutant.ts";
 const trap = "own";
 const folder = "src/member/agreement";
 const focusOn = (restores: number): Focus => ({ faultsUs: 1e6, features: { restores } });
-const short = focusOn(0);
+const short: Focus = { faultsUs: 2e6 };
 const disks = focusOn(RestoreKind.disks);
 const memory = focusOn(RestoreKind.memory);
 
