@@ -15,7 +15,7 @@ export const historyIdMutants: readonly Mutant[] = [
     name: "a restart forgets the history ID",
     trap,
     file: "src/state/apply/applier.ts",
-    find: `    this.#historyId = historyIdAmong(this.#origins.all());\n`,
+    find: `    this.#historyIds = historyIdsAmong(this.#origins.all());\n`,
     replace: ``,
   },
   {
