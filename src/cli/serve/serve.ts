@@ -7,12 +7,11 @@ import { type AccessLogSettings, serverSettings } from "../../server/host/settin
 import type { LogOutputs } from "../../server/logging/outputs.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import { authSettings } from "./auth.ts";
+import { type BootstrapFlags, bootstrapFlags } from "./bootstrapFlags.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { ConfigError } from "./configError.ts";
-import { type Discovery, discoveryOf } from "./discovery.ts";
 import { featureGates } from "./featureGates.ts";
 import { electionMsMax } from "./flags.ts";
-import { type InitialMember, initialMembers } from "./initialMembers.ts";
 import { logOutputs } from "./logging.ts";
 import { peerTlsOf } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
@@ -23,27 +22,13 @@ import { isWildcardUrl, parseServerUrl, type ServerUrl, texts } from "./urls.ts"
 /** Options that are passed to the member unchanged. */
 type MemberOptions = Omit<SoloOptions, "seed" | "self" | "listenPeers" | "listenClient">;
 
-export interface ServeConfig extends MemberOptions {
+export interface ServeConfig extends MemberOptions, BootstrapFlags {
   readonly name: string;
   readonly storeEngine: StoreEngine;
   readonly listenPeers: readonly ServerUrl[];
   readonly clients: ClientSettings;
   readonly advertisePeerUrls: readonly ServerUrl[];
   readonly advertiseClientUrls: readonly string[];
-  /**
-   * Includes this member; each name occurs once. It may be empty for a member with data, which
-   * already knows the members. Invalid flags then only cause a warning.
-   */
-  readonly initialCluster: readonly InitialMember[];
-  /**
-   * Where to find the initial members instead; `initialCluster` is empty then. Never set for a
-   * member with data.
-   */
-  readonly discovery: Discovery;
-  readonly initialState: "new" | "existing";
-  /** Quorlet extension: the etcd snapshot or data directory that a new member imports. */
-  readonly fromEtcd: string | undefined;
-  readonly token: string;
   readonly log: LogOutputs;
   /** One line each, for the log. */
   readonly warnings: readonly string[];
@@ -63,7 +48,6 @@ export function serveConfig(
   const clients = clientListeners(settings);
   const advertisePeerUrls = advertisedPeers(settings);
   const dataDir = dataDirOf(settings);
-  const bootstrap = sources.isInUse?.(dataDir) === true ? laterStart : firstStart;
   const { walDir, storeEngine, ...shared } = sharedOptions(settings);
   const log = logOutputs(settings);
   return Object.freeze({
@@ -76,10 +60,11 @@ export function serveConfig(
     peerTls: peerTlsOf(settings, listenPeers),
     advertisePeerUrls,
     advertiseClientUrls: advertisedClients(settings, clients.urls),
-    ...bootstrap(settings, name, advertisePeerUrls),
-    initialState: settings.choice("initial-cluster-state"),
-    fromEtcd: fromEtcd(settings),
-    token: settings.text("initial-cluster-token"),
+    ...bootstrapFlags(settings, {
+      dataDir,
+      advertised: advertisePeerUrls,
+      isInUse: sources.isInUse,
+    }),
     forceAlone: settings.bool("force-new-cluster"),
     settings: serverSettings(...settings.declared(), shared, {
       timing: timingOf(settings),
@@ -152,47 +137,6 @@ function warnOfWildcards(settings: Settings, flag: string, found: readonly strin
   for (const url of found.filter(isWildcardUrl)) {
     settings.warnings.push(`--${flag}: other hosts cannot connect to ${url}`);
   }
-}
-
-type Bootstrap = Pick<ServeConfig, "initialCluster" | "discovery">;
-
-function firstStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
-  const discovery = discoveryOf(settings);
-  const isNamed = discovery.srv === undefined && discovery.registry === undefined;
-  return {
-    initialCluster: isNamed ? initialCluster(settings, name, advertised) : [],
-    discovery,
-  };
-}
-
-function laterStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
-  const nothing = { initialCluster: [], discovery: {} };
-  if (!settings.isChanged("initial-cluster")) return nothing;
-  try {
-    return { ...nothing, initialCluster: initialCluster(settings, name, advertised) };
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    settings.warnings.push(`${error.message}: ignored, since the member has data`);
-    return nothing;
-  }
-}
-
-function initialCluster(
-  settings: Settings,
-  name: string,
-  advertised: readonly ServerUrl[],
-): readonly InitialMember[] {
-  if (!settings.isChanged("initial-cluster")) return [{ name, peerUrls: advertised }];
-  return initialMembers(settings.list("initial-cluster"), { name, advertised });
-}
-
-function fromEtcd(settings: Settings): string | undefined {
-  const source = settings.text("from-etcd");
-  if (source === "") return undefined;
-  if (settings.choice("initial-cluster-state") === "new") return source;
-  throw new ConfigError(
-    "--from-etcd requires --initial-cluster-state=new: a joining member receives its data from the leader",
-  );
 }
 
 function timingOf(settings: Settings): MemberTiming {

@@ -1,32 +1,24 @@
 // The command that runs members: reads the settings, starts the cluster, prints its state and stops
 // everything in order.
 
-import { lookup, resolveSrv } from "node:dns/promises";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
-import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
-import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
-import { systemClock, tuneThreads } from "../../base/system.ts";
+import { tuneThreads } from "../../base/system.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
-import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
-import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
+import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
-import { discoverMembers } from "../../cluster/srvDiscovery.ts";
-import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
-import { PeerTls } from "../../server/tls/peerTls.ts";
-import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import type { serverCommands } from "../catalog/serverCommands.ts";
 import { programName } from "../clientLine.ts";
@@ -36,6 +28,7 @@ import type { SetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
 import { bitnamiWarnings } from "./bitnami.ts";
+import { bootstrap, type Server } from "./bootstrap.ts";
 import {
   requestsHelp,
   requestsVersion,
@@ -51,7 +44,6 @@ import { printAsJson, printError, printInfo, printReady, printWarning, table } f
 import { nameProcess } from "./processName.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
-import { texts } from "./urls.ts";
 
 async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
   for (const warning of warnings) printError(warning);
@@ -140,95 +132,6 @@ async function openSecured(settings: Settings): Promise<SecuredMember | undefine
   return SecuredMember.open(dataDir, settings);
 }
 
-/** @returns the member's identity; undefined if the process is stopped meanwhile. */
-async function bootstrap(config: ServeConfig, server: Server): Promise<PlannedMember | undefined> {
-  const token = config.discovery.registry?.token ?? config.token;
-  const peerUrls = texts(config.advertisePeerUrls);
-  const members = await firstMembers(config, server);
-  if (members === undefined) return undefined;
-  await takeOver(config, { members, token, manager: server.manager });
-  const planned = await planMember({ ...config, peerUrls, members, token, ...tlsForCalls(config) });
-  if (planned.warning !== undefined) printWarning(planned.warning);
-  return planned;
-}
-
-/** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
-async function takeOver(
-  { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
-  { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
-): Promise<void> {
-  if (isInUse(dataDir)) {
-    warnOfIgnoredEtcdData(dataDir);
-    return;
-  }
-  let reportedMs = systemClock.nowMs();
-  const onProgress = (done: number, total: number): void => {
-    if (systemClock.nowMs() - reportedMs < progressMs) return;
-    reportedMs = systemClock.nowMs();
-    const awaited = `importing ${source ?? dataDir}: ${Math.floor((100 * done) / total)} %`;
-    printInfo(awaited);
-    manager?.starting(awaited);
-  };
-  if (source === undefined) {
-    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress, onWarning: printWarning })) {
-      printInfo(
-        `imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`,
-      );
-    }
-    return;
-  }
-  const place = { name, dataDir, walDir, storeEngine };
-  const { importEtcd } = await import("../../restore/fromEtcd.ts");
-  const revision = await importEtcd({
-    ...place,
-    source,
-    members,
-    token,
-    onProgress,
-    onStatus: printInfo,
-    onWarning: printWarning,
-  });
-  printInfo(`imported ${source} at revision ${revision}`);
-}
-
-/** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
-function warnOfIgnoredEtcdData(dataDir: string): void {
-  const member = join(dataDir, nestedName);
-  if (isInUse(member) || !existsSync(join(member, "snap", "db"))) return;
-  printWarning(
-    `the etcd data in ${member} is ignored because ${dataDir} already contains a Quorlet member; to restore it, move ${member} into an empty data directory`,
-  );
-}
-
-/** @returns undefined if the process is stopped while it waits for the other members. */
-async function firstMembers(
-  { name, initialCluster, discovery, advertisePeerUrls }: ServeConfig,
-  { manager, shutdown: { signal } }: Server,
-): Promise<WantedMember["members"] | undefined> {
-  const self = { name, peerUrls: texts(advertisePeerUrls) };
-  if (discovery.srv !== undefined) {
-    return discoverMembers({ ...discovery.srv, self }, { resolveSrv, addresses });
-  }
-  if (discovery.registry === undefined) {
-    return initialCluster.map((member) => ({
-      name: member.name,
-      peerUrls: texts(member.peerUrls),
-    }));
-  }
-  const onWaiting = (awaited: string): void => {
-    printInfo(awaited);
-    manager?.starting(awaited);
-  };
-  const { membersByRegistry } = await import("../../cluster/registry.ts");
-  try {
-    return await membersByRegistry(discovery.registry, { self, signal, onWaiting });
-  } catch (error) {
-    if (signal.aborted) return undefined;
-    if (!(error instanceof EtcdError)) throw error;
-    throw new StartError(`failed to join discovery cluster (${error.message})`, { cause: error });
-  }
-}
-
 /** @throws {StartError} if a log file cannot be written. */
 function logFeeds(
   { log, settings }: ServeConfig,
@@ -249,27 +152,6 @@ function logFeeds(
   shutdown.beforeExit = () => writer.stop();
   process.on("exit", () => writer.flush());
   return { newLogFeed: () => writer.feed() };
-}
-
-/** @throws {StartError} if the certificates cannot be used. */
-function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
-  if (peerTls === undefined) return {};
-  try {
-    return { tls: new PeerTls(peerTls, silentLog) };
-  } catch (error) {
-    const reason = errorMessage(error);
-    throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
-  }
-}
-
-async function addresses(host: string): Promise<readonly string[]> {
-  return (await lookup(host, { all: true })).map(({ address }) => address);
-}
-
-/** The connection of a server process to its service manager and to the signals that stop it. */
-interface Server {
-  readonly manager: ServiceManager | undefined;
-  readonly shutdown: GracefulShutdown;
 }
 
 /**
@@ -293,9 +175,6 @@ function asServer(): Server {
  * the first of several members that are started one after the other.
  */
 const leaderWaitMsMax = 5_000;
-
-/** Interval between progress reports during an import. */
-const progressMs = 5_000;
 
 /**
  * EX_CONFIG, after which the unit does not restart the member. Two members that kept restarting would

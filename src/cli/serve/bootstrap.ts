@@ -1,0 +1,136 @@
+// Determines the identity of a member before it starts, and imports the data of etcd if it is asked to.
+
+import { lookup, resolveSrv } from "node:dns/promises";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { errorMessage } from "../../base/builtins.ts";
+import { EtcdError } from "../../base/errors.ts";
+import { silentLog } from "../../base/ports.ts";
+import { StartError } from "../../base/startError.ts";
+import { systemClock } from "../../base/system.ts";
+import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
+import type { ServiceManager } from "../../cluster/serviceManager.ts";
+import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
+import { discoverMembers } from "../../cluster/srvDiscovery.ts";
+import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
+import { PeerTls } from "../../server/tls/peerTls.ts";
+import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
+import { printInfo, printWarning } from "./print.ts";
+import type { ServeConfig } from "./serve.ts";
+import { texts } from "./urls.ts";
+
+/** Interval between progress reports during an import. */
+const progressMs = 5_000;
+
+/** The connection of a server process to its service manager and to the signals that stop it. */
+export interface Server {
+  readonly manager: ServiceManager | undefined;
+  readonly shutdown: GracefulShutdown;
+}
+
+/** @returns the member's identity; undefined if the process is stopped meanwhile. */
+export async function bootstrap(
+  config: ServeConfig,
+  server: Server,
+): Promise<PlannedMember | undefined> {
+  const token = config.discovery.registry?.token ?? config.token;
+  const peerUrls = texts(config.advertisePeerUrls);
+  const members = await firstMembers(config, server);
+  if (members === undefined) return undefined;
+  await takeOver(config, { members, token, manager: server.manager });
+  const planned = await planMember({ ...config, peerUrls, members, token, ...tlsForCalls(config) });
+  if (planned.warning !== undefined) printWarning(planned.warning);
+  return planned;
+}
+
+/** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
+async function takeOver(
+  { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
+  { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
+): Promise<void> {
+  if (isInUse(dataDir)) {
+    warnOfIgnoredEtcdData(dataDir);
+    return;
+  }
+  let reportedMs = systemClock.nowMs();
+  const onProgress = (done: number, total: number): void => {
+    if (systemClock.nowMs() - reportedMs < progressMs) return;
+    reportedMs = systemClock.nowMs();
+    const awaited = `importing ${source ?? dataDir}: ${Math.floor((100 * done) / total)} %`;
+    printInfo(awaited);
+    manager?.starting(awaited);
+  };
+  if (source === undefined) {
+    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress, onWarning: printWarning })) {
+      printInfo(
+        `imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`,
+      );
+    }
+    return;
+  }
+  const place = { name, dataDir, walDir, storeEngine };
+  const { importEtcd } = await import("../../restore/fromEtcd.ts");
+  const revision = await importEtcd({
+    ...place,
+    source,
+    members,
+    token,
+    onProgress,
+    onStatus: printInfo,
+    onWarning: printWarning,
+  });
+  printInfo(`imported ${source} at revision ${revision}`);
+}
+
+/** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
+function warnOfIgnoredEtcdData(dataDir: string): void {
+  const member = join(dataDir, nestedName);
+  if (isInUse(member) || !existsSync(join(member, "snap", "db"))) return;
+  printWarning(
+    `the etcd data in ${member} is ignored because ${dataDir} already contains a Quorlet member; to restore it, move ${member} into an empty data directory`,
+  );
+}
+
+/** @returns undefined if the process is stopped while it waits for the other members. */
+async function firstMembers(
+  { name, initialCluster, discovery, advertisePeerUrls }: ServeConfig,
+  { manager, shutdown: { signal } }: Server,
+): Promise<WantedMember["members"] | undefined> {
+  const self = { name, peerUrls: texts(advertisePeerUrls) };
+  if (discovery.srv !== undefined) {
+    return discoverMembers({ ...discovery.srv, self }, { resolveSrv, addresses });
+  }
+  if (discovery.registry === undefined) {
+    return initialCluster.map((member) => ({
+      name: member.name,
+      peerUrls: texts(member.peerUrls),
+    }));
+  }
+  const onWaiting = (awaited: string): void => {
+    printInfo(awaited);
+    manager?.starting(awaited);
+  };
+  const { membersByRegistry } = await import("../../cluster/registry.ts");
+  try {
+    return await membersByRegistry(discovery.registry, { self, signal, onWaiting });
+  } catch (error) {
+    if (signal.aborted) return undefined;
+    if (!(error instanceof EtcdError)) throw error;
+    throw new StartError(`failed to join discovery cluster (${error.message})`, { cause: error });
+  }
+}
+
+/** @throws {StartError} if the certificates cannot be used. */
+function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
+  if (peerTls === undefined) return {};
+  try {
+    return { tls: new PeerTls(peerTls, silentLog) };
+  } catch (error) {
+    const reason = errorMessage(error);
+    throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
+  }
+}
+
+async function addresses(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true })).map(({ address }) => address);
+}
