@@ -1,6 +1,8 @@
 // Turns a request in the log of an etcd (etcdserverpb.InternalRaftRequest) into the command with the
 // same effect. The request has a header with its caller, and one field with the client's message.
-import { hashSync } from "bcryptjs";
+import { createHash } from "node:crypto";
+import { encodeBase64, hashSync } from "bcryptjs";
+import { LogIndex, MemberId, Term } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import {
   decodePasswordRequest,
@@ -11,10 +13,13 @@ import {
 import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Malformed, Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { CommandKind } from "../state/apply/command.ts";
+import { type Entry, EntryKind } from "../raft/types.ts";
+import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
+import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
 import { internalCaller } from "../state/auth/access.ts";
 import type { Caller } from "../state/auth/caller.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
+import type { EtcdEntry } from "./etcdLog.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 export interface EtcdCommand {
@@ -64,6 +69,27 @@ const uncheckedKinds: ReadonlySet<CommandKind> = new Set([
 /** etcd's defaults; its log does not say which values it ran with. */
 const bcryptCost = 10;
 const leaseTtlSecMin = 2;
+const saltBytes = 16;
+
+/** No member has this ID, since IDs are hashes or random. */
+const origin = MemberId(1n);
+
+/**
+ * Every member must get the same bytes for an entry, because they compare the checksums of their logs.
+ *
+ * @param stored index of the last entry that the database contains. Those up to it get no command.
+ * @throws {SnapshotFileError}
+ */
+export function entryOf({ index, term, request }: EtcdEntry, { stored = 0 } = {}): Entry {
+  const command = index > stored ? etcdCommandOf(request) : undefined;
+  const batch = new BatchBuilder(64);
+  if (command !== undefined) {
+    const writer = new AuthenticatedCommandWriter(command.caller);
+    batch.add(CommandKind.authenticated, writer.write(command.kind, command.body, 0));
+  }
+  const data = batch.finish({ member: origin, incarnation: 1, sequence: index });
+  return { kind: EntryKind.normal, index: LogIndex(index), term: Term(term), data };
+}
 
 /**
  * @returns undefined if the request changes nothing that a new cluster takes over.
@@ -81,10 +107,10 @@ export function etcdCommandOf(request: Uint8Array): EtcdCommand | undefined {
     else [field, message] = [number, reader.bytes()];
   }
   wellFormed(reader.fault);
-  if (fieldsWithoutEffect.has(field)) return undefined;
+  if (request.length === 0 || fieldsWithoutEffect.has(field)) return undefined;
   const action = actionByField.get(field);
   if (action !== undefined) {
-    const body = encodeAuthChange(action, withPasswordHash(action, message));
+    const body = encodeAuthChange(action, withPasswordHash(action, message, header));
     return { kind: CommandKind.auth, body, caller: callerOf(header) };
   }
   const kind = kindByField.get(field);
@@ -111,22 +137,30 @@ function withLeastTtl(message: Uint8Array): Uint8Array {
   return encodeLeaseGrantRequest(new Writer(), { id, ttlSec: Math.max(ttlSec, leaseTtlSecMin) });
 }
 
-function withPasswordHash(action: AuthAction, message: Uint8Array): Uint8Array {
+function withPasswordHash(action: AuthAction, message: Uint8Array, header: Uint8Array): Uint8Array {
   if (action === AuthAction.userAdd) {
     const user = wellFormed(decodeUserAddRequest(message));
-    const passwordHash = user.hasNoPassword ? "" : hashOf(user);
+    const passwordHash = user.hasNoPassword ? "" : hashOf(user, header);
     return encodeUserAddRequest(new Writer(), { ...user, password: "", passwordHash });
   }
   if (action !== AuthAction.userPassword) return message;
   const change = wellFormed(decodePasswordRequest(message));
-  return encodePairRequest(new Writer(), [change.name, hashOf(change)]);
+  return encodePairRequest(new Writer(), [change.name, hashOf(change, header)]);
 }
 
-/** etcd 3.4 logs the password itself; later releases log its hash in base64. */
-function hashOf(logged: { readonly password: string; readonly passwordHash: string }): string {
+/**
+ * etcd 3.4 logs the password itself; later releases log its hash in base64.
+ * @param header provides the salt, since it has the unique ID of the request.
+ */
+function hashOf(
+  logged: { readonly password: string; readonly passwordHash: string },
+  header: Uint8Array,
+): string {
   const { password, passwordHash } = logged;
-  if (passwordHash === "" && password !== "") return hashSync(password, bcryptCost);
-  return Buffer.from(passwordHash, "base64").toString("latin1");
+  if (passwordHash !== "" || password === "")
+    return Buffer.from(passwordHash, "base64").toString("latin1");
+  const salt = encodeBase64(createHash("sha256").update(header).digest(), saltBytes);
+  return hashSync(password, `$2b$${bcryptCost}$${salt}`);
 }
 
 function wellFormed<T>(decoded: T | Malformed): T {

@@ -1,8 +1,6 @@
-// The entries in the Raft log of an etcd that its database lacks. etcd acknowledges a write when it is in
-// the log, and writes its database up to 100 ms later.
-//
-// All of them count, also those behind the commit index: etcd does not sync that index, so the last
-// acknowledged writes are behind it. A member that is elected would commit the same entries.
+// The entries in the Raft log of an etcd. etcd acknowledges a write when it is in the log, and writes its
+// database up to 100 ms later. It does not sync its commit index, so the last acknowledged writes may lie
+// beyond that index.
 //
 //   <sequence>-<first index>.wal    in hexadecimal; see etcdRecords.ts
 //   entry:     type 1, term 2, index 3, data 4
@@ -10,7 +8,7 @@
 //   snapshot:  index 1, term 2
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { emptyBytes } from "../base/bytes.ts";
+import { copyBytes, emptyBytes } from "../base/bytes.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
@@ -18,82 +16,114 @@ import { SnapshotFileError } from "./snapshotFile.ts";
 const fileName = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
 const normalEntry = 0;
 
+export interface EtcdEntry {
+  readonly index: number;
+  readonly term: number;
+  /** An etcdserverpb.InternalRaftRequest. Empty for a change of members, and for a leader's first entry. */
+  readonly request: Uint8Array;
+}
+
 /** Where the request of an entry is. Its bytes are not kept, since they may be gigabytes in all. */
 interface Place {
   readonly term: number;
   readonly file: string;
   readonly at: number;
-  /** 0 for a change of members, and for the first entry of a leader. */
   readonly length: number;
+  /** A raftpb.ConfChange. */
+  readonly memberChange: Uint8Array | undefined;
 }
 
 export class EtcdLog {
-  readonly #applied: number;
-  #entryLocations: Place[] = [];
-  #committed = 0;
+  /** Member ID 1, cluster ID 2. */
+  metadata = emptyBytes;
+  /** Of the last state record. */
+  term = 0;
+  committed = 0;
+  readonly #after: number;
+  readonly #remedy: string;
+  #places: Place[] = [];
 
   /**
-   * @param applied index of the last entry that the database contains.
-   * @throws {SnapshotFileError} if the log is damaged or does not continue the database.
+   * @param after index of the last entry that is not needed.
+   * @param remedy what to do if entries are missing.
+   * @throws {SnapshotFileError} if the log is damaged or does not continue at that index.
    */
-  constructor(folder: string, applied: number) {
-    this.#applied = applied;
+  constructor(
+    folder: string,
+    after: number,
+    remedy = "use the directory of another member, or a snapshot",
+  ) {
+    this.#after = after;
+    this.#remedy = remedy;
     const names = readdirSync(folder)
       .filter((name) => fileName.test(name))
       .sort();
-    const first = names.findLastIndex((name) => firstIndexOf(name) <= applied + 1);
+    const first = names.findLastIndex((name) => firstIndexOf(name) <= after + 1);
     if (first < 0) throw this.#gap();
     for (const name of names.slice(first)) {
       this.#read(path.join(folder, name), name === names.at(-1));
     }
-    if (this.#committed > applied + this.count) throw this.#gap();
+    this.require(this.committed);
   }
 
-  get count(): number {
-    return this.#entryLocations.length;
+  get lastIndex(): number {
+    return this.#after + this.#places.length;
   }
 
-  /** Each is an etcdserverpb.InternalRaftRequest. */
-  *requests(): Generator<Uint8Array, void> {
+  get memberChanges(): readonly { readonly index: number; readonly data: Uint8Array }[] {
+    return this.#places.flatMap(({ memberChange: data }, i) =>
+      data ? [{ index: this.#after + 1 + i, data }] : [],
+    );
+  }
+
+  /** @throws {SnapshotFileError} if the log ends before this index. */
+  require(index: number): void {
+    if (index > this.lastIndex) throw this.#gap();
+  }
+
+  /** Yields the entries after one index, up to and including another. */
+  *entries(after = this.#after, last = this.lastIndex): Generator<EtcdEntry, void> {
     let open = { file: "", bytes: emptyBytes };
-    for (const { file, at, length } of this.#entryLocations) {
-      if (length === 0) continue;
+    const places = this.#places.slice(after - this.#after, last - this.#after);
+    for (const [i, { term, file, at, length }] of places.entries()) {
       if (file !== open.file) open = { file, bytes: readFileSync(file) };
-      yield open.bytes.subarray(at, at + length);
+      yield { index: after + 1 + i, term, request: open.bytes.subarray(at, at + length) };
     }
   }
 
   #read(file: string, isLast: boolean): void {
     const bytes = readFileSync(file);
     for (const record of etcdRecords(bytes, { name: path.basename(file), isLast })) {
+      if (record.type === EtcdRecordType.metadata) {
+        this.metadata = copyBytes(record.data);
+        continue;
+      }
       const { numbers, data } = fieldsOf(record.data);
       if (record.type === EtcdRecordType.entry) {
         const [type, term, index] = numbers;
-        const length = type === normalEntry ? data.length : 0;
-        this.#add(index, { term, file, at: data.byteOffset - bytes.byteOffset, length });
+        const memberChange = type === normalEntry ? undefined : copyBytes(data);
+        const [at, length] = [data.byteOffset - bytes.byteOffset, memberChange ? 0 : data.length];
+        this.#add(index, { term, file, at, length, memberChange });
       } else if (record.type === EtcdRecordType.state) {
-        this.#committed = numbers[2];
+        [this.term, , this.committed] = numbers;
       } else if (record.type === EtcdRecordType.snapshot) {
         const [index, term] = numbers;
         // A snapshot from a later leader has replaced these entries.
-        if (index <= this.#applied && term > (this.#entryLocations[0]?.term ?? term))
-          this.#entryLocations = [];
+        if (index <= this.#after && term > (this.#places[0]?.term ?? term)) this.#places = [];
       }
     }
   }
 
   /** An entry replaces those from its index on. */
   #add(index: number, place: Place): void {
-    const before = index - this.#applied - 1;
-    if (before > this.count) throw this.#gap();
-    this.#entryLocations.length = Math.max(0, before);
-    if (before >= 0) this.#entryLocations.push(place);
+    this.require(index - 1);
+    this.#places.length = Math.max(0, index - this.#after - 1);
+    if (index > this.#after) this.#places.push(place);
   }
 
   #gap(): SnapshotFileError {
-    const index = this.#applied + this.count + 1;
     return new SnapshotFileError(
-      `entry ${index} is neither in its database nor in its log: use the directory of another member, or a snapshot`,
+      `entry ${this.lastIndex + 1} is neither in its database nor in its log: ${this.#remedy}`,
     );
   }
 }

@@ -55,6 +55,24 @@ export function* etcdRecords(
   }
 }
 
+/** All values of an integer field, in any message of etcd. */
+export const integersIn = (message: Uint8Array, field: number): readonly bigint[] =>
+  valuesIn(message, field << 3, (reader) => reader.uint64Exact());
+
+/** The value of a field with bytes or a message; empty if it is missing. */
+export const bytesIn = (message: Uint8Array, field: number): Uint8Array =>
+  valuesIn(message, (field << 3) | 2, (reader) => reader.bytes())[0] ?? emptyBytes;
+
+function valuesIn<T>(message: Uint8Array, wanted: number, read: (reader: Reader) => T): T[] {
+  const reader = new Reader(message);
+  const values: T[] = [];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === wanted) values.push(read(reader));
+    else reader.skip(tag, 0);
+  }
+  return values;
+}
+
 function recordOf(bytes: Uint8Array): EtcdRecord | undefined {
   const reader = new Reader(bytes);
   let [type, checksum, data] = [0, 0, emptyBytes];

@@ -9,7 +9,7 @@ import { type MemberSeed, seedMembers, tokenFor } from "../cluster/identity.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
 import { BoltFileError } from "../storage/bolt/fileReader.ts";
-import { inspectDataDir, restoringName } from "../storage/directory/dataDir.ts";
+import { etcdDatabaseIn, inspectDataDir, restoringName } from "../storage/directory/dataDir.ts";
 import { lockDirectory, lockForReading, lockName } from "../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { EtcdLog } from "./etcdLog.ts";
@@ -44,11 +44,12 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
   if (!existsSync(path.join(dataDir, restoringName))) await inspectDataDir(dataDir);
   try {
     const isDirectory = statSync(source).isDirectory();
-    const file = isDirectory ? path.join(source, "member", "snap", "db") : source;
+    const file = isDirectory ? etcdDatabaseIn(source) : source;
     const lock = await lockForReading(file);
     if (lock === undefined)
       throw new StartError(`${source} is in use by a running etcd: stop it first`);
     try {
+      warnOfFewerMembers(file, wanted);
       return await (isDirectory ? beginWithDirectory : beginWithFile)(file, wanted);
     } finally {
       await lock.release();
@@ -64,6 +65,20 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
   }
 }
 
+/** The flags of a cluster that has grown list only its earlier members. */
+function warnOfFewerMembers(file: string, { source, members, onWarning }: EtcdImport): void {
+  const opened = new SnapshotFile(file);
+  try {
+    const count = [...new EtcdDatabase(opened).rows("members")].length;
+    if (count <= members.length) return;
+    onWarning?.(
+      `${source} lists ${count} members, but the new cluster gets ${members.length} from this member's flags. To keep etcd's members, give each one its own etcd data directory as both --data-dir and --from-etcd`,
+    );
+  } finally {
+    opened.close();
+  }
+}
+
 async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<number> {
   const { source, dataDir, storeEngine = "auto", onProgress, onStatus } = wanted;
   const opened = new SnapshotFile(file);
@@ -74,7 +89,7 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
     const { lastEntry, compacted, sweptRevision: swept } = database.meta;
     const logFolder = path.join(source, "member", "wal");
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
-    const count = log?.count ?? 0;
+    const count = (log?.lastIndex ?? lastEntry) - lastEntry;
     if (log === undefined) {
       onStatus?.(
         `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
@@ -85,9 +100,10 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
       onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
     // Loaded here, since only this start needs the state machine in the main thread.
     const { replayEtcd } = await import("./replay.ts");
-    const requests = log?.requests() ?? [];
+    // Uncommitted entries count too, because a member that is elected would commit them.
+    const entries = log?.entries() ?? [];
     return await withScratch(folder, async () => {
-      const replay = { database, requests, folder, storeEngine, onProgress, onStatus };
+      const replay = { database, entries, folder, storeEngine, onProgress, onStatus };
       return beginWithFile(await replayEtcd(replay), wanted);
     });
   } finally {

@@ -6,23 +6,23 @@
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { LogIndex, MemberId } from "../base/brand.ts";
+import { MemberId } from "../base/brand.ts";
 import { errAuthOldRevision, errPermissionDenied, errUserEmpty } from "../base/errors.ts";
 import type { OnProgress } from "../base/ports.ts";
-import { EntryKind } from "../raft/types.ts";
+import type { Entry } from "../raft/types.ts";
 import { Applier } from "../state/apply/applier.ts";
-import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
-import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
 import { releaseRows } from "../state/apply/outcome.ts";
 import type { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { EtcdFile } from "../state/etcdFormat/etcdFile.ts";
 import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
+import type { Applied } from "../state/mvcc/savedState.ts";
 import { DbFileWriter, headPages } from "../storage/bolt/dbFile.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
-import { etcdCommandOf } from "./etcdCommands.ts";
+import { entryOf } from "./etcdCommands.ts";
+import type { EtcdEntry } from "./etcdLog.ts";
 import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
 
 /** Signals must end the process between two steps. */
@@ -33,8 +33,8 @@ const denials = new Set([errPermissionDenied, errUserEmpty, errAuthOldRevision])
 
 export interface EtcdReplay {
   readonly database: EtcdDatabase;
-  /** Of the entries that it lacks. */
-  readonly requests: Iterable<Uint8Array>;
+  /** The entries that it lacks. */
+  readonly entries: Iterable<EtcdEntry>;
   /** For all that is written; the caller removes it. */
   readonly folder: string;
   readonly storeEngine: StoreEngine;
@@ -48,19 +48,14 @@ export interface EtcdReplay {
  * @throws {BoltFileError | SnapshotFileError | EngineFault}
  */
 export async function replayEtcd(replay: EtcdReplay): Promise<string> {
-  const { database, requests, folder, storeEngine, onProgress, onStatus } = replay;
+  const { database, entries, folder, storeEngine, onProgress, onStatus } = replay;
   const { name } = chooseAddon(storeEngine, undefined);
   const directory = path.join(folder, "store");
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
   try {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     await writeRows(engine, rows.rows(), { fileBytes: database.file.bytes, onProgress });
-    const deniedCount = await applyAll(engine, requests);
-    if (deniedCount > 0) {
-      onStatus?.(
-        `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
-      );
-    }
+    await applyEtcdEntries(engine, renumbered(entries), onStatus);
     const file = path.join(folder, "db");
     await writeDatabase(engine, file);
     return file;
@@ -69,22 +64,24 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
   }
 }
 
-/** @returns the number of requests whose caller lacked the permission. */
-async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise<number> {
+/** The rows of a cluster without members are at index 0 and term 1. */
+function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
+  let index = 0;
+  for (const { request } of entries) yield entryOf({ index: ++index, term: 1, request });
+}
+
+/**
+ * @param entries continue the state in the engine.
+ * @returns the position of the last one.
+ */
+export async function applyEtcdEntries(
+  engine: Engine,
+  entries: Iterable<Entry>,
+  onStatus: EtcdReplay["onStatus"],
+): Promise<Applied> {
   const applier = Applier.open(engine);
-  const builder = new BatchBuilder();
   let deniedCount = 0;
-  for (const request of requests) {
-    const command = etcdCommandOf(request);
-    if (command === undefined) continue;
-    const { kind, body, caller } = command;
-    builder.add(
-      CommandKind.authenticated,
-      new AuthenticatedCommandWriter(caller).write(kind, body, 0),
-    );
-    const index = LogIndex(applier.applied + 1);
-    const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
-    const entry = { kind: EntryKind.normal, index, term: applier.appliedTerm, data };
+  for (const entry of entries) {
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
       if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
@@ -96,7 +93,12 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     applier.store.sweep(stepRowsMax);
     await flushState(applier, engine);
   } while (!applier.store.compactionSettled);
-  return deniedCount;
+  if (deniedCount > 0) {
+    onStatus?.(
+      `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
+    );
+  }
+  return { index: applier.applied, term: applier.appliedTerm };
 }
 
 async function writeDatabase(engine: Engine, file: string): Promise<void> {

@@ -23,16 +23,25 @@ import { escapeControls } from "../base/text/controlCharacters.ts";
 import { openDataLocation } from "../cluster/dataLocation.ts";
 import type { ClusterSeed, MemberSeed } from "../cluster/identity.ts";
 import { count, size, type ValueType } from "../protocol/config/values.ts";
+import type { Entry, HardState, Membership } from "../raft/types.ts";
 import type { MemberFolders } from "../server/host/control.ts";
+import type { MemberAttributes } from "../state/apply/memberRecord.ts";
 import type { ConfigRow } from "../state/config/configRows.ts";
 import { prefixText } from "../state/config/quotaChecks.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
-import { EtcdRows, firstApplied, type NewCluster } from "../state/etcdFormat/etcdRows.ts";
+import {
+  type Continuation,
+  EtcdRows,
+  firstApplied,
+  firstMembership,
+  type NewCluster,
+} from "../state/etcdFormat/etcdRows.ts";
+import type { Applied } from "../state/mvcc/savedState.ts";
 import { inspectDataDir, nestedName, restoringName } from "../storage/directory/dataDir.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../storage/directory/dataDirLock.ts";
 import { markerName } from "../storage/directory/markerFile.ts";
-import type { TableRow } from "../storage/engine.ts";
+import type { Engine, TableRow } from "../storage/engine.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import { inheritOwner } from "../storage/fileOwner.ts";
 import { dataName } from "../storage/lmdb/lmdbBoot.ts";
@@ -72,7 +81,17 @@ function configWarning(rows: readonly ConfigRow[]): string {
   return `the restored settings and quotas are in force again: ${listed}${rest}. Check them with quorlet config list and quorlet quota list`;
 }
 
+/** How a member continues the log of an etcd; see convertEtcd.ts. */
+interface LogContinuation extends Continuation {
+  readonly members: readonly MemberAttributes[];
+  /** Applies the entries up to the commit index. @returns the position of the last one. */
+  readonly applyCommitted: (engine: Engine) => Promise<Applied>;
+  readonly uncommitted: readonly Entry[];
+  readonly hardState: HardState;
+}
+
 export interface RestoreOptions extends Omit<NewCluster, "members"> {
+  readonly continuation?: LogContinuation;
   readonly file: string;
   /** Missing or empty. */
   readonly dataDir: string;
@@ -131,6 +150,7 @@ const remove = (directory: string): Promise<void> =>
 
 async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promise<number> {
   const { dataDir, walDir, seed, self, storeEngine, bumpRevision, begunWith } = restoration;
+  const { continuation } = restoration;
   const staging = path.join(dataDir, restoringName);
   await remove(staging);
   // Another process may have used it until now.
@@ -149,26 +169,33 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     const { folders, started, raiseFeatureLevel } = await location.boot(self.id);
     assert(folders !== undefined, "a data directory has folders");
     const cluster: NewCluster = {
-      members: members.map(({ id, name, peerUrls }) => ({
-        id,
-        name,
-        peerUrls,
-        logId: 0,
-        clientUrls: [],
-      })),
+      continuation,
+      members:
+        continuation?.members ??
+        members.map(({ id, name, peerUrls }) => ({
+          id,
+          name,
+          peerUrls,
+          logId: 0,
+          clientUrls: [],
+        })),
       bumpRevision,
       revisionFloor: restoration.revisionFloor,
       isRestoredByEtcd: restoration.isRestoredByEtcd,
     };
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
-    await writeStore(rows.rows(), {
+    const applied = await writeStore(rows.rows(), {
       folders,
       owner,
       fileBytes: database.file.bytes,
       ...restoration,
     });
-    await writeLog(cluster, { folders, owner });
+    const snapshot = {
+      ...(applied ?? firstApplied(cluster)),
+      membership: firstMembership(cluster),
+    };
+    await writeLog(snapshot, { folders, owner, continuation });
     await started();
     await raiseFeatureLevel(rows.featureLevel);
     revision = rows.revision;
@@ -193,32 +220,40 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
 interface Target {
   readonly folders: MemberFolders;
   readonly owner: StoreOwner;
+  readonly continuation?: LogContinuation | undefined;
 }
 
+/** @returns the position that the store has reached, if it continues a log. */
 async function writeStore(
   rows: Iterable<TableRow>,
   {
     folders,
     owner,
+    continuation,
     fileBytes,
     onProgress,
   }: Target & Pick<RestoreOptions, "onProgress"> & { readonly fileBytes: number },
-): Promise<void> {
+): Promise<Applied | undefined> {
   const { store: directory, engine: name } = folders;
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
+  let applied: Applied | undefined;
   try {
     await writeRows(engine, rows, { fileBytes, onProgress });
+    applied = await continuation?.applyCommitted(engine);
   } finally {
     await engine.close();
   }
   await syncFileAsync(path.join(directory, dataName));
   await syncDirectoryAsync(directory);
+  return applied;
 }
 
-/** A log without entries, which begins after the restored state. */
-async function writeLog(cluster: NewCluster, { folders, owner }: Target): Promise<void> {
-  const membership = { voters: cluster.members.map(({ id }) => id), outgoing: [], learners: [] };
-  const { index, term } = firstApplied(cluster);
+/** A log that begins after the restored state. */
+async function writeLog(
+  snapshot: Applied & { readonly membership: Membership },
+  { folders, owner, continuation }: Target,
+): Promise<void> {
+  const { index, term, membership } = snapshot;
   const disk = new FsLogDisk(folders.log);
   const log = openRaftLog({
     disk,
@@ -239,8 +274,8 @@ async function writeLog(cluster: NewCluster, { folders, owner }: Target): Promis
     await new Promise<void>((resolve, reject) => {
       const isDurable = log.save(
         {
-          hardState: { term, vote: noMember, commit: index },
-          entries: [],
+          hardState: continuation?.hardState ?? { term, vote: noMember, commit: index },
+          entries: continuation?.uncommitted ?? [],
           snapshot: { index, term, membership },
         },
         true,

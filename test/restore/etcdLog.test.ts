@@ -52,7 +52,7 @@ function requestsAfter(applied: number, files: Readonly<Record<number, Buffer>>)
   for (const [i, [first, bytes]] of Object.entries(files).entries()) {
     writeFileSync(join(folder, `${hex(i)}-${hex(Number(first))}.wal`), bytes);
   }
-  return [...new EtcdLog(folder, applied).requests()].join(" ");
+  return [...new EtcdLog(folder, applied).entries()].map(({ request }) => request).join(" ");
 }
 
 const three = [entry(1), entry(2), entry(3)];

@@ -14,7 +14,7 @@ import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
-import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
+import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { printInfo, printWarning } from "./print.ts";
 import type { ServeConfig } from "./serve.ts";
 import { texts } from "./urls.ts";
@@ -37,15 +37,17 @@ export async function bootstrap(
   const peerUrls = texts(config.advertisePeerUrls);
   const members = await firstMembers(config, server);
   if (members === undefined) return undefined;
+  // Unusable certificates must be found before the data of etcd are converted.
+  const tls = tlsForCalls(config);
   await takeOver(config, { members, token, manager: server.manager });
-  const planned = await planMember({ ...config, peerUrls, members, token, ...tlsForCalls(config) });
+  const planned = await planMember({ ...config, peerUrls, members, token, ...tls });
   if (planned.warning !== undefined) printWarning(planned.warning);
   return planned;
 }
 
 /** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
 async function takeOver(
-  { name, dataDir, walDir, storeEngine, fromEtcd: source }: ServeConfig,
+  { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
   if (isInUse(dataDir)) {
@@ -60,32 +62,41 @@ async function takeOver(
     printInfo(awaited);
     manager?.starting(awaited);
   };
-  if (source === undefined) {
-    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress, onWarning: printWarning })) {
-      printInfo(
-        `imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`,
-      );
-    }
-    return;
-  }
-  const place = { name, dataDir, walDir, storeEngine };
-  const { importEtcd } = await import("../../restore/fromEtcd.ts");
-  const revision = await importEtcd({
-    ...place,
-    source,
-    members,
-    token,
+  const place = {
+    name,
+    dataDir,
+    walDir,
+    storeEngine,
     onProgress,
     onStatus: printInfo,
     onWarning: printWarning,
-  });
+  };
+  if (source === undefined || isInPlace) {
+    const kept = "the original is kept in member.etcd*";
+    if (await importEtcdutlOutput(place))
+      printInfo(`imported the restored etcd data in ${dataDir}; ${kept}`);
+    else if (source !== undefined) {
+      if (!existsSync(etcdDatabaseIn(dataDir))) throw nothingToConvert(dataDir);
+      const { convertEtcd } = await import("../../restore/convertEtcd.ts");
+      await convertEtcd(place);
+      printInfo(`converted the etcd data in ${dataDir}; ${kept}`);
+    }
+    return;
+  }
+  const { importEtcd } = await import("../../restore/fromEtcd.ts");
+  const revision = await importEtcd({ ...place, source, members, token });
   printInfo(`imported ${source} at revision ${revision}`);
 }
+
+const nothingToConvert = (dataDir: string): StartError =>
+  new StartError(
+    `--from-etcd: ${dataDir} contains no data of etcd or Quorlet: mount the member's volume there. To create an empty cluster instead, remove the flag`,
+  );
 
 /** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
 function warnOfIgnoredEtcdData(dataDir: string): void {
   const member = join(dataDir, nestedName);
-  if (isInUse(member) || !existsSync(join(member, "snap", "db"))) return;
+  if (isInUse(member) || !existsSync(etcdDatabaseIn(dataDir))) return;
   printWarning(
     `the etcd data in ${member} is ignored because ${dataDir} already contains a Quorlet member; to restore it, move ${member} into an empty data directory`,
   );

@@ -1,5 +1,9 @@
 // Reads the flags that determine how a member without data begins.
 
+import { existsSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import { isStaged } from "../../restore/inPlace.ts";
+import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
 import { ConfigError } from "./configError.ts";
 import { type Discovery, discoveryOf } from "./discovery.ts";
 import { type InitialMember, initialMembers } from "./initialMembers.ts";
@@ -20,6 +24,8 @@ export interface BootstrapFlags {
   readonly initialState: "new" | "existing";
   /** Quorlet extension: the etcd snapshot or data directory that a new member imports. */
   readonly fromEtcd: string | undefined;
+  /** Whether --from-etcd names the data directory itself, whose members then replace the flags. */
+  readonly isInPlace: boolean;
   readonly token: string;
 }
 
@@ -31,13 +37,34 @@ interface Place {
 
 /** @throws {ConfigError} */
 export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags {
-  const start = place.isInUse?.(place.dataDir) === true ? laterStart : firstStart;
+  const { dataDir, advertised, isInUse } = place;
+  const fromEtcd = settings.text("from-etcd") || undefined;
+  const isInPlace = fromEtcd !== undefined && isSameDirectory(fromEtcd, dataDir);
+  const initialState = settings.choice("initial-cluster-state");
+  if (fromEtcd !== undefined && !isInPlace && initialState === "existing") {
+    throw new ConfigError(
+      "--from-etcd requires --initial-cluster-state=new, unless it names the data directory itself: a joining member receives its data from the leader",
+    );
+  }
+  const hasData = isInUse?.(dataDir) || existsSync(etcdDatabaseIn(dataDir)) || isStaged(dataDir);
+  const isJoining = !hasData && initialState === "existing";
+  const start = hasData || (isInPlace && !isJoining) ? laterStart : firstStart;
   return {
-    ...start(settings, settings.text("name"), place.advertised),
-    initialState: settings.choice("initial-cluster-state"),
-    fromEtcd: fromEtcd(settings),
+    ...start(settings, settings.text("name"), advertised),
+    initialState,
+    fromEtcd: isJoining ? undefined : fromEtcd,
+    isInPlace,
     token: settings.text("initial-cluster-token"),
   };
+}
+
+/** Also recognizes links, and one volume that is mounted twice. */
+function isSameDirectory(...paths: readonly [string, string]): boolean {
+  const [one, other] = paths.map((path) => {
+    const stats = existsSync(path) ? statSync(path, { bigint: true }) : undefined;
+    return stats ? `${stats.dev} ${stats.ino}` : resolve(path);
+  });
+  return one === other;
 }
 
 type Bootstrap = Pick<BootstrapFlags, "initialCluster" | "discovery">;
@@ -70,13 +97,4 @@ function initialCluster(
 ): readonly InitialMember[] {
   if (!settings.isChanged("initial-cluster")) return [{ name, peerUrls: advertised }];
   return initialMembers(settings.list("initial-cluster"), { name, advertised });
-}
-
-function fromEtcd(settings: Settings): string | undefined {
-  const source = settings.text("from-etcd");
-  if (source === "") return undefined;
-  if (settings.choice("initial-cluster-state") === "new") return source;
-  throw new ConfigError(
-    "--from-etcd requires --initial-cluster-state=new: a joining member receives its data from the leader",
-  );
 }

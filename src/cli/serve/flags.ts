@@ -183,7 +183,10 @@ const monitoring = {
 };
 
 const extensions = {
-  "from-etcd": flag("", "initialize a new cluster from an etcd snapshot or data directory"),
+  "from-etcd": flag(
+    "",
+    "import an etcd snapshot or data directory; with the data directory itself, convert it in place",
+  ),
   ui: choice(uiModes, "serve the dashboard at /ui/; write allows changes"),
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),

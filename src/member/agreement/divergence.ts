@@ -5,7 +5,7 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import { positionText, runbookText } from "../../protocol/agreementText.ts";
 import { everyVoter } from "../../raft/membership.ts";
 import { jointVote } from "../../raft/quorum.ts";
-import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
+import { isConverted, RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import type { MemberContext } from "../context.ts";
 
 export interface HistoryDifference {
@@ -23,6 +23,9 @@ const leaderlessTimeoutsMax = 3;
 const stopDelayTimeouts = 2;
 
 const remedy = `save its data, and replace it: see ${runbookText}`;
+const restoreRemedy =
+  "stop all members, and restore them from the same file with the same program and --bump-revision, or remove this member from the cluster and add it again";
+const conversionRemedy = `it was removed, or etcd has run on it after the others were converted. It may have writes that they lack, so ${remedy}`;
 
 export class Divergence {
   readonly differences = new Map<MemberId, HistoryDifference>();
@@ -89,14 +92,14 @@ export class Divergence {
     ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
   }
 
-  /** A restored member that has never had a leader can stop, because its snapshot file has all its data. */
+  /** A restored member that has never had a leader can stop, because the source of its data still exists. */
   #stopIfJustRestored(): void {
     const { settings, ports, state, turns } = this.#context;
     if (state.current.restored === undefined || state.current.historyId !== undefined) return;
     const ticks = turns.tickCount - this.#isolatedSinceTick;
     if (ticks < stopDelayTimeouts * settings.timing.electionTicks) return;
-    const message = `${this.reason}; stop all members, and restore them from the same file with the same program and --bump-revision, or remove this member from the cluster and add it again`;
-    ports.fail(new RestoreMismatchError(message));
+    const steps = isConverted(state.current.restored) ? conversionRemedy : restoreRemedy;
+    ports.fail(new RestoreMismatchError(`${this.reason}; ${steps}`));
   }
 
   get #isQuorumImpossible(): boolean {

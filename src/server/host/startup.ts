@@ -32,6 +32,7 @@ import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import type { ToMember } from "./control.ts";
+import { whenConverted } from "./conversionWait.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { checkForce } from "./forceCheck.ts";
 import { accessOf } from "./listeners/clientListeners.ts";
@@ -357,10 +358,15 @@ function serve(
     limits: host.limits.gateway,
     memory: host.socketMemory,
   };
-  member.internals.whenChecked(() => {
+  const serveClients = (): void => {
     if (lifecycle.isEnding) return;
     host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
     host.embedded.serve(methods);
+  };
+  member.internals.whenChecked(() => {
+    if (lifecycle.isEnding) return;
+    lifecycle.onClose(whenConverted(member, host, serveClients));
+    // A service manager need not wait for the other members' conversion.
     host.post({ kind: "acceptsClients" });
   });
   return { claims: bound.claims, dashboard, frontend };

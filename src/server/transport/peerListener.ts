@@ -90,6 +90,8 @@ export async function listenForPeers(
     if (joiners.has(request.socket)) return void request.socket.destroy();
     const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) respond(link, request, response);
+    // An etcd takes the status 403 for its removal from the cluster, and stops.
+    else if (request.headers["x-etcd-cluster-id"] !== undefined) request.socket.destroy();
     else
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });

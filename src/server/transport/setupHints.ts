@@ -65,6 +65,7 @@ const outgoing: Hints = [
   ],
   [/ENOTFOUND|EAI_AGAIN/, "the host name in the peer URL does not resolve"],
   [/with 50[234]: no reason/, "a proxy responded that it cannot reach the peer"],
+  [/with 404: no reason/, "the peer still runs etcd, or the URL's port or path is wrong"],
   [
     /with \d+: no reason/,
     "the response is not from a peer listener: check the URL's port and path",

@@ -157,10 +157,8 @@ export class Members {
   #remove(id: MemberId, index: LogIndex, stage: StageRow): void {
     this.#members.delete(id);
     this.#removed.set(id, index);
-    const value = Buffer.alloc(7);
-    value[0] = Row.removed;
-    value.writeUIntBE(index, 1, 6);
-    stage(Table.members, keyOf(id), value);
+    const { key, value } = removedRow(id, index);
+    stage(Table.members, key, value);
     this.#changes.forget(id, (key) => stage(Table.meta, key, undefined));
     const [oldest] = this.#removed.keys();
     if (this.#removed.size <= removedIdsMax || oldest === undefined) return;
@@ -182,6 +180,13 @@ export const memberRow = (member: MemberAttributes): EngineRow => ({
   key: keyOf(member.id),
   value: Buffer.concat([Buffer.of(Row.member), encodeAttributes(member)]),
 });
+
+export function removedRow(id: MemberId, index: LogIndex): EngineRow {
+  const value = Buffer.alloc(7);
+  value[0] = Row.removed;
+  value.writeUIntBE(index, 1, 6);
+  return { key: keyOf(id), value };
+}
 
 /**
  * Decodes a row of Table.members; undefined for a removed member.

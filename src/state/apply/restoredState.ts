@@ -35,6 +35,15 @@ export interface RestoredState {
   readonly fingerprint?: number;
 }
 
+/**
+ * The record of a member that was converted from etcd in place. Such members begin at different revisions,
+ * so it has one that no store has, and no leader announces it.
+ */
+export const convertedState: RestoredState = { revision: 0, isProvisional: false };
+
+export const isConverted = (restored: RestoredState | undefined): boolean =>
+  restored?.revision === convertedState.revision;
+
 export interface RestoreCompletion {
   readonly from: number;
   /** Equal to `from` if the revision stays. */

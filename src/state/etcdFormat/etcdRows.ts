@@ -1,7 +1,7 @@
 // Turns what etcd's own file holds into the rows of a store, with which the members of a new cluster
 // begin. The counterpart of etcdFile.ts, which names the buckets.
 
-import { LogIndex, noLease, Term } from "../../base/brand.ts";
+import { LogIndex, type MemberId, noLease, Term } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { features } from "../../base/features.ts";
@@ -10,13 +10,19 @@ import { decodeRole, decodeUser } from "../../protocol/proto/authCodec.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import { rowFieldBytesMax, writeTombstone } from "../../protocol/proto/row.ts";
+import type { Membership } from "../../raft/types.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { type EngineRow, Table, type TableRow } from "../../storage/engine.ts";
 import { type AlarmRecord, alarmRow } from "../apply/alarms.ts";
 import { configurationsKey, encodeConfigurations } from "../apply/configurationRecord.ts";
 import type { MemberAttributes } from "../apply/memberRecord.ts";
-import { memberRow } from "../apply/members.ts";
-import { fingerprintRow, provisionalRevision, restoredRow } from "../apply/restoredState.ts";
+import { memberRow, removedIdsMax, removedRow } from "../apply/members.ts";
+import {
+  convertedState,
+  fingerprintRow,
+  provisionalRevision,
+  restoredRow,
+} from "../apply/restoredState.ts";
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
 import { type ConfigRow, configBucket, readConfigRow } from "../config/configRows.ts";
@@ -33,9 +39,17 @@ const nameBytesMax = 510;
 /** Leaves 7 * 10^12 safe integers for later writes. */
 const restoredRevisionMax = 9e15;
 
+/** What a member keeps if it continues the log of an etcd, instead of beginning a new one. */
+export interface Continuation {
+  /** The position in etcd's log at which the rows count as applied. */
+  readonly start: Applied;
+  readonly learners: readonly MemberId[];
+  readonly removed: readonly MemberId[];
+}
+
 export interface NewCluster {
-  /** All members, which are voters. */
   readonly members: readonly MemberAttributes[];
+  readonly continuation?: Continuation | undefined;
   /**
    * Added to the revision; everything before counts as compacted then. 0: the revision stays, and so
    * does the history. "auto": the first leader chooses the revision (restoredState.ts).
@@ -48,10 +62,14 @@ export interface NewCluster {
 }
 
 /** Where the log of each member begins: etcd's has one entry for each of them. */
-export const firstApplied = ({ members }: NewCluster): Applied => ({
-  index: LogIndex(members.length),
-  term: Term(1),
-});
+export const firstApplied = ({ members, continuation }: NewCluster): Applied =>
+  continuation?.start ?? { index: LogIndex(members.length), term: Term(1) };
+
+export function firstMembership({ members, continuation }: NewCluster): Membership {
+  const ids = members.map(({ id }) => id);
+  const learners = ids.filter((id) => continuation?.learners.includes(id));
+  return { voters: ids.filter((id) => !learners.includes(id)), outgoing: [], learners };
+}
 
 export class EtcdRows {
   /** The settings and quotas. Final after the last row. */
@@ -207,11 +225,13 @@ export class EtcdRows {
   }
 
   *#lastRows(): Generator<TableRow, void> {
-    const { members, bumpRevision, revisionFloor = 0 } = this.#cluster;
-    const { index } = this.#applied;
-    const voters = members.map(({ id }) => id);
+    const { members, continuation, bumpRevision, revisionFloor = 0 } = this.#cluster;
+    // Members that continue a log begin at different indexes, but must have the same rows.
+    const index = continuation ? LogIndex(1) : this.#applied.index;
     const hasUsers = this.#meta.authRevision > firstAuthRevision;
     for (const member of members) yield { table: Table.members, ...memberRow(member) };
+    for (const id of continuation?.removed.slice(0, removedIdsMax) ?? [])
+      yield { table: Table.members, ...removedRow(id, index) };
     if (hasUsers) {
       const value = switchRow(this.#meta.isAuthEnabled, this.#meta.authRevision);
       yield { table: Table.auth, key: switchKey, value };
@@ -219,7 +239,7 @@ export class EtcdRows {
     yield {
       table: Table.meta,
       key: configurationsKey,
-      value: encodeConfigurations([{ index, membership: { voters, outgoing: [], learners: [] } }]),
+      value: encodeConfigurations([{ index, membership: firstMembership(this.#cluster) }]),
     };
     let { compacted } = this.#meta;
     this.#revision = Math.max(this.#revision, compacted);
@@ -235,11 +255,9 @@ export class EtcdRows {
       );
     }
     const restored = { revision: this.#revision, isProvisional, configDigest: this.#configDigest };
-    yield { table: Table.meta, ...restoredRow(restored) };
-    yield {
-      table: Table.meta,
-      ...fingerprintRow(`${this.fingerprint} ${this.#configDigest ?? ""}`),
-    };
+    yield { table: Table.meta, ...restoredRow(continuation ? convertedState : restored) };
+    const description = `${this.fingerprint} ${this.#configDigest ?? ""}`;
+    if (continuation === undefined) yield { table: Table.meta, ...fingerprintRow(description) };
     yield {
       table: Table.meta,
       key: savedStateKey,
@@ -265,7 +283,7 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
 }
 
 /** etcdserverpb.AlarmMember: member and kind. */
-function alarmOf(key: Uint8Array, { members }: NewCluster): AlarmRecord {
+function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmRecord {
   const reader = new Reader(key);
   let [memberId, kind] = [0n, 0];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -274,7 +292,7 @@ function alarmOf(key: Uint8Array, { members }: NewCluster): AlarmRecord {
     else reader.skip(tag, 2);
   }
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
-  if (kind !== AlarmKind.noSpace) return { memberId, kind };
+  if (kind !== AlarmKind.noSpace || continuation) return { memberId, kind };
   // A member ends only its own alarm, so a new one takes it over. All members must choose the same
   // one, in whatever order they were named.
   const [owner = memberId] = members.map(({ id }) => id).sort((a, b) => Number(a - b));

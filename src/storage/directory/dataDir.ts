@@ -15,6 +15,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
 import { errorCode } from "../../base/builtins.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { DataDirError, EtcdDataError } from "./dataDirError.ts";
 import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.ts";
 
@@ -22,7 +23,7 @@ import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.
 export const pkiName = "quorlet-pki";
 /** Here a restore builds the files of a member. It is removed once they are complete. */
 export const restoringName = ".restoring";
-/** Here the output of etcdutl is converted. */
+/** Here etcd's data are converted in place. */
 export const importingName = ".importing";
 /** Holds all state in the nested layout. */
 export const nestedName = "member";
@@ -83,12 +84,15 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
   if (inner === undefined) return { kind: "empty" };
   if (["snap", "wal"].includes(inner)) {
-    const found =
-      "member, which holds etcd data; use --from-etcd to import it into another directory";
+    const found = `member, which holds etcd data; to convert it in place, add --from-etcd=${shellWord(directory)}`;
     throw new EtcdDataError(directory, found);
   }
   throw foreign(`${nestedName}/${inner}, but no ${nestedName}/${markerName}`);
 }
+
+/** The database in a data directory of etcd. */
+export const etcdDatabaseIn = (directory: string): string =>
+  path.join(directory, nestedName, "snap", "db");
 
 export async function namesIn(directory: string): Promise<readonly string[]> {
   try {

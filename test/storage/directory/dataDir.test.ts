@@ -119,7 +119,7 @@ test("a foreign directory is rejected with a one-line error and left unchanged",
         return directory;
       },
       kind: "foreign",
-      says: /it contains member, which holds etcd data; use --from-etcd/,
+      says: /it contains member, which holds etcd data; to convert it in place, add --from-etcd=/,
     },
     {
       reason: "a file in place of the directory",

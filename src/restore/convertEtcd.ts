@@ -1,0 +1,122 @@
+// Converts the data directory of a stopped etcd member in place. The member continues etcd's Raft log:
+// committed entries go into its store, and the others into its log, with their indexes and terms.
+// An ordinary election therefore finds a member that has every acknowledged write, whenever each one was
+// stopped. src/docs/internals/consensus.md has the reasoning.
+import { existsSync } from "node:fs";
+import path from "node:path";
+import { LogIndex, MemberId, noMember, Term } from "../base/brand.ts";
+import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
+import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
+import { entryOf } from "./etcdCommands.ts";
+import { EtcdLog } from "./etcdLog.ts";
+import { EtcdMembers, readRaftSnapshot, snapshotsIn } from "./etcdMembers.ts";
+import { integersIn } from "./etcdRecords.ts";
+import { type InPlaceOptions, replaceInPlace } from "./inPlace.ts";
+import { applyEtcdEntries } from "./replay.ts";
+import { restoreSnapshot } from "./restore.ts";
+import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
+
+/**
+ * Added to etcd's term. If an operator returns some members to etcd, its next leaders use other terms
+ * than Quorlet's did, so the comparison of histories finds the difference.
+ */
+const termGap = 1_000_000;
+
+const rejoin = "remove this member from the cluster, empty its data directory, and add it again";
+
+export interface Conversion extends InPlaceOptions {
+  readonly name: string;
+  /** Receives lines for the operator. */
+  readonly onStatus?: (line: string) => void;
+}
+
+/** @throws {StartError} */
+export function convertEtcd(conversion: Conversion): Promise<void> {
+  return replaceInPlace(conversion, async (staging) => {
+    const file = latestDatabase(conversion.dataDir);
+    const opened = new SnapshotFile(file);
+    try {
+      await build(new EtcdDatabase(opened), { ...conversion, file, staging });
+    } finally {
+      opened.close();
+    }
+  });
+}
+
+/** An etcd that was killed may not have installed the last database that it received from its leader. */
+function latestDatabase(dataDir: string): string {
+  const file = etcdDatabaseIn(dataDir);
+  const index = snapshotsIn(path.dirname(file)).at(-1)?.index ?? 0;
+  const received = path.join(path.dirname(file), `${index.toString(16).padStart(16, "0")}.snap.db`);
+  if (!existsSync(received)) return file;
+  const opened = new SnapshotFile(file);
+  try {
+    return new EtcdDatabase(opened).meta.lastEntry < index ? received : file;
+  } finally {
+    opened.close();
+  }
+}
+
+interface Target extends Conversion {
+  readonly file: string;
+  readonly staging: string;
+}
+
+async function build(database: EtcdDatabase, target: Target): Promise<void> {
+  const { dataDir, walDir = path.join(dataDir, nestedName, "wal"), file, onStatus } = target;
+  const stored = database.meta.lastEntry;
+  const start = readRaftSnapshot(
+    snapshotsIn(path.dirname(file)).findLast(({ index }) => index <= stored)?.file,
+  );
+  const log = readLog(walDir, { after: start.index, stored });
+  // etcd does not sync its commit index, so the database may be ahead of it.
+  const commit = LogIndex(Math.max(log.committed, stored));
+  const members = new EtcdMembers(database, start);
+  for (const { index, data } of log.memberChanges) {
+    if (index > commit) {
+      throw new SnapshotFileError(
+        `its log ends with a change of members whose outcome it does not know: run etcd on it until it has a leader, and convert it again. If the others are converted already, ${rejoin}`,
+      );
+    }
+    members.apply(data, { isStored: index <= stored });
+  }
+  const [id = noMember] = integersIn(log.metadata, 1).map(MemberId);
+  const [clusterId = 0n] = integersIn(log.metadata, 2);
+  const { present, learners, removed } = members;
+  const self = present.find((member) => member.id === id);
+  if (self === undefined) {
+    throw new SnapshotFileError(
+      `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoin}`,
+    );
+  }
+  function* entries(from: number, to: number) {
+    for (const entry of log.entries(from, to)) yield entryOf(entry, { stored });
+  }
+  await restoreSnapshot({
+    ...target,
+    dataDir: target.staging,
+    walDir: undefined,
+    seed: { clusterId, members: present },
+    // Its IDs do not follow from the flags, like those of a member that has joined.
+    self: { ...self, name: target.name, joined: true },
+    skipHashCheck: true,
+    bumpRevision: 0,
+    continuation: {
+      start,
+      members: present,
+      learners: [...learners],
+      removed,
+      applyCommitted: (engine) => applyEtcdEntries(engine, entries(start.index, commit), onStatus),
+      uncommitted: [...entries(commit, log.lastIndex)],
+      hardState: { term: Term(log.term + termGap), vote: noMember, commit },
+    },
+  });
+}
+
+function readLog(folder: string, { after, stored }: { after: number; stored: number }): EtcdLog {
+  if (!existsSync(folder))
+    throw new SnapshotFileError(`${folder} is missing: set --wal-dir as it was set for etcd`);
+  const log = new EtcdLog(folder, after, `run etcd on it once more, or ${rejoin}`);
+  log.require(stored);
+  return log;
+}

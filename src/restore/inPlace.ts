@@ -1,0 +1,98 @@
+// Replaces etcd's data in a data directory by Quorlet's, and keeps the original.
+//
+//   1. The new state is built in .importing/member. After a crash, it is built again.
+//   2. member is renamed to member.etcd. After a crash, the next start continues with step 3.
+//   3. etcd's files in --wal-dir, if any, are moved to its folder .etcd.
+//   4. .importing/member is renamed to member.
+import { existsSync } from "node:fs";
+import fs from "node:fs/promises";
+import path from "node:path";
+import { errorMessage } from "../base/builtins.ts";
+import { StartError } from "../base/startError.ts";
+import { etcdDatabaseIn, importingName, nestedName } from "../storage/directory/dataDir.ts";
+import { lockDirectory, lockForReading } from "../storage/directory/dataDirLock.ts";
+import { logsIn } from "../storage/directory/logPlace.ts";
+import { markerName } from "../storage/directory/markerFile.ts";
+import { makeDirectoryDurably, syncDirectoryAsync } from "../storage/syncDirectory.ts";
+import type { RestoreOptions } from "./restore.ts";
+
+export type InPlaceOptions = Pick<
+  RestoreOptions,
+  "dataDir" | "walDir" | "storeEngine" | "onProgress" | "onWarning"
+>;
+
+/** Fills the data directory `staging`, which does not exist yet. */
+type Build = (staging: string) => Promise<unknown>;
+
+/** Free space with which the member can start and write its first log segments. */
+const freeBytesMin = 32 << 20;
+
+/** The contents of the file member/snap. */
+const etcdBarrier = `This directory belongs to Quorlet. This file prevents etcd from starting here with an empty database.
+To return to etcd, see "Return to etcd" in Quorlet's manual.
+`;
+
+/** Whether a crash has interrupted a replacement after step 2. */
+export const isStaged = (dataDir: string): boolean =>
+  !existsSync(path.join(dataDir, nestedName)) &&
+  existsSync(path.join(dataDir, importingName, nestedName, markerName));
+
+/** @throws {StartError} A failure of step 1 leaves etcd's data as they were. */
+export async function replaceInPlace(options: InPlaceOptions, build: Build): Promise<void> {
+  const { dataDir, walDir } = options;
+  const member = path.join(dataDir, nestedName);
+  const staging = path.join(dataDir, importingName);
+  try {
+    const lock = await lockDirectory(dataDir);
+    try {
+      if (!isStaged(dataDir)) await stage(dataDir, build);
+      if (walDir !== undefined) await moveEtcdLog(walDir);
+      await fs.rename(path.join(staging, nestedName), member);
+      await syncDirectoryAsync(dataDir);
+      await fs.rm(staging, { recursive: true });
+    } finally {
+      await lock.release();
+    }
+  } catch (error) {
+    throw new StartError(`cannot import ${member}: ${errorMessage(error)}`, { cause: error });
+  }
+}
+
+/** Steps 1 and 2. */
+async function stage(dataDir: string, build: Build): Promise<void> {
+  const member = path.join(dataDir, nestedName);
+  const staging = path.join(dataDir, importingName);
+  const lock = await lockForReading(etcdDatabaseIn(dataDir));
+  if (lock === undefined) throw new Error("it is in use by a running etcd: stop it first");
+  try {
+    await fs.rm(staging, { recursive: true, force: true });
+    await build(staging);
+    await fs.writeFile(path.join(staging, nestedName, "snap"), etcdBarrier);
+    await syncDirectoryAsync(path.join(staging, nestedName));
+    const { bavail, bsize } = await fs.statfs(dataDir);
+    if (bavail * bsize < freeBytesMin) throw new Error("no space would be left on its device");
+    let original = `${member}.etcd`;
+    for (let n = 2; existsSync(original); n++) original = `${member}.etcd.${n}`;
+    await fs.rename(member, original);
+  } catch (error) {
+    await fs.rm(staging, { recursive: true, force: true });
+    throw error;
+  } finally {
+    await lock.release();
+  }
+  await syncDirectoryAsync(dataDir);
+}
+
+/** The member moves its own log there when it starts, and needs an otherwise empty directory. */
+async function moveEtcdLog(walDir: string): Promise<void> {
+  const names = await logsIn(walDir);
+  if (!names.some((name) => name.endsWith(".wal"))) return;
+  const kept = path.join(walDir, ".etcd");
+  await makeDirectoryDurably(kept);
+  // The files that identify the directory as etcd's go last, so that a repetition finds the rest.
+  const isWal = (name: string): number => Number(name.endsWith(".wal"));
+  for (const name of names.toSorted((a, b) => isWal(a) - isWal(b)))
+    await fs.rename(path.join(walDir, name), path.join(kept, name));
+  await syncDirectoryAsync(kept);
+  await syncDirectoryAsync(walDir);
+}

@@ -1,0 +1,222 @@
+// Members that run either etcd or Quorlet on the same directories and flags, and a load on them.
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { removeDir, tempDir } from "../../bench/harness/tempDir.ts";
+import { serverEntry } from "../support/paths.ts";
+import { UserSession } from "./movedCluster.ts";
+
+export const waitMsMax = 120_000;
+const retryMs = 100;
+const timing = ["--heartbeat-interval=40", "--election-timeout=400"];
+
+export type Program = "etcd" | "quorlet";
+
+export class Host {
+  readonly name: string;
+  readonly dataDir: string;
+  readonly endpoint: string;
+  readonly peerUrl: string;
+  /** In addition to those for its name, directory and addresses. */
+  flags: readonly string[] = [];
+  isLearner = false;
+  /** The program that runs, or that ran last. */
+  program: Program = "etcd";
+  #child: Child | undefined;
+  readonly #etcd: string;
+
+  constructor(etcd: string, dataDir: string, [client, peer]: readonly number[]) {
+    this.#etcd = etcd;
+    this.name = dataDir.slice(-2);
+    this.dataDir = dataDir;
+    this.endpoint = `127.0.0.1:${client}`;
+    this.peerUrl = `http://127.0.0.1:${peer}`;
+  }
+
+  get child(): Child {
+    assert.ok(this.#child);
+    return this.#child;
+  }
+
+  get isRunning(): boolean {
+    return this.#child?.running === true;
+  }
+
+  start(program: Program, more: readonly string[] = [`--from-etcd=${this.dataDir}`]): void {
+    const flags = [
+      `--name=${this.name}`,
+      `--data-dir=${this.dataDir}`,
+      `--listen-client-urls=http://${this.endpoint}`,
+      `--advertise-client-urls=http://${this.endpoint}`,
+      `--listen-peer-urls=${this.peerUrl}`,
+      `--initial-advertise-peer-urls=${this.peerUrl}`,
+      ...timing,
+      ...this.flags,
+    ];
+    this.program = program;
+    this.#child =
+      program === "etcd"
+        ? new Child({ command: this.#etcd, args: [...flags, "--logger=zap"] })
+        : new Child({ command: process.execPath, args: [serverEntry, ...flags, ...more] });
+  }
+
+  async says(pattern: RegExp): Promise<void> {
+    await this.child.line({ pattern, timeoutMs: waitMsMax });
+  }
+
+  /** Repeats the call until it succeeds, so it must be safe to repeat. */
+  async call(method: string, fields: object = {}): Promise<Readonly<Record<string, unknown>>> {
+    for (const untilMs = Date.now() + waitMsMax; ; await delay(retryMs)) {
+      using session = new UserSession(this.endpoint);
+      try {
+        return await session.call(method, fields);
+      } catch (cause) {
+        if (!this.isRunning || Date.now() > untilMs) throw new Error(this.child.output, { cause });
+      }
+    }
+  }
+}
+
+interface Layout {
+  readonly etcd: string;
+  readonly voters: number;
+  readonly hasLearner?: boolean;
+  /** Adds one voter at a time, as kubeadm does, so that each host's flags list only the earlier ones. */
+  readonly isGrown?: boolean;
+  readonly flags?: (host: Host) => readonly string[];
+}
+
+export class MixedCluster implements AsyncDisposable {
+  readonly hosts: Host[] = [];
+  readonly #folder = tempDir();
+
+  /** Resolves when all members run etcd and serve. */
+  static async start(layout: Layout): Promise<MixedCluster> {
+    const cluster = new MixedCluster();
+    const initial = layout.isGrown ? 1 : layout.voters;
+    for (let i = 0; i < initial; i++) await cluster.#addHost(layout.etcd);
+    for (const host of cluster.hosts) {
+      host.flags = [cluster.#initialCluster, ...(layout.flags?.(host) ?? [])];
+      host.start("etcd");
+    }
+    await Promise.all(cluster.hosts.map((host) => host.call("KV/Range", { key: Buffer.of(1) })));
+    while (cluster.hosts.length < layout.voters) await cluster.add(layout, { isLearner: false });
+    if (layout.hasLearner) await cluster.add(layout, { isLearner: true });
+    return cluster;
+  }
+
+  get voters(): readonly Host[] {
+    return this.hosts.filter(({ isLearner }) => !isLearner);
+  }
+
+  get #initialCluster(): string {
+    return `--initial-cluster=${this.hosts.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
+  }
+
+  /** Whether a majority of the voters runs this program. */
+  hasQuorum(program: Program): boolean {
+    const running = this.voters.filter((host) => host.isRunning && host.program === program);
+    return running.length > this.voters.length / 2;
+  }
+
+  /** Adds a learner, and promotes it unless it is to stay one. It runs the program of the last voter. */
+  async add(layout: Layout, { isLearner }: { readonly isLearner: boolean }): Promise<Host> {
+    const via = this.voters.findLast(({ isRunning }) => isRunning);
+    assert.ok(via);
+    const host = await this.#addHost(layout.etcd);
+    const added = await via.call("Cluster/MemberAdd", {
+      peerURLs: [host.peerUrl],
+      isLearner: true,
+    });
+    const state = "--initial-cluster-state=existing";
+    host.flags = [this.#initialCluster, state, ...(layout.flags?.(host) ?? [])];
+    host.isLearner = isLearner;
+    host.start(via.program);
+    await host.says(/ready to serve client requests/);
+    if (!isLearner) await via.call("Cluster/MemberPromote", { ID: Object(added.member).ID });
+    return host;
+  }
+
+  async #addHost(etcd: string): Promise<Host> {
+    const host = new Host(
+      etcd,
+      join(this.#folder, `m${this.hosts.length + 1}`),
+      await freePorts(2),
+    );
+    this.hosts.push(host);
+    return host;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.hosts.map((host) => host.isRunning && host.child.kill9()));
+    removeDir(this.#folder);
+  }
+}
+
+/** Writes through every voter without pause, and records what is acknowledged. */
+export class RecordedLoad implements AsyncDisposable {
+  /** The revision and the lease of each key that must exist. */
+  readonly keys = new Map<string, string>();
+  readonly deleted = new Set<string>();
+  readonly users = new Set<string>();
+  /** The revision of each acknowledged put. */
+  readonly revisions: number[] = [];
+  readonly #events = new EventEmitter();
+  readonly #writers: readonly Promise<void>[];
+  #nextId = 1;
+  #isStopped = false;
+
+  constructor(hosts: readonly Host[]) {
+    this.#writers = [...hosts, ...hosts].map((host) => this.#write(host));
+  }
+
+  /** Resolves when so many more puts are acknowledged. */
+  async progress(count: number): Promise<void> {
+    const signal = AbortSignal.timeout(waitMsMax);
+    for (let i = 0; i < count; i++) await once(this.#events, "put", { signal });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#writers);
+  }
+
+  async #write({ endpoint }: Host): Promise<void> {
+    while (!this.#isStopped) {
+      using session = new UserSession(endpoint);
+      try {
+        while (!this.#isStopped) await this.#writeOnce(session, this.#nextId++);
+      } catch {
+        await delay(retryMs);
+      }
+    }
+  }
+
+  async #writeOnce(session: UserSession, id: number): Promise<void> {
+    const name = `k${id}`;
+    const key = Buffer.from(name);
+    const lease = id % 5 === 0 ? id : 0;
+    if (lease) await session.call("Lease/LeaseGrant", { ID: lease, TTL: 9_000 });
+    const put = { key, value: key, lease };
+    const { header } = await (id % 3 === 0
+      ? session.call("KV/Txn", { success: [{ request_put: put }] })
+      : session.call("KV/Put", put));
+    const revision = Number(Object(header).revision);
+    this.revisions.push(revision);
+    this.#events.emit("put");
+    if (id % 7 === 0) {
+      await (lease
+        ? session.call("Lease/LeaseRevoke", { ID: lease })
+        : session.call("KV/DeleteRange", { key }));
+      this.deleted.add(name);
+    } else this.keys.set(name, `${revision} ${lease}`);
+    if (id % 23 === 0) {
+      await session.call("Auth/UserAdd", { name, password: name });
+      this.users.add(name);
+    }
+    if (id % 97 === 0) await session.call("KV/Compact", { revision });
+  }
+}
