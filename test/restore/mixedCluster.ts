@@ -23,6 +23,7 @@ export class Host {
   /** In addition to those for its name, directory and addresses. */
   flags: readonly string[] = [];
   isLearner = false;
+  isRemoved = false;
   /** The program that runs, or that ran last. */
   program: Program = "etcd";
   #child: Child | undefined;
@@ -109,11 +110,12 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   get voters(): readonly Host[] {
-    return this.hosts.filter(({ isLearner }) => !isLearner);
+    return this.hosts.filter(({ isLearner, isRemoved }) => !isLearner && !isRemoved);
   }
 
   get #initialCluster(): string {
-    return `--initial-cluster=${this.hosts.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
+    const present = this.hosts.filter(({ isRemoved }) => !isRemoved);
+    return `--initial-cluster=${present.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
   }
 
   /** Whether a majority of the voters runs this program. */

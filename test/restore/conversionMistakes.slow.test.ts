@@ -1,0 +1,207 @@
+// What a conversion in place does if its steps are interrupted, reversed, or mixed with other changes.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import fsPromises from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { convertEtcd } from "../../src/restore/convertEtcd.ts";
+import { findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { type Host, MixedCluster, waitMsMax } from "./mixedCluster.ts";
+import { contentOf, UserSession } from "./movedCluster.ts";
+
+const etcd = findEtcd()?.path ?? "";
+const options = { skip: etcd === "" && noEtcdReason };
+const flags = (): string[] => ["--bcrypt-cost=4", "--strict-reconfig-check=false"];
+const layout = { etcd, voters: 3, flags };
+const ready = /^ready ETCDCTL_ENDPOINTS/;
+
+function threeOf({ hosts: [a, b, c] }: MixedCluster): readonly [Host, Host, Host] {
+  assert.ok(a && b && c);
+  return [a, b, c];
+}
+
+const put = (host: Host, key: string): Promise<unknown> =>
+  host.call("KV/Put", { key: Buffer.from(key), value: Buffer.from(key) });
+
+async function keysAt(host: Host): Promise<string> {
+  const { kvs = [] } = await host.call("KV/Range", { key: Buffer.of(0), range_end: Buffer.of(0) });
+  return Array.isArray(kvs) ? kvs.map(({ key }) => key).join(" ") : "";
+}
+
+async function convert(...hosts: readonly Host[]): Promise<void> {
+  await Promise.all(hosts.map(({ child }) => child.kill9()));
+  for (const host of hosts) host.start("quorlet");
+  for (const host of hosts) await host.says(/converted the etcd data/);
+}
+
+/** Gives up all that the member has received since its conversion. */
+async function revert(host: Host): Promise<void> {
+  await host.child.kill9();
+  fs.rmSync(join(host.dataDir, "member"), { recursive: true });
+  fs.renameSync(join(host.dataDir, "member.etcd"), join(host.dataDir, "member"));
+  host.start("etcd");
+}
+
+async function assertFails(host: Host, pattern: RegExp): Promise<void> {
+  assert.notEqual(await host.child.ended({ timeoutMs: waitMsMax }), "ended with 0");
+  assert.match(host.child.output, pattern);
+}
+
+const idOf = async (host: Host): Promise<unknown> =>
+  Object((await host.call("Maintenance/Status")).header).member_id;
+
+test("a converted minority serves nothing, and can return to etcd", options, async () => {
+  await using cluster = await MixedCluster.start(layout);
+  const [a, b] = threeOf(cluster);
+  await put(a, "before");
+  await convert(a);
+  await a.says(/"waiting-for":"m[23], m[23]".*serving no clients until 2 of the 3 voters/);
+  await a.says(/the peer still runs etcd/);
+  using early = new UserSession(a.endpoint);
+  const read = early.call("KV/Range", { key: Buffer.from("after"), serializable: true });
+  await put(b, "after");
+  await convert(b);
+  assert.equal(`${(await read).count}`, "1", "the read has waited until the member caught up");
+
+  await using other = await MixedCluster.start(layout);
+  const [first, second] = threeOf(other);
+  await convert(first);
+  await put(second, "meanwhile");
+  await first.child.stop();
+  first.start("etcd");
+  await assertFails(first, /member\/snap/);
+  await revert(first);
+  assert.equal(await keysAt(first), "meanwhile");
+});
+
+test("a write that only a deposed leader has is replaced", options, async () => {
+  await using cluster = await MixedCluster.start(layout);
+  const { leader } = await threeOf(cluster)[0].call("Maintenance/Status");
+  const ids = await Promise.all(cluster.hosts.map(idOf));
+  const deposed = cluster.hosts[ids.findIndex((id) => `${id}` === `${leader}`)];
+  const [b, c] = cluster.hosts.filter((host) => host !== deposed);
+  assert.ok(deposed && b && c);
+  using session = new UserSession(deposed.endpoint);
+  await session.put("before");
+  await Promise.all([b.child.kill9(), c.child.kill9()]);
+  // More entries than the others will have.
+  const lost = Array.from({ length: 20 }, (_, i) => session.put(`lost${i}`).catch(() => {}));
+  await deposed.says(/stepped down to follower/);
+  await convert(deposed);
+  await Promise.all(lost);
+  for (const host of [b, c]) host.start("etcd");
+  await put(b, "kept");
+  await convert(b);
+  assert.equal(await keysAt(deposed), "before kept");
+});
+
+test("members that etcd has replaced meanwhile are followed", options, async () => {
+  await using cluster = await MixedCluster.start({ ...layout, voters: 5 });
+  const [removed, behind, ...rest] = cluster.hosts;
+  const [via] = rest;
+  assert.ok(removed && behind && via);
+  const ID = await idOf(removed);
+  await convert(removed, behind);
+  await via.call("Cluster/MemberRemove", { ID });
+  removed.isRemoved = true;
+  const added = await cluster.add(layout, { isLearner: true });
+  await put(via, "after");
+  for (const host of [...rest, added])
+    await host.call("KV/Range", { key: Buffer.of(1), revision: 2, serializable: true });
+  await convert(added, ...rest);
+  assert.equal(await keysAt(behind), "after");
+  await assertFails(removed, /it was removed.*save its data, and replace it/);
+  await via.call("Cluster/MemberPromote", { ID: await idOf(added) });
+  assert.equal(await keysAt(added), "after");
+
+  // The flag stays in the configuration of a new host.
+  assert.equal(await keysAt(await cluster.add(layout, { isLearner: false })), "after");
+});
+
+test("histories that continued with both programs are never merged", options, async () => {
+  await using cluster = await MixedCluster.start(layout);
+  const [a, b, c] = threeOf(cluster);
+  await convert(a, b);
+  await put(a, "quorlet");
+  await a.child.kill9();
+  fs.renameSync(join(a.dataDir, "member"), join(a.dataDir, "converted"));
+  fs.renameSync(join(a.dataDir, "member.etcd"), join(a.dataDir, "member"));
+  a.start("etcd");
+  await put(c, "etcd");
+  await c.child.stop();
+  await a.child.kill9();
+  fs.rmSync(join(a.dataDir, "member"), { recursive: true });
+  fs.renameSync(join(a.dataDir, "converted"), join(a.dataDir, "member"));
+  a.start("quorlet");
+  await convert(c);
+  await assertFails(c, /etcd has run on it after the others were converted/);
+  assert.equal(await keysAt(b), "quorlet");
+});
+
+test("a conversion that cannot proceed changes nothing", options, async (t) => {
+  await using cluster = await MixedCluster.start({ ...layout, voters: 1 });
+  const [host] = cluster.hosts;
+  assert.ok(host);
+  const { dataDir } = host;
+  const visible = (): string[] =>
+    fs.readdirSync(dataDir).filter((name) => name !== ".quorlet.lock");
+  await put(host, "kept");
+  await assert.rejects(convertEtcd(host), /in use by a running etcd: stop it first/);
+  await host.child.stop();
+  host.start("quorlet", []);
+  await assertFails(host, new RegExp(`add --from-etcd=${dataDir}`));
+  const statfs = t.mock.method(fsPromises, "statfs", async () => ({ bavail: 1, bsize: 4_096 }));
+  await assert.rejects(convertEtcd(host), /no space/);
+  statfs.mock.restore();
+  assert.deepEqual(visible(), ["member"]);
+  host.start("etcd");
+  assert.equal(await keysAt(host), "kept");
+  await host.child.stop();
+
+  // A crash between the two renames.
+  await convertEtcd(host);
+  fs.mkdirSync(join(dataDir, ".importing"));
+  fs.renameSync(join(dataDir, "member"), join(dataDir, ".importing/member"));
+  host.start("quorlet");
+  assert.equal(await keysAt(host), "kept");
+  assert.deepEqual(visible(), ["member", "member.etcd"]);
+
+  await host.child.kill9();
+  fs.rmSync(dataDir, { recursive: true });
+  fs.mkdirSync(dataDir);
+  host.start("quorlet");
+  await assertFails(host, /contains no data of etcd or Quorlet/);
+  assert.deepEqual(fs.readdirSync(dataDir), []);
+});
+
+test("users, leases and a separate log directory are converted", options, async () => {
+  const walDirOf = ({ dataDir }: Host): string => `${dataDir}.wal`;
+  await using cluster = await MixedCluster.start({
+    ...layout,
+    flags: (host) => [...flags(), `--wal-dir=${walDirOf(host)}`, "--backend-batch-interval=10m"],
+  });
+  const [a] = threeOf(cluster);
+  using root = new UserSession(a.endpoint);
+  await root.enableUsers();
+  await root.call("Lease/LeaseGrant", { ID: 7, TTL: 9_000 });
+  await root.put("leased", { lease: 7 });
+  const wanted = await contentOf(a.endpoint);
+  await convert(...cluster.hosts);
+  for (const host of cluster.hosts) await host.says(ready);
+  for (const { endpoint } of cluster.hosts) assert.deepEqual(await contentOf(endpoint), wanted);
+  assert.ok(fs.readdirSync(join(walDirOf(a), ".etcd")).some((name) => name.endsWith(".wal")));
+  await a.child.stop();
+  a.start("quorlet");
+  await a.says(ready);
+  assert.deepEqual(await contentOf(a.endpoint), wanted);
+});
+
+test("an import into another directory warns if the flags omit members", options, async () => {
+  await using cluster = await MixedCluster.start({ ...layout, voters: 2, isGrown: true });
+  const [first] = cluster.hosts;
+  assert.ok(first);
+  await first.child.stop();
+  first.start("quorlet", [`--from-etcd=${first.dataDir}`, `--data-dir=${first.dataDir}.new`]);
+  await first.says(/lists 2 members, but the new cluster gets 1/);
+  await first.says(ready);
+});
