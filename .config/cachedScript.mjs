@@ -2,6 +2,8 @@
 // modify the cache can also modify the script, so it needs no extra trust. Node's compile cache is
 // unavailable in Node 20, and uses a directory shared by all users.
 // There is one `*.cache` file per Node version and set of flags. A damaged one is replaced.
+// The image and the Debian package include the variant "packaged", because V8's tag for the flags also depends on
+// the processor, although the bytecode does not. V8 rejects it if the flags differ.
 const fs = process.getBuiltinModule("node:fs");
 
 /**
@@ -16,14 +18,15 @@ export function runScript(file, variant = 0) {
   globalThis.importForScript = (name) => import(name);
   // Node applies source maps only to what it has loaded itself.
   if (process.sourceMapsEnabled || process.env.NODE_DISABLE_COMPILE_CACHE) return require(file);
-  const cacheFile = `${file}.${process.version}-${process.arch}-${variant}.cache`;
+  const cacheOf = (name) => `${file}.${process.version}-${process.arch}-${name}.cache`;
+  const cacheFile = cacheOf(variant);
   const { Script } = require("node:vm");
   const text = withContents(file, ["(function (module, require, __filename) {", "\n})"], (bytes) =>
     // Decoding a megabyte as UTF-8 takes 4 ms.
     bytes.toString(require("node:buffer").isAscii(bytes) ? "latin1" : "utf8"),
   );
   const compile = (cachedData) => new Script(text, { filename: file, cachedData });
-  const script = withCache(cacheFile, compile) ?? compile();
+  const script = withCache(cacheFile, compile) ?? withCache(cacheOf("packaged"), compile) ?? compile();
   if (script.cachedDataRejected !== false) {
     // V8 compiles a function at its first call, so the cache is most complete at exit.
     process.once("exit", (code) => code === 0 && writeCache(cacheFile, script));
