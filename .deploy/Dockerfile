@@ -13,7 +13,9 @@ RUN tar --extract --file /packed/quorlet-*.tgz --strip-components 1 --no-same-ow
   && cp /source/package-lock.json . \
   && npm ci --omit=dev --ignore-scripts \
   && chmod 755 .build/bundle/main.js \
+  && /source/.deploy/cache-bytecode node .build/bundle \
   && mkdir /opt/quorlet/bin \
+  && install /source/.deploy/healthcheck /opt/quorlet/bin \
   && ln -s ../lib/node_modules/quorlet/.build/bundle/main.js /opt/quorlet/bin/quorlet
 
 FROM ${NODE_IMAGE}
@@ -24,17 +26,18 @@ RUN for name in quorlet etcd etcdctl etcdutl; do ln -s /opt/quorlet/bin/quorlet 
   && groupadd --gid 10001 quorlet \
   && useradd --uid 10001 --gid quorlet --no-create-home --home-dir /var/lib/quorlet --shell /usr/sbin/nologin quorlet \
   && install --directory --owner quorlet --group quorlet --mode 700 /var/lib/quorlet /var/lib/etcd /etcd-data /etcd \
-    /var/lib/quorlet-shared
+    /default.etcd /var/lib/quorlet-shared
 
 # Like etcd's image, this one runs as root, because existing etcd data on a host is owned by root.
 # If you mount no such directory, run it as user 10001:10001.
 WORKDIR /var/lib/quorlet
-ENV ETCD_DATA_DIR=/var/lib/quorlet
+# With QUORLET_IMAGE, a new member prefers a volume that etcd would have used (src/cli/image).
+ENV ETCD_DATA_DIR=/var/lib/quorlet QUORLET_IMAGE=1
 VOLUME /var/lib/quorlet
 EXPOSE 2379 2380
 STOPSIGNAL SIGTERM
-# Checks a member of init or join with the keys in ETCD_DATA_DIR, and any other on port 2379. For another
-# address or your own certificates, set ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and related variables.
-HEALTHCHECK --interval=10s --timeout=6s --start-period=2m CMD ["quorlet", "probe"]
+# For the socket of the health check. It is writable even if the root file system is not.
+ENV QUORLET_HEALTH_DIR=/dev/shm
+HEALTHCHECK --interval=10s --timeout=6s --start-period=2m CMD ["/opt/quorlet/bin/healthcheck"]
 ENTRYPOINT []
 CMD ["etcd"]

@@ -13,6 +13,8 @@ import { EngineFault } from "../../storage/engineFault.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
+import { isImage, thisContainer } from "../image/container.ts";
+import { outsideVolume } from "../image/warnings.ts";
 import { quoted } from "../output/goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import { systemText } from "../output/snapshotOutput.ts";
@@ -98,6 +100,8 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     });
     progress.end();
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
+    const misplaced = isImage(io.environment) && outsideVolume(thisContainer(), dataDir);
+    if (misplaced) io.writeError(`Warning: ${misplaced}`);
     if (bumpRevision === "auto")
       io.writeError("The first leader will raise the revision above those of earlier restores.");
     if (stored) {

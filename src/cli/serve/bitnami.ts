@@ -2,6 +2,7 @@
 // did and this server does not.
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { isImage } from "../image/container.ts";
 import { dataDirOf } from "./serve.ts";
 import type { Settings } from "./settings.ts";
 
@@ -21,7 +22,8 @@ export function* bitnamiWarnings(
   const unlike = "unlike in Bitnami's image";
   if (password)
     yield `${password} does not enable authentication, ${unlike}: anyone who can connect can read and write all keys, unless you have run "etcdctl user add root" and "etcdctl auth enable"`;
-  if (!settings.isSet("listen-client-urls"))
+  // In Quorlet's image, every member gets such a warning.
+  if (!settings.isSet("listen-client-urls") && !isImage(environment))
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
   const dataDir = resolve(dataDirOf(settings));
   if (hasVolume && !dataDir.startsWith("/bitnami/"))

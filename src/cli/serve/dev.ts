@@ -5,6 +5,8 @@ import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { ProxyOptions } from "../../cluster/faults/clientProxies.ts";
 import { parseLine, valuesByFlag } from "../flags/serverSyntax.ts";
+import { isImage } from "../image/container.ts";
+import { devOnLoopback } from "../image/warnings.ts";
 import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";
 import { devFlags } from "./flags.ts";
@@ -31,7 +33,7 @@ export interface DevConfig extends ClusterOptions {
 }
 
 /** @throws {ConfigError} */
-export function devConfig(args: readonly string[]): DevConfig {
+export function devConfig(args: readonly string[], environment: NodeJS.ProcessEnv = {}): DevConfig {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const command = args.slice(end + 1);
   const own = args.slice(0, end);
@@ -49,6 +51,8 @@ export function devConfig(args: readonly string[]): DevConfig {
   const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
   const [members, host] = [settings.integer("members"), settings.text("host")];
+  if (isImage(environment) && !isTemporary && !settings.isSet("host"))
+    settings.warnings.push(devOnLoopback);
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),

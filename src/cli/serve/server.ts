@@ -22,6 +22,10 @@ import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import type { serverCommands } from "../catalog/serverCommands.ts";
 import { programName } from "../clientLine.ts";
+import { isImage, thisContainer } from "../image/container.ts";
+import { chooseDirectories, withoutImageDefault } from "../image/directories.ts";
+import { admittingCheck, forwardHealthSocket, withHealthSocket } from "../image/healthSocket.ts";
+import { memberOnLoopback } from "../image/warnings.ts";
 import { ownName } from "../output/printedCommand.ts";
 import { release } from "../release.ts";
 import type { SetupName } from "../setup/commandTable.ts";
@@ -63,7 +67,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   };
   const starting = startDevCluster(
     {
-      ...config,
+      ...admittingCheck(config),
       onMember: (notice) => {
         report(notice);
         if (notice.kind === "failed") void exitIfAllFailed();
@@ -82,6 +86,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   try {
     const cluster = await starting;
     manageFreedMemory(config.memoryBudgetBytes, printWarning);
+    forwardHealthSocket(cluster.endpoints[0] ?? "");
     printCluster(cluster, config);
     manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
@@ -90,13 +95,16 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
 }
 
 async function runServe({ printNextSteps, beforeStop, ...command }: ServerCommand): Promise<void> {
-  const sources = { ...command, readFile: readFileSync, isInUse };
+  const environment = withoutImageDefault(command.environment);
+  const sources = { ...command, environment, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
+  if (isImage(environment)) await chooseDirectories(settings, thisContainer());
   const secured = await openSecured(settings);
   const config = serveConfig(sources, settings);
   if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
-  for (const warning of bitnamiWarnings(settings, command.environment)) printWarning(warning);
+  for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);
+  if (isImage(environment) && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
   const server = asServer();
   const { signal } = server.shutdown;
   const enrollment = await secured?.prepare(config, signal).catch((error) => {
@@ -193,6 +201,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   const waiting = awaited(options);
   const member = new SoloMember({
     ...options,
+    listeners: withHealthSocket(options.listeners ?? {}),
     onWaiting: (awaited) => manager?.starting(awaited),
     onMember: (notice) => {
       report(notice);
@@ -333,7 +342,7 @@ type Handler = (args: readonly string[]) => Promise<void>;
 
 /** `serve` is selected by `serverCommand`, since its name is optional. */
 const handlers: Readonly<Record<string, Handler>> = {
-  dev: (args) => runDev(devConfig(args)),
+  dev: (args) => runDev(devConfig(args, process.env)),
   bench: runBench,
 } satisfies Record<Exclude<keyof typeof serverCommands, SetupName | "serve">, Handler>;
 

@@ -2,6 +2,7 @@
 import { test } from "node:test";
 import { checkChart } from "./chart.ts";
 import { checkCompose, checkPlainCompose, inProject } from "./compose.ts";
+import { checkImage } from "./image.ts";
 import { Namespace } from "./namespace.ts";
 import { readOptions } from "./options.ts";
 import { checkRestarts, checkUpgrade } from "./plannedWork.ts";
@@ -13,6 +14,7 @@ const noCluster = kubeContext === undefined && "needs --kube-context";
 const noPrevious = previous === undefined && "needs --previous-image and --previous-chart";
 
 for (const [name, skip, check] of [
+  ["image", noDocker, () => checkImage(options)],
   ["compose", noDocker, () => inProject(options, "compose.tls.yml", checkCompose)],
   ["compose-plain", noDocker, () => inProject(options, "compose.yml", checkPlainCompose)],
   ["restarts", noCluster, () => Namespace.use(options, checkRestarts)],

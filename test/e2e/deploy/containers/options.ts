@@ -4,8 +4,8 @@ import { parseArgs } from "node:util";
 
 const usage = `Usage: npm run test:containers -- [TEST...] --image NAME:TAG [OPTION...]
 
-The tests are compose, compose-plain, restarts, upgrade and chart. Each uses a
-Compose project or a namespace of its own, and deletes it afterwards.
+The tests are image, compose, compose-plain, restarts, upgrade and chart. Each
+has its own containers or namespace, and deletes them afterwards.
 
   --image NAME:TAG           the image of this checkout, which the engine and
                              the nodes must have or be able to pull
@@ -23,7 +23,7 @@ Compose project or a namespace of its own, and deletes it afterwards.
 The Kubernetes tests need kubectl, Helm 4, and Go with etcd's client (Debian:
 golang-go and golang-etcd-server-dev).`;
 
-const testNames = ["compose", "compose-plain", "restarts", "upgrade", "chart"];
+const testNames = ["image", "compose", "compose-plain", "restarts", "upgrade", "chart"];
 
 export interface Options {
   /** Empty for all tests. */

@@ -1,0 +1,138 @@
+// Chooses the directories of a member in the image (docs/reference/configuration.md#the-image).
+//
+// etcd resolves its default, NAME.etcd, and other relative paths in / or in /var/lib/etcd, depending on
+// the version of its image. Commands that were written for it mount their volume there.
+import { existsSync, readdirSync } from "node:fs";
+import { isAbsolute, join, resolve } from "node:path";
+import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
+import { serviceDataDir } from "../connection/target.ts";
+import { ConfigError } from "../serve/configError.ts";
+import type { Settings } from "../serve/settings.ts";
+import { type Container, isImage, mountOf } from "./container.ts";
+
+const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
+/** A volume here may hold the data of a member whose --data-dir or --name has been left out. */
+const usualDataDirs = ["/default.etcd", "/var/lib/etcd", "/etcd-data", "/etcd"];
+
+/** The image sets ETCD_DATA_DIR for other commands and for scripts. To the server it is only a default. */
+export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const { ETCD_DATA_DIR, ...others } = environment;
+  return isImage(environment) && ETCD_DATA_DIR === serviceDataDir ? others : environment;
+}
+
+/**
+ * Sets --data-dir, and --wal-dir if it is relative.
+ *
+ * @throws {ConfigError} if several directories qualify, or the member would start empty beside data.
+ */
+export async function chooseDirectories(settings: Settings, container: Container): Promise<void> {
+  const set = (flag: string, text: string): void =>
+    settings.set(flag, { text, source: settings.sourceOf(flag) });
+  const isDefault = !settings.isSet("data-dir");
+  const path = isDefault ? `${settings.text("name")}.etcd` : settings.text("data-dir");
+  // A configuration file has never had the image's default.
+  const own =
+    isDefault && !settings.isSet("config-file")
+      ? join(container.root, serviceDataDir)
+      : resolve(container.workingDirectory, path);
+  const receivesData =
+    settings.isSet("from-etcd") || settings.text("initial-cluster-state") === "existing";
+  const common = { container, receivesData, warnings: settings.warnings };
+
+  if (isDefault || !isAbsolute(path)) {
+    const etcds = etcdPaths(container, path);
+    const dataDir = await choose({ ...common, flag: "data-dir", own, etcds, hasData: holdsMember });
+    const usual = isDefault ? usualDataDirs.map((one) => join(container.root, one)) : [];
+    if (!receivesData) await refuseEmptyStart(dataDir, [...etcds, ...usual]);
+    set("data-dir", dataDir);
+    if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path))
+      set("from-etcd", dataDir);
+  }
+  const walDir = settings.text("wal-dir");
+  if (walDir !== "" && !isAbsolute(walDir)) {
+    const places = {
+      own: resolve(container.workingDirectory, walDir),
+      etcds: etcdPaths(container, walDir),
+    };
+    set("wal-dir", await choose({ ...common, ...places, flag: "wal-dir", hasData: holdsFiles }));
+  }
+}
+
+/** Where etcd would resolve a relative path. A working directory that the user has set applies to it too. */
+export function etcdPaths({ root, workingDirectory }: Container, path: string): readonly string[] {
+  if (workingDirectory !== join(root, serviceDataDir)) return [resolve(workingDirectory, path)];
+  return [...new Set(etcdWorkingDirectories.map((one) => resolve(join(root, one), path)))];
+}
+
+interface Choice {
+  readonly container: Container;
+  readonly flag: string;
+  /** The directory that applies without etcd's volumes. */
+  readonly own: string;
+  readonly etcds: readonly string[];
+  readonly hasData: (directory: string) => Promise<boolean> | boolean;
+  /** Whether a new member imports data or joins a cluster, instead of starting empty. */
+  readonly receivesData: boolean;
+  readonly warnings: string[];
+}
+
+async function choose(choice: Choice): Promise<string> {
+  const { container, flag, own, hasData, receivesData, warnings } = choice;
+  const etcds = choice.etcds.filter((one) => one !== own);
+  const withData = await filter(etcds, hasData);
+  const writable = etcds.filter((one) => mountOf(container, one)?.isWritable);
+  const hasOwnVolume = mountOf(container, own)?.isAnonymous === false;
+  if (await hasData(own)) {
+    const [unused] = [...withData, ...(hasOwnVolume ? [] : writable)];
+    const risk = hasOwnVolume ? "" : `; ${own} is lost with the container, so move its contents`;
+    if (unused) warnings.push(`${unused} is not used, because ${own} has data${risk}`);
+    return own;
+  }
+  if (hasOwnVolume && !withData.some(isInUse)) {
+    const [unused] = withData.length > 0 ? [] : writable;
+    if (unused) warnings.push(`${unused} is not used, because ${own} is on a volume too`);
+    return own;
+  }
+  // A read-only volume can only be the source of an import.
+  const usable = withData.filter(
+    (one) => !receivesData || mountOf(container, one)?.isWritable !== false,
+  );
+  const [first = own, second] = usable.length > 0 ? usable : writable;
+  if (second === undefined) return first;
+  throw new ConfigError(`etcd could have used ${first} or ${second}: choose one with --${flag}`);
+}
+
+async function refuseEmptyStart(dataDir: string, others: readonly string[]): Promise<void> {
+  const [found] = (await holdsMember(dataDir)) ? [] : await filter(others, holdsMember);
+  if (found === undefined) return;
+  throw new ConfigError(
+    `${found} holds data, but the member would start empty in ${dataDir}: choose one with --data-dir`,
+  );
+}
+
+/** Whether it has data of Quorlet or etcd, even if that is incomplete or damaged. */
+async function holdsMember(directory: string): Promise<boolean> {
+  if (!holdsFiles(directory)) return false;
+  if (existsSync(join(directory, pkiName))) return true;
+  return await inspectDataDir(directory).then(
+    ({ kind }) => kind !== "empty",
+    () => true,
+  );
+}
+
+/** False if it cannot be read, since the image's directories are private to one user. */
+function holdsFiles(directory: string): boolean {
+  try {
+    return readdirSync(directory).some((name) => name !== "lost+found");
+  } catch {
+    return false;
+  }
+}
+
+async function filter(
+  directories: readonly string[],
+  matches: Choice["hasData"],
+): Promise<readonly string[]> {
+  const results = await Promise.all(directories.map(matches));
+  return directories.filter((_, i) => results[i]);
+}
