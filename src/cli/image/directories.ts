@@ -2,8 +2,9 @@
 //
 // etcd resolves its default, NAME.etcd, and other relative paths in / or in /var/lib/etcd, depending on
 // the version of its image. Commands that were written for it mount their volume there.
-import { existsSync, readdirSync } from "node:fs";
-import { isAbsolute, join, resolve } from "node:path";
+import { accessSync, constants, existsSync, readdirSync } from "node:fs";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { errorCode } from "../../base/builtins.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { serviceDataDir } from "../connection/target.ts";
 import { ConfigError } from "../serve/configError.ts";
@@ -98,8 +99,23 @@ async function choose(choice: Choice): Promise<string> {
     (one) => !receivesData || mountOf(container, one)?.isWritable !== false,
   );
   const [first = own, second] = usable.length > 0 ? usable : writable;
-  if (second === undefined) return first;
-  throw new ConfigError(`etcd could have used ${first} or ${second}: choose one with --${flag}`);
+  if (second !== undefined)
+    throw new ConfigError(`etcd could have used ${first} or ${second}: choose one with --${flag}`);
+  if (usable.length === 0 && first !== own && !mayCreate(first)) {
+    throw new ConfigError(
+      `etcd would use ${first}, which this user cannot write: change the volume's owner, or set --${flag}`,
+    );
+  }
+  return first;
+}
+
+function mayCreate(directory: string): boolean {
+  try {
+    accessSync(directory, constants.W_OK);
+    return true;
+  } catch (error) {
+    return errorCode(error) === "ENOENT" && mayCreate(dirname(directory));
+  }
 }
 
 async function refuseEmptyStart(dataDir: string, others: readonly string[]): Promise<void> {

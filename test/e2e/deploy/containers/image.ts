@@ -39,6 +39,14 @@ export async function checkImage({ dockerHost, image, previous }: Options): Prom
       assert.doesNotMatch(await logs(), /ETCD_DATA_DIR/);
     });
   }
+  await check("a member that cannot write to etcd's volume names the flag", () =>
+    assert.rejects(
+      shell.run(
+        "docker run --name $NAME --volume $NAME:/m1.etcd --user 10001 $IMAGE etcd --name m1",
+      ),
+      /etcd would use \/m1.etcd.*--data-dir/,
+    ),
+  );
   await check("data in the anonymous volume stays in use", async () => {
     await start(`${previous?.image ?? "$IMAGE"}`);
     await ctl("put greeting hello");
