@@ -27,7 +27,7 @@ export function* bitnamiWarnings(
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
   const dataDir = resolve(dataDirOf(settings));
   if (hasVolume && !dataDir.startsWith("/bitnami/"))
-    yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/quorlet, and import existing data with ETCD_FROM_ETCD=${volume}/data`;
+    yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/data, and convert existing data with ETCD_FROM_ETCD=${volume}/data`;
   if (exists(configFile) && !settings.isSet("config-file"))
     yield `${configFile} is not read, ${unlike}: name it in ETCD_CONFIG_FILE`;
   for (const name of ["ETCD_START_FROM_SNAPSHOT", "ETCD_DISASTER_RECOVERY"]) {
