@@ -47,9 +47,6 @@ async function assertFails(host: Host, pattern: RegExp): Promise<void> {
   assert.match(host.child.output, pattern);
 }
 
-const idOf = async (host: Host): Promise<unknown> =>
-  Object((await host.call("Maintenance/Status")).header).member_id;
-
 test("a converted minority serves nothing, and can return to etcd", options, async () => {
   await using cluster = await MixedCluster.start(layout);
   const [a, b] = threeOf(cluster);
@@ -77,7 +74,7 @@ test("a converted minority serves nothing, and can return to etcd", options, asy
 test("a write that only a deposed leader has is replaced", options, async () => {
   await using cluster = await MixedCluster.start(layout);
   const { leader } = await threeOf(cluster)[0].call("Maintenance/Status");
-  const ids = await Promise.all(cluster.hosts.map(idOf));
+  const ids = await Promise.all(cluster.hosts.map((host) => host.id()));
   const deposed = cluster.hosts[ids.findIndex((id) => `${id}` === `${leader}`)];
   const [b, c] = cluster.hosts.filter((host) => host !== deposed);
   assert.ok(deposed && b && c);
@@ -100,7 +97,7 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
   const [removed, behind, ...rest] = cluster.hosts;
   const [via] = rest;
   assert.ok(removed && behind && via);
-  const ID = await idOf(removed);
+  const ID = await removed.id();
   await convert(removed, behind);
   await via.call("Cluster/MemberRemove", { ID });
   removed.isRemoved = true;
@@ -111,7 +108,7 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
   await convert(added, ...rest);
   assert.equal(await keysAt(behind), "after");
   await assertFails(removed, /it was removed.*save its data, and replace it/);
-  await via.call("Cluster/MemberPromote", { ID: await idOf(added) });
+  await via.call("Cluster/MemberPromote", { ID: await added.id() });
   assert.equal(await keysAt(added), "after");
 
   // The flag stays in the configuration of a new host.

@@ -11,6 +11,9 @@ import { UserSession } from "./movedCluster.ts";
 
 export const waitMsMax = 120_000;
 const retryMs = 100;
+/** The errors for a change of members whose earlier attempt has succeeded. */
+const repeatedChange =
+  /Peer URLs already exists|can only promote a learner member$|member not found/;
 const timing = ["--heartbeat-interval=40", "--election-timeout=400"];
 
 export type Program = "etcd" | "quorlet";
@@ -68,13 +71,18 @@ export class Host {
     await this.child.line({ pattern, timeoutMs: waitMsMax });
   }
 
-  /** Repeats the call until it succeeds, so it must be safe to repeat. */
+  async id(): Promise<unknown> {
+    return Object((await this.call("Maintenance/Status")).header).member_id;
+  }
+
+  /** Repeats the call until it succeeds. */
   async call(method: string, fields: object = {}): Promise<Readonly<Record<string, unknown>>> {
     for (const untilMs = Date.now() + waitMsMax; ; await delay(retryMs)) {
       using session = new UserSession(this.endpoint);
       try {
         return await session.call(method, fields);
       } catch (cause) {
+        if (repeatedChange.test(`${cause}`)) return {};
         if (!this.isRunning || Date.now() > untilMs) throw new Error(this.child.output, { cause });
       }
     }
@@ -129,16 +137,13 @@ export class MixedCluster implements AsyncDisposable {
     const via = this.voters.findLast(({ isRunning }) => isRunning);
     assert.ok(via);
     const host = await this.#addHost(layout.etcd);
-    const added = await via.call("Cluster/MemberAdd", {
-      peerURLs: [host.peerUrl],
-      isLearner: true,
-    });
+    await via.call("Cluster/MemberAdd", { peerURLs: [host.peerUrl], isLearner: true });
     const state = "--initial-cluster-state=existing";
     host.flags = [this.#initialCluster, state, ...(layout.flags?.(host) ?? [])];
     host.isLearner = isLearner;
     host.start(via.program);
-    await host.says(/ready to serve client requests/);
-    if (!isLearner) await via.call("Cluster/MemberPromote", { ID: Object(added.member).ID });
+    await host.says(/ready to serve client requests|serving client traffic/);
+    if (!isLearner) await via.call("Cluster/MemberPromote", { ID: await host.id() });
     return host;
   }
 
