@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 const compiler = "node_modules/typescript/bin/tsc";
+const isGlobalInstall = process.env.npm_config_global === "true" || process.env.npm_config_location === "global";
 
 if (existsSync(compiler) || !process.argv.includes("--where-possible")) {
   const { status } = spawnSync(process.execPath, [compiler, "-p", "tsconfig.json"], {
@@ -11,4 +12,11 @@ if (existsSync(compiler) || !process.argv.includes("--where-possible")) {
   });
   if (status !== 0) process.exit(status ?? 1);
   await import("./bundle.mjs");
+} else if (isGlobalInstall && !existsSync(".build/bundle/main.js")) {
+  // npm would report success. For a Git URL, its inner `npm install` inherits --global, so it installs no
+  // dependencies in the clone. It also replaces the package's directory, so installing them here would not help.
+  console.error(`npm cannot build Quorlet during a global installation. Pack it first:
+  from a Git URL:  npm install -g "./$(npm pack --silent URL)"
+  in a checkout:   npm ci && npm install -g "./$(npm pack --silent)"`);
+  process.exit(1);
 }
