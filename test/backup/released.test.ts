@@ -74,6 +74,7 @@ for (const [release, commit] of Object.entries({
   "0.6.0": "2d7025fd",
   "0.7.0": "4eb22557",
   "0.8.0": "46e3ce4d",
+  "0.9.1": "e78f615c",
 }))
   test(`a backup of ${release} is verified and restored`, async () => {
     const [backup, folder] = [new TestBackup(), join(releases, commit)];
