@@ -24,8 +24,8 @@ export class TimelineRecorder {
   #histogramMs = timelineMs;
 
   /** @param atMs since the start. @param bucket of the latency, from `recordMs`. */
-  record(atMs: number, bucket: number): void {
-    increase(this.#counts, Math.floor(atMs / timelineMs), 1);
+  record(atMs: number, bucket: number, operations = 1): void {
+    increase(this.#counts, Math.floor(atMs / timelineMs), operations);
     const histogram = this.#histogramAt(atMs);
     const at = Math.floor(bucket / coarseWidth);
     histogram[at] = (histogram[at] ?? 0) + 1;

@@ -1,5 +1,7 @@
 // The apply benchmark in a thread of its own, with the heap that a member's thread has.
 import { Piscina } from "piscina";
+import { threadLimits } from "../../src/cluster/memberThread.ts";
+import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
 import { withProfiles } from "../explain/profiles.ts";
 import type { ApplyOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
@@ -18,6 +20,7 @@ export async function applyInThread(options: ApplyOptions, round: number): Promi
     atomics: "disabled",
     minThreads: 1,
     maxThreads: 1,
+    resourceLimits: threadLimits(memoryBudgetOf(1)),
   });
   try {
     const [result, profile] = await pool.run({ options, round });

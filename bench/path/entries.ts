@@ -1,59 +1,57 @@
-// Entries as they come out of the log: batches of encoded puts, made before anything is timed.
+// Entries of puts, as they come out of the log. One buffer is used again with other keys, so that making
+// the entries takes almost no time or memory.
 
 import { MemberId } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
-import { Writer } from "../../src/protocol/proto/writer.ts";
 import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
+import { writer } from "../load/requests.ts";
 import { KeyPicker, Template, templatePut } from "../load/scenarios/keys.ts";
 import type { ApplyOptions } from "../options.ts";
 
-type Shape = Pick<ApplyOptions, "keySize" | "valSize" | "keySpace" | "batch" | "seed">;
+/** Returns the data of an entry with this number of operations. It is valid until the next call. */
+export type NextEntry = (operations: number) => Uint8Array;
+
+type Shape = Pick<ApplyOptions, "keySize" | "valSize" | "keySpace" | "seed">;
+
+export const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 } as const;
 
 /** Where a batch holds its sequence; see state/apply/command.ts. */
 const sequenceAt = 15;
 
-/** The first `count` numbers of a fixed walk that meets each of `keySpace` once. */
-function scattered(keySpace: number, seed: number): (i: number) => number {
-  // A step without a common divisor visits all of them.
-  let step = Math.floor(keySpace * 0.618) + seed;
-  while (divisor(step, keySpace) !== 1) step++;
-  return (i) => Number((BigInt(i) * BigInt(step)) % BigInt(keySpace));
-}
-
 /** Puts of keys 0 to `count`, each once, in an order that looks random. */
-export function eachOnce(shape: Shape, count: number): readonly Uint8Array[] {
-  const at = scattered(count, shape.seed);
-  let i = 0;
-  return entriesOf(shape, count, { next: () => at(i++) });
+export function eachOnce(shape: Shape, count: number): NextEntry {
+  // A step without a common divisor visits all of them.
+  let step = Math.floor(count * 0.618) + shape.seed;
+  while (divisor(step, count) !== 1) step++;
+  let key = 0;
+  const next = (): number => {
+    key = (key + step) % count;
+    return key;
+  };
+  return putsOf(shape, { next });
 }
 
 /** Puts of keys at random. */
-export function atRandom(shape: Shape, count: number): readonly Uint8Array[] {
-  const random = new Prng(shape.seed);
-  return entriesOf(shape, count, new KeyPicker({ keySpace: shape.keySpace, random }));
-}
+export const atRandom = (shape: Shape): NextEntry =>
+  putsOf(shape, new KeyPicker({ keySpace: shape.keySpace, random: new Prng(shape.seed) }));
 
-function entriesOf(
-  shape: Shape,
-  count: number,
-  keys: Pick<KeyPicker, "next">,
-): readonly Uint8Array[] {
-  const template = new Template(encodePutRequest(new Writer(), templatePut(shape)), shape.keySize);
-  const builder = new BatchBuilder();
-  const entries: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) {
-    builder.add(CommandKind.put, template.fill(keys));
-    if (builder.count < shape.batch && i < count - 1) continue;
-    entries.push(builder.finish({ member: MemberId(1n), incarnation: 1, sequence: 1 }));
-  }
-  return entries;
+function putsOf(shape: Shape, keys: Pick<KeyPicker, "next">): NextEntry {
+  const put = Buffer.from(encodePutRequest(writer, templatePut(shape)));
+  let last: { readonly puts: number; readonly template: Template } | undefined;
+  return (puts) => {
+    if (last?.puts !== puts) {
+      const builder = new BatchBuilder();
+      while (builder.count < puts) builder.add(CommandKind.put, put);
+      last = { puts, template: new Template(builder.finish(origin), shape.keySize) };
+    }
+    return last.template.fill(keys);
+  };
 }
 
 /** Makes an entry the next of its origin, in place: the same one may be applied again. */
-export function stamp(entry: Uint8Array, sequence: number): Uint8Array {
+export function stamp(entry: Uint8Array, sequence: number): void {
   Buffer.from(entry.buffer, entry.byteOffset).writeUIntLE(sequence, sequenceAt, 6);
-  return entry;
 }
 
 function divisor(a: number, b: number): number {

@@ -1,6 +1,7 @@
 // Collects received events until they are stored as a segment. A revision counts only once it is
 // complete, so a segment never has part of a transaction.
 import { type LeaseId, noLease } from "../base/brand.ts";
+import { useNativeCrc } from "../storage/wal/nativeCrc.ts";
 import { type Change, changesOf, eventLengthBytes, extendDigest } from "./events.ts";
 import type { Position, RevisionDigest } from "./format.ts";
 import { LeaseTtls } from "./leaseTtls.ts";
@@ -42,6 +43,7 @@ export class ChangeBuffer {
   confirmedMs: number;
 
   constructor(source: Pick<Source, "leaseTtl">, position: Position) {
+    useNativeCrc();
     this.#source = source;
     this.#taken = position;
     this.confirmedMs = position.confirmedMs;

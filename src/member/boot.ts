@@ -46,10 +46,54 @@ export function bootMember(
   const { identity, settings } = config;
   const turns = new TurnRequests(ownerPorts);
   const { ports } = turns;
-  const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk, stepRows } =
-    settings.thresholds;
+  const { memory, limits, counters, times, state } = openState(settings, ports, builder);
+  if (ports.onState !== undefined) {
+    ports.onState(state.current);
+    state.onReplaced(ports.onState);
+  }
+  const { applied } = state.current;
+  const isStoreBehind = applied === 0 || applied < ports.raftLog.base().index;
+  reconcileLogAndStore(identity.id, ports.raftLog, state.current);
+  const hasLostStore = isStoreBehind && ports.raftLog.initialState().repair !== undefined;
+  if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state, limits));
+  const raft = bootRaft(config, ports, state, limits);
+  // Campaign at once: no other member's vote or leadership could be disturbed.
+  if (isAlone(raft, identity.id)) raft.campaign();
+  const fetches = new RowFetches(() => state.current.store.rows);
+  const scheduler = new Scheduler(ports, { stepRowsMax: settings.thresholds.stepRows, fetches });
+  const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
+  return new Member({
+    ...config,
+    effective: new EffectiveSettings(settings, state),
+    memory,
+    limits,
+    ports,
+    turns,
+    raft,
+    state,
+    scheduler,
+    fetches,
+    counters,
+    times,
+    rateLimitedLog,
+    hasLostStore,
+  });
+}
+
+type StatePorts = Pick<
+  MemberPorts,
+  "backend" | "clock" | "log" | "memory" | "onRowsRead" | "onState" | "random"
+>;
+
+/** Opens the state machine with its memory limits and counters. `quorlet bench apply` runs it alone. */
+export function openState(
+  settings: MemberContext["settings"],
+  ports: StatePorts,
+  builder?: IndexBuilder,
+): Pick<MemberContext, "memory" | "limits" | "counters" | "times" | "state"> {
+  const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk } = settings.thresholds;
   const memory =
-    ownerPorts.memory ?? new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
+    ports.memory ?? new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
   const replaced = settings.thresholds.memoryLimits;
   const limits: MemoryLimits = replaced
     ? Object.create(memory.limits, Object.getOwnPropertyDescriptors(replaced))
@@ -79,37 +123,7 @@ export function bootMember(
     times,
     onProgress: ports.onRowsRead,
   });
-  if (ports.onState !== undefined) {
-    ports.onState(state.current);
-    state.onReplaced(ports.onState);
-  }
-  const { applied } = state.current;
-  const isStoreBehind = applied === 0 || applied < ports.raftLog.base().index;
-  reconcileLogAndStore(identity.id, ports.raftLog, state.current);
-  const hasLostStore = isStoreBehind && ports.raftLog.initialState().repair !== undefined;
-  if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state, limits));
-  const raft = bootRaft(config, ports, state, limits);
-  // Campaign at once: no other member's vote or leadership could be disturbed.
-  if (isAlone(raft, identity.id)) raft.campaign();
-  const fetches = new RowFetches(() => state.current.store.rows);
-  const scheduler = new Scheduler(ports, { stepRowsMax: stepRows, fetches });
-  const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
-  return new Member({
-    ...config,
-    effective: new EffectiveSettings(settings, state),
-    memory,
-    limits,
-    ports,
-    turns,
-    raft,
-    state,
-    scheduler,
-    fetches,
-    counters,
-    times,
-    rateLimitedLog,
-    hasLostStore,
-  });
+  return { memory, limits, counters, times, state };
 }
 
 function bootRaft(

@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { equalBytes } from "../base/bytes.ts";
 import type { OnProgress } from "../base/ports.ts";
 import type { ByteSource } from "../storage/bolt/fileReader.ts";
+import { useNativeCrc } from "../storage/wal/nativeCrc.ts";
 
 const sumBytes = 32;
 /** Sectors of the smallest disk: the file without its sum consists of whole ones. */
@@ -26,6 +27,7 @@ export class SnapshotFile implements ByteSource {
    * @throws {Error} of the system.
    */
   constructor(file: string | number) {
+    useNativeCrc();
     this.#fd = typeof file === "number" ? file : openSync(file, "r");
     const stats = fstatSync(this.#fd);
     this.length = stats.size;

@@ -7,6 +7,7 @@ import fs from "node:fs";
 import type { OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
+import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { PageChecksums } from "./lmdbChecksums.ts";
 import { compareKeys, type Node, type NodeKey, NodePage } from "./lmdbNodes.ts";
 import {
@@ -54,6 +55,7 @@ export function checkLmdbFile(
   onProgress?: OnProgress,
   keyRows?: RowSink,
 ): StoreDamage | undefined {
+  useNativeCrc();
   const fd = fs.openSync(file, "r");
   try {
     new Check(fd, onProgress).run(keyRows);

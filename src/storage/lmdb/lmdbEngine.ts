@@ -20,6 +20,7 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
+import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
@@ -102,6 +103,7 @@ export class LmdbEngine implements Engine {
 
   /** @throws {EngineFault} if the store cannot be opened. */
   constructor(options: LmdbOptions) {
+    useNativeCrc();
     this.#options = options;
     this.#directory = options.directory;
     this.cold = new LmdbColdReads(this.#file, options.cold);
