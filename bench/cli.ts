@@ -14,6 +14,7 @@ import { addConditions } from "./conditions/command.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
 import { prepareForProfiling } from "./explain/threadProfiler.ts";
 import { addFailover } from "./failover/command.ts";
+import { actsOn, addSharedRules, ignores, ignoresIf, warnIfGiven } from "./flagEffects.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
 import { mergeResults } from "./merge.ts";
@@ -21,22 +22,29 @@ import {
   type ApplyOptions,
   applyFlags,
   type BenchOptions,
+  buildFlag,
   clusterFlags,
   comparisonFlags,
   conditionFlags,
   count,
+  dataDirFlag,
+  duration,
+  type LayerOptions,
   type LoadKind,
   loadFlags,
   type OutputOptions,
   only,
   outputFlags,
+  type PipelineOptions,
   requestCommands,
   requestFlags,
   type Thresholds,
   thresholdFlags,
+  type Variant,
+  withLists,
 } from "./options.ts";
-import { applyInThread } from "./path/applyPool.ts";
-import { runPipeline } from "./path/pipeline.ts";
+import { applyCommand, isBuild, pipelineCommand } from "./path/builds.ts";
+import { runLayers } from "./path/layers.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
 import { conclusionLines } from "./report/conclusion.ts";
@@ -51,6 +59,7 @@ import { writeOutput } from "./report/writeOutput.ts";
 import { type OnResult, operationsPerClientMin } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
 import { Session } from "./session.ts";
+import { separateBySettings } from "./sides.ts";
 import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
 import {
   existingClusterFlags,
@@ -65,12 +74,32 @@ import { loadWorkload } from "./workloads/file.ts";
 
 const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For example:
 
+  quorlet bench layers
+  quorlet bench put --members 1,3,5
   quorlet bench headline --quick --peer etcd
   quorlet bench run --workload kubernetes --duration 30s
   quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
 
 const mainGroup = "Main commands:";
 const mainRequests: readonly LoadKind[] = ["put", "range", "watch"];
+type RequestKind = keyof typeof requestCommands;
+const keyFlags = "key-size val-size key-space sequential seed";
+const readFlags = `${keyFlags} serializable consistency prefix limit`;
+const watchFlags = "key-size val-size watchers streams";
+/** The flags that change the requests of each command. */
+const requestEffects: Readonly<Record<RequestKind, string>> = {
+  put: keyFlags,
+  range: readFlags,
+  "txn-put": `${keyFlags} txn-ops compare`,
+  "txn-mixed": `${readFlags} reads txn-ops compare`,
+  mixed: `${readFlags} reads`,
+  stm: `${keyFlags} serializable consistency txn-ops`,
+  watch: watchFlags,
+  "watch-latency": watchFlags,
+  "lease-keepalive": "",
+};
+const pipelineEffects =
+  "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max json report out label";
 /** A warm server can complete the default total in less than a second, which is too short to trust. */
 const warmRunMs = 3_000;
 
@@ -117,9 +146,8 @@ export function benchCommand(commandLine: string): Command {
     .description(introduction)
     .helpCommand(false)
     .option("--help-all", "also describe the specialized commands")
-    .configureHelp({ subcommandTerm: (command) => command.name() })
-    .hook("preAction", (_, command) => resolveConnection(command));
-  const add = <Options extends ApplyOptions | BenchOptions>(
+    .configureHelp({ subcommandTerm: (command) => command.name() });
+  const add = <Options extends ApplyOptions | PipelineOptions>(
     name: string,
     description: string,
     flags: readonly Option[],
@@ -128,6 +156,7 @@ export function benchCommand(commandLine: string): Command {
     const command = program.command(name).description(description);
     for (const flag of flags) command.addOption(flag);
     return command.action(() => {
+      takeLists(command);
       adjustToComparison(command);
       if (command.getOptionValue("explain")) prepareForProfiling();
       const options = command.opts<Options>();
@@ -144,15 +173,31 @@ export function benchCommand(commandLine: string): Command {
       await using session = new Session(options);
       await session.alternate(kind, options, onResult);
     };
-  const workload = new Option(
-    "--workload <name|file>",
-    "a name from `bench workloads`, a YAML file or a YCSB properties file",
-  )
-    .argParser(loadWorkload)
-    .default(loadWorkload("ycsb-a"), "ycsb-a");
+  const workload = workloadFlag("").default(loadWorkload("ycsb-a"), "ycsb-a");
   const onlyRows = new Option("--only <text>", "run only the rows whose name contains this text");
 
   program.commandsGroup(mainGroup);
+  add(
+    "layers",
+    "show where the time of a put goes, in about a minute",
+    layerFlags(),
+    (options: LayerOptions, onResult) => runLayers(options, onResult),
+  );
+  const apply = add(
+    "apply",
+    "measure the state machine and the store, without network or log",
+    [
+      workloadFlag("apply the writes of a workload instead of puts: ").implies({ total: 100_000 }),
+      ...applyFlags(),
+    ],
+    (options: ApplyOptions, onResult) => applyCommand(options, onResult),
+  );
+  apply.on("option:workload", (text: string) => apply.setOptionValue("workloadSource", text));
+  ignoresIf<ApplyOptions>(apply, [
+    ["key-size val-size key-space new-keys", "with --workload", ({ workload }) => workload],
+    ["key-space", "with --new-keys", ({ newKeys }) => newKeys],
+    ["data-dir", "without --store lmdb", ({ store }) => store !== "lmdb"],
+  ]);
   add(
     "headline",
     "reproduce the README's results in about five minutes",
@@ -173,7 +218,7 @@ export function benchCommand(commandLine: string): Command {
   add(
     "run",
     "run a workload and report latency per operation",
-    [workload, ...describeWarmUp(timedFlags({ duration: "30s" }))],
+    [workload, ...describeWarmUp(withLists(timedFlags({ duration: "30s" })))],
     runLoad("run"),
   );
   add(
@@ -183,7 +228,9 @@ export function benchCommand(commandLine: string): Command {
       workload,
       count("--steps <n>", "maximum number of rates to try", 15),
       ...describeWarmUp(
-        timedFlags({ duration: "5s", p99: "10ms" }, "rate rounds loss-max profile start-at"),
+        withLists(
+          timedFlags({ duration: "5s", p99: "10ms" }, "rate rounds loss-max profile start-at"),
+        ),
       ),
     ],
     (options: CapacityOptions, onResult, command) =>
@@ -195,17 +242,21 @@ export function benchCommand(commandLine: string): Command {
   addWorkloads(program);
 
   program.commandsGroup("Other request types:");
-  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][]) {
-    const command = add(kind, text, describeWarmUp(allFlags(kind)), runLoad(kind));
+  for (const [kind, text] of Object.entries(requestCommands) as [RequestKind, string][]) {
+    const command = add(kind, text, describeWarmUp(withLists(allFlags(kind))), runLoad(kind));
     if (mainRequests.includes(kind)) command.helpGroup(mainGroup);
     addEtcdSyntax(command);
+    actsOn(command, requestEffects[kind], [
+      ...requestFlags(),
+      ...only(command.options, "seed consistency"),
+    ]);
   }
 
   program.commandsGroup("Result files:");
   addResultCommands(program, commandLine);
 
   program.commandsGroup("Specialized measurements:");
-  add(
+  const suite = add(
     "suite",
     "run the full benchmark suite",
     [
@@ -216,35 +267,40 @@ export function benchCommand(commandLine: string): Command {
     ],
     runSuite,
   );
+  ignores(suite, "total warmup reads", "on bench suite, whose rows have their own");
+  ignoresIf<SuiteOptions>(suite, [
+    [
+      "start-keys",
+      "without a new cluster on disk",
+      (options) => usesExisting(options) || options.memory,
+    ],
+  ]);
+  suite.hook("preAction", () =>
+    warnIfGiven(
+      suite,
+      only(suite.options, "clients conns"),
+      "except on the rows of first calls and cost",
+    ),
+  );
   addInterference(program);
   addCatchUp(program);
   addBackup(program);
   addScale(program);
-  add(
-    "apply",
-    "measure the state machine without network or log",
-    applyFlags(),
-    async (options: ApplyOptions, onResult) => {
-      for (let round = 0; round < options.rounds; round++)
-        onResult(await applyInThread(options, round));
-    },
-  );
-  const effective =
-    "clients total warmup seed key-size val-size key-space members memory data-dir explain json report out label".split(
-      " ",
-    );
-  const unsupported = ["duration", "warmup-time", "tls", "auth", "start-at"].concat(
-    conditionFlags().map((flag) => flag.name()),
-  );
-  add(
+  const pipeline = add(
     "pipeline",
     "measure replication and storage without client connections",
-    allFlags("put")
-      .filter((flag) => !unsupported.includes(flag.name()))
-      .map((flag) => flag.hideHelp(!effective.includes(flag.name()))),
-    async ({ connection: _, ...options }: BenchOptions, onResult) =>
-      onResult(await runPipeline(options, 0)),
+    pipelineFlags(),
+    ({ connection: _, endpoints: __, ...options }: BenchOptions, onResult) =>
+      pipelineCommand(options, onResult),
   );
+  actsOn(pipeline, pipelineEffects, pipeline.options);
+  ignoresIf<PipelineOptions>(pipeline, [
+    [
+      "peer",
+      "on bench pipeline, except with commit or build",
+      ({ peer }) => peer && !isBuild(peer),
+    ],
+  ]);
   program
     .command("check")
     .description("same as `quorlet check`")
@@ -252,13 +308,57 @@ export function benchCommand(commandLine: string): Command {
     .allowUnknownOption()
     .argument("[args...]")
     .action((args: string[]) => runInProcess({ tool: "quorlet", args: ["check", ...args] }));
+  program.hook("preAction", (_, command) => resolveConnection(command));
+  program.commands.forEach(addSharedRules);
   return program;
+}
+
+const workloadFlag = (purpose: string): Option =>
+  new Option(
+    "--workload <name|file>",
+    `${purpose}a name from \`bench workloads\`, a YAML file or a YCSB properties file`,
+  ).argParser(loadWorkload);
+
+const layerFlags = (): readonly Option[] =>
+  [
+    ...only(allFlags("put"), "clients seed key-size val-size key-space members"),
+    dataDirFlag(),
+    duration("--duration <time>", "length of each run").default(2_000, "2s"),
+    count("--rounds <n>", "runs per layer", 3),
+    ...only(outputFlags(), "json report out"),
+  ].map((flag) => flag.helpGroup("Options:"));
+
+/** It has always accepted most flags of `put`. */
+function pipelineFlags(): readonly Option[] {
+  const omitted = ["tls", "auth", "start-at", ...conditionFlags().map((flag) => flag.name())];
+  const flags = allFlags("put").filter((flag) => !omitted.includes(flag.name()));
+  for (const flag of only(flags, "transport"))
+    flag.description = "connect the members' threads by MessagePorts (port) or WebSockets (ws)";
+  for (const flag of only(flags, "peer")) flag.description = buildFlag().description;
+  for (const flag of only(flags, "data-dir")) flag.description = dataDirFlag().description;
+  return withLists(flags);
+}
+
+/** Replaces each list by its first value, and records all combinations if there are several. */
+function takeLists(command: Command): void {
+  let variants: readonly Variant[] = [{}];
+  for (const name of ["members", "transport"]) {
+    const values: unknown = command.getOptionValue(name);
+    if (!Array.isArray(values)) continue;
+    command.setOptionValueWithSource(name, values[0], "cli");
+    if (values.length > 1)
+      variants = variants.flatMap((one) => values.map((value) => ({ ...one, [name]: value })));
+  }
+  if (variants.length > 1) command.setOptionValue("variants", variants);
 }
 
 /** The members of an existing cluster may be what keeps this machine busy. */
 async function checkMachine(command: Command): Promise<void> {
   const options = command.opts<BenchOptions>();
-  const isLong = options.peer || ["headline", "suite", "capacity", "run"].includes(command.name());
+  const isLong =
+    options.peer ||
+    options.variants ||
+    ["headline", "suite", "capacity", "run", "layers"].includes(command.name());
   if (!isLong || usesExisting(options) || !(await warnIfBusy())) return;
   // A repeated run would be disturbed as well.
   if (command.getOptionValueSource("repeatsMax") === "default")
@@ -267,9 +367,10 @@ async function checkMachine(command: Command): Promise<void> {
 
 /** Sets the defaults that depend on the other side of a comparison. */
 function adjustToComparison(command: Command): void {
-  const { peer, against, endpoints = [], label } = command.opts<Partial<BenchOptions>>();
+  const { peer, against, variants, endpoints = [], label } = command.opts<Partial<BenchOptions>>();
   const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
-  if (!peer && !against && isDefault("rounds")) command.setOptionValue("rounds", 1);
+  const isComparison = peer || against || variants || command.name() === "layers";
+  if (!isComparison && isDefault("rounds")) command.setOptionValue("rounds", 1);
   // These servers run each member as a process.
   if (/^(etcd|zookeeper)/.test(peer ?? "") && endpoints.length === 0 && isDefault("transport"))
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
@@ -386,7 +487,7 @@ function addResultCommands(program: Command, commandLine: string): void {
       (files: readonly string[], { report, picture }: { report?: string; picture?: string }) => {
         if (report === undefined && picture === undefined)
           throw new Error("draw requires --report FILE.html or --picture FILE.svg");
-        const results = files.flatMap(readResults);
+        const results = separateBySettings(files.flatMap(readResults));
         if (report !== undefined) checkWritable("--report", report);
         if (picture !== undefined) checkWritable("--picture", picture);
         if (report !== undefined) writeOutput(report, htmlReport(results));

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { namingFile } from "../src/base/fileError.ts";
-import { sidesOf } from "./pairs.ts";
 import type { BenchResult } from "./result.ts";
+import { separateBySettings, sidesOf } from "./sides.ts";
 import { decodeText } from "./workloads/file.ts";
 
 /**
@@ -12,7 +12,9 @@ import { decodeText } from "./workloads/file.ts";
  * side. Sides with the same name are named after their files.
  */
 export function sidesOfFiles(first: string, second: string): readonly BenchResult[] {
-  const [a = [], b = []] = [first, second].map((file) => sidesOf(readResults(file))[0]);
+  const [a = [], b = []] = [first, second].map(
+    (file) => sidesOf(separateBySettings(readResults(file)))[0],
+  );
   const rowsOf = (side: typeof a) => [...new Set(side.map(({ row }) => row))];
   if (!rowsOf(a).some((row) => rowsOf(b).includes(row)))
     throw new Error(
@@ -24,7 +26,9 @@ export function sidesOfFiles(first: string, second: string): readonly BenchResul
     [first, second],
   ];
   const [one = "first", two = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
-  return [...b.map((run) => ({ ...run, name: two })), ...a.map((run) => ({ ...run, name: one }))];
+  const named = (side: typeof a, name: string): typeof a =>
+    side.map(({ varied: _, ...run }) => ({ ...run, name }));
+  return [...named(b, two), ...named(a, one)];
 }
 
 /** @throws with file and line if a line is not a result. */

@@ -1,5 +1,7 @@
 // Accepts the command lines of etcd's `benchmark` tool.
+
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { ignores } from "./flagEffects.ts";
 import { count } from "./options.ts";
 
 /** etcd's names for flags that have another name here. */
@@ -95,10 +97,9 @@ export function addEtcdSyntax(command: Command): void {
   }
   if (command.name().startsWith("watch"))
     add(count("--watchers-per-stream <n>", "", undefined).conflicts(["watchers", "client"]));
-  for (const flag of ["--precise", "--sample", "--report-perfdash"])
-    add(new Option(flag)).on(`option:${flag.slice(2)}`, () =>
-      console.error(`${flag} has no effect; --json prints exact figures and a timeline.`),
-    );
+  const outputFlags = "precise sample report-perfdash";
+  for (const name of outputFlags.split(" ")) add(new Option(`--${name}`));
+  ignores(command, outputFlags, "here; --json prints exact figures and a timeline");
   for (const [flags, accepted, advice] of unsupportedFlags) {
     const option = new Option(flags);
     add(option).on(`option:${option.name()}`, (value: string | null) => {
@@ -123,8 +124,7 @@ export function addEtcdSyntax(command: Command): void {
         throw new Error("--prefix cannot be used with a key; write a range, such as `range a/ a0`");
       const limit: number = isGiven("limit") ? command.getOptionValue("limit") : 0;
       command.setOptionValue("givenRange", { key, end, limit });
-    } else if (isGiven("limit") && !command.getOptionValue("prefix"))
-      console.error("--limit has no effect without --prefix.");
+    }
 
     const watchersPerStream = take<number>("watchersPerStream");
     if (watchersPerStream !== undefined) {

@@ -1,4 +1,5 @@
 // The benchmark's options. Flags that etcd's benchmark tool also has keep its names.
+
 import { InvalidArgumentError, Option } from "commander";
 import { parseDuration } from "../src/base/time/duration.ts";
 import type { Credentials } from "../src/client/connection/channel.ts";
@@ -55,6 +56,9 @@ export interface ClusterOptions extends ConditionOptions {
   readonly explain?: boolean;
 }
 
+/** One combination of the values of the flags that take lists. */
+export type Variant = Partial<Pick<ClusterOptions, "members" | "transport">>;
+
 /** The hardware that such a cluster appears to run on. The flags' help describes each field. */
 interface ConditionOptions {
   /** Milliseconds. */
@@ -89,6 +93,8 @@ export interface TargetOptions extends ClusterOptions {
   readonly against?: readonly string[];
   readonly againstPids?: readonly number[];
   readonly againstLabel?: string;
+  /** Only if --members or --transport has several values. Each replaces those options. */
+  readonly variants?: readonly Variant[];
 }
 
 export interface OutputOptions {
@@ -132,12 +138,21 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly profile?: boolean;
 }
 
-export interface ApplyOptions
-  extends OutputOptions,
-    Pick<
-      BenchOptions,
-      "seed" | "rounds" | "total" | "keySize" | "valSize" | "keySpace" | "dataDir" | "explain"
-    > {
+/** Of the commands that measure a part of a member. */
+type PathOptions = OutputOptions &
+  Thresholds &
+  Pick<ScenarioOptions, "keySize" | "valSize" | "keySpace"> &
+  Pick<BenchOptions, "total" | "duration" | "warmupTime" | "rounds" | "seed"> &
+  Pick<TargetOptions, "dataDir" | "explain" | "label" | "peer">;
+
+export type PipelineOptions = PathOptions &
+  Pick<BenchOptions, "clients" | "warmup" | "members" | "transport" | "memory" | "variants">;
+
+export type LayerOptions = PipelineOptions & { readonly duration: number };
+
+export interface ApplyOptions extends PathOptions, Pick<ScenarioOptions, "workload"> {
+  /** The value of --workload, for another process. */
+  readonly workloadSource?: string;
   readonly batch: number;
   readonly newKeys: boolean;
   readonly store: "none" | "memory" | "lmdb";
@@ -216,6 +231,20 @@ export function clusterFlags(): readonly Option[] {
   ]);
 }
 
+/** Lets --members and --transport take several values. The options then hold arrays. */
+export function withLists(flags: readonly Option[]): readonly Option[] {
+  for (const flag of only(flags, "members transport")) {
+    const parse = flag.parseArg?.bind(flag);
+    flag.description += `, or a list to compare, such as ${flag.argChoices ?? "1,3,5"}`;
+    flag.argParser((text) => {
+      const values = text.split(",").map((value) => parse?.(value, undefined));
+      if (new Set(values).size === values.length) return values;
+      throw new InvalidArgumentError("Each value must occur only once.");
+    });
+  }
+  return flags;
+}
+
 export function conditionFlags(): readonly Option[] {
   return inGroup("Conditions of a new cluster (each implies --transport ws):", [
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
@@ -274,8 +303,10 @@ export function outputFlags(): readonly Option[] {
 
 export function applyFlags(): readonly Option[] {
   return [
-    count("--total <n>", "puts to measure", 1_000_000),
-    count("--batch <n>", "puts per log entry", 100),
+    count("--total <n>", "operations to measure; with --workload, 100000 by default", 1_000_000),
+    ...only(loadFlags("put"), "duration"),
+    duration("--warmup-time <time>", "length of a warm-up before each run", 0),
+    count("--batch <n>", "operations per log entry; latencies are those of an entry", 100),
     count("--key-size <bytes>", "key size", 8, 8),
     count("--val-size <bytes>", "value size", 32, 0),
     count("--key-space <n>", "number of existing keys", 10_000),
@@ -286,11 +317,20 @@ export function applyFlags(): readonly Option[] {
     toggle("--wanted", "also build the responses"),
     dataDirFlag(),
     count("--seed <n>", "random seed", 1, 0),
-    count("--rounds <n>", "number of runs", 1),
+    buildFlag(),
+    count("--rounds <n>", "runs per build; without --peer, 1 by default", 3),
     explainFlag("show the CPU time by module and function"),
-    ...only(outputFlags(), "json report out"),
+    ...only(thresholdFlags(), "loss-max"),
+    ...outputFlags(),
   ];
 }
+
+export const buildFlag = (): Option =>
+  new Option("--peer <kind>", "also measure commit[=REVISION] or build=DIR, with its own harness");
+
+/** The flag of an option: `--key-size` for `keySize`. */
+export const flagOf = (name: string): string =>
+  `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
 export const inGroup = (heading: string, flags: readonly Option[]): readonly Option[] =>
   flags.map((flag) => flag.helpGroup(heading));

@@ -83,12 +83,6 @@ export function losses(rows: readonly RowComparison[], percentMax: number): read
   });
 }
 
-/** Sides of one file: the first name against the second. */
-export function sidesOf(results: readonly BenchResult[]): readonly (readonly BenchResult[])[] {
-  const names = [...new Set(results.map(({ name }) => name))];
-  return names.map((name) => results.filter((result) => result.name === name));
-}
-
 function comparison(
   row: string,
   first: readonly BenchResult[],
@@ -111,7 +105,9 @@ function comparison(
   return {
     row,
     pairs,
-    verdict: [...first, ...second].map(verdictOf).find(Boolean),
+    verdict: [...first, ...second]
+      .map((run) => verdictOf(run) ?? (run.isPartial ? "PARTIAL" : undefined))
+      .find(Boolean),
     hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
     differences: differencesOf(first, second),
     first: mediansOf(first, memory),

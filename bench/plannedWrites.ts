@@ -14,7 +14,7 @@ import {
 import type { Scope } from "./load/scope.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { warmUpMsMax } from "./warmUp.ts";
-import type { OperationType, Workload } from "./workloads/workload.ts";
+import { readOnlyTypes, type Workload } from "./workloads/workload.ts";
 
 export interface PlannedWrites {
   readonly footprint: Footprint;
@@ -29,7 +29,6 @@ const warmUpWritesMax = { newBytes: 512 * 2 ** 20, existingBytes: 64 * 2 ** 20, 
 
 /** Typical length of a workload's key, with its prefix. */
 const workloadKeyBytes = 64;
-const readOnlyTypes: readonly OperationType[] = ["get", "scan", "list", "keep-alive"];
 
 const readsKeys = (verb: LoadKind): boolean => ["range", "mixed", "txn-mixed"].includes(verb);
 

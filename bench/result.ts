@@ -18,7 +18,9 @@ export interface BenchResult {
   readonly row: string;
   readonly verb: LoadKind | "apply" | "pipeline" | "start" | "idle";
   /** Absent for throughput rows. */
-  readonly section?: "cost" | "capacity";
+  readonly section?: "cost" | "capacity" | "layers";
+  /** The settings in which sides differ deliberately, and the part of the name that gives their values. */
+  readonly varied?: { readonly settings: readonly string[]; readonly text: string };
   readonly step?: CapacityStep;
   readonly command?: string;
   readonly setup?: Setup;
@@ -108,6 +110,8 @@ export interface ServerFigures {
   readonly opsPerEntry?: number;
   readonly gcMs?: number;
   readonly loopDelayP99Ms?: number;
+  /** Those that the watchers of `apply --workload` received. */
+  readonly events?: number;
 }
 
 interface LoadFigures {

@@ -1,5 +1,5 @@
-// The targets and generator threads of one command. Two targets are measured alternately, so that
-// changes in the machine's speed affect both.
+// The targets and generator threads of one command. Several targets are measured alternately, so that
+// changes in the machine's speed affect all.
 import { setTimeout as delay } from "node:timers/promises";
 import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
@@ -71,7 +71,13 @@ export class Session implements AsyncDisposable {
     return true;
   }
 
-  async run(request: RunRequest): Promise<BenchResult> {
+  async run(given: RunRequest): Promise<BenchResult> {
+    const { variant, varied } = given.target;
+    const result = await this.#run({ ...given, options: { ...given.options, ...variant } });
+    return varied ? { ...result, varied } : result;
+  }
+
+  async #run(request: RunRequest): Promise<BenchResult> {
     if (!request.options.autoWarmup) return await this.#measure(request);
     this.#warmUps ??= await this.#warmUp(request);
     const warmUp = this.#warmUps[this.#targets.indexOf(request.target)];

@@ -1,6 +1,6 @@
 // Finds the settings in which the two sides of a comparison differ.
 import { createHash } from "node:crypto";
-import type { BenchOptions } from "./options.ts";
+import { type BenchOptions, flagOf } from "./options.ts";
 import type { BenchResult } from "./result.ts";
 
 export interface Difference {
@@ -11,7 +11,7 @@ export interface Difference {
 
 type Recorded = Partial<BenchOptions> & { readonly batch?: number; readonly store?: string };
 
-/** A setting that one side did not record is not a difference. */
+/** A setting that one side did not record is not a difference, nor is one that the names of both give. */
 export function differencesOf(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
@@ -22,22 +22,54 @@ export function differencesOf(
   );
   const valuesOf = (side: typeof ours, name: string): string =>
     [...new Set(side.map((settings) => `${settings[name] ?? ""}`))].sort().join(" and ");
+  const isVaried = (name: string): boolean =>
+    first[0]?.varied?.text !== second[0]?.varied?.text &&
+    [first, second].every(([run]) => run?.varied?.settings.includes(name));
   return Object.keys(ours[0] ?? {})
+    .filter((name) => !isVaried(name))
     .map((name) => ({ name, first: valuesOf(ours, name), second: valuesOf(theirs, name) }))
     .filter(({ first, second }) => first !== second && first !== "" && second !== "");
 }
 
+/** The recorded values that all rounds of one side share. */
+export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap<string, string> {
+  const { setup, machine, step } = result;
+  const identity = {
+    ...settingsOf(result, hasSetups),
+    // The rate and the clients of a capacity search are its result.
+    ...(step && { "--rate": undefined, "--clients": undefined, "--p99": `${step.targetMs}ms` }),
+    // It can select another disk.
+    "--data-dir": Reflect.get(result.options, "dataDir") ?? "unset",
+    version: setup?.version,
+    commit: machine.commit || undefined,
+    "cluster ID": setup?.clusterId,
+  };
+  return new Map(
+    Object.entries(identity).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, `${value}`]],
+    ),
+  );
+}
+
+/** Releases before 0.10.0 measured these commands with another setup, and recorded no latency over time. */
+function harnessOf({ verb, timeline }: BenchResult): string | undefined {
+  if (verb !== "apply" && verb !== "pipeline") return undefined;
+  if (timeline.latency !== undefined) return "a member's setup";
+  return verb === "apply"
+    ? "before 0.10: JavaScript checksums, no memory limits"
+    : "before 0.10: only MessagePorts, no memory limits";
+}
+
 function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<string, unknown>> {
   const { setup, machine, verb } = result;
-  const options: Recorded = result.options;
+  // Such a pipeline recorded the transport and the endpoints that it had ignored.
+  const ignored = verb === "pipeline" && !setup && { transport: "port" as const, endpoints: [] };
+  const options: Recorded = { ...result.options, ...ignored };
   const { duration, total, warmupTime, warmup, workload } = options;
   const isZipfian = workload?.keys.some(({ distribution }) => distribution === "zipfian");
   const flags = (names: string, fallback?: unknown) =>
     Object.fromEntries(
-      names.split(" ").map((name) => {
-        const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-        return [`--${flag}`, Reflect.get(options, name) ?? fallback];
-      }),
+      names.split(" ").map((name) => [flagOf(name), Reflect.get(options, name) ?? fallback]),
     );
   const isExisting = (options.endpoints?.length ?? 0) > 0;
   return {
@@ -47,8 +79,12 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
           cluster: isExisting ? "existing" : "new",
           ...(!isExisting && flags("members transport memory embedded")),
           ...(!isExisting &&
-            flags("tls auth rtt syncDelay cpuLimit memoryLimit uncached readIops readMbps", false)),
+            flags(
+              "tls auth rtt syncDelay cpuLimit memoryLimit uncached readIops readMbps writeMbps",
+              false,
+            )),
         }),
+    harness: harnessOf(result),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,
     "--total": duration === undefined ? total : undefined,
@@ -57,7 +93,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     ...flags("clients conns rate generators client batch store"),
     ...flags("targetLeader compact profile explain", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
-    ...(verb !== "run" && flags("reads txnOps watchers streams totalStreams")),
+    ...(verb !== "run" && flags("reads txnOps compare watchers streams totalStreams")),
     "workload definition":
       workload && digest([workload.keys, workload.operations, workload.compactEvery]),
     "most popular key": isZipfian ? (setup ? "3.8%" : "about 10% (release 0.3)") : undefined,

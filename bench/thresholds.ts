@@ -1,13 +1,14 @@
 // Decides the exit code: failed operations, and limits on latency, throughput and CPU.
 import { verificationFailed } from "./load/requests.ts";
 import type { ScenarioOptions, Thresholds } from "./options.ts";
-import { comparisons, losses, sidesOf } from "./pairs.ts";
+import { comparisons, losses } from "./pairs.ts";
 import { digits } from "./report/table.ts";
 import { type BenchResult, capacityOf } from "./result.ts";
+import { peerPairsOf, variantsOf } from "./sides.ts";
 
 export type Limits = Thresholds & Pick<ScenarioOptions, "workload">;
 
-/** Limits apply to the first cluster of a comparison, and errors count for both. */
+/** Limits apply to the first cluster of a comparison, with each value of a list. Errors count for all. */
 export function violations(results: readonly BenchResult[], limits: Limits): readonly string[] {
   const { minRate = 0, lossMax = 0 } = limits;
   // A capacity search causes overload errors deliberately.
@@ -15,24 +16,28 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     Object.keys(errors).some((reason) => !step || reason.startsWith(verificationFailed)),
   );
   const found = failed.map(({ name, row }) => `${name}: ${row}: operations failed`);
-  const [first = [], second = []] = sidesOf(results.filter(({ section }) => section !== "cost"));
+  const loads = results.filter(({ section }) => section !== "cost");
   const checkRate = (what: string, rate: number): void => {
     if (rate < minRate)
       found.push(
         `${what}: ${Math.round(rate)} operations per second is below --min-rate ${minRate}`,
       );
   };
-  if (first[0]?.step) {
-    const capacity = capacityOf(first);
-    if (capacity === 0) found.push("no rate met the latency target");
-    else checkRate("capacity", capacity);
-  } else {
-    for (const result of first) {
-      for (const violation of latencyViolations(result, limits)) found.push(violation);
-      checkRate(result.row, result.perSec);
+  for (const [own = []] of variantsOf(loads)) {
+    const side = own[0]?.varied ? `${own[0].name}: ` : "";
+    if (own[0]?.step) {
+      const capacity = capacityOf(own);
+      if (capacity === 0) found.push(`${side}no rate met the latency target`);
+      else checkRate(`${side}capacity`, capacity);
+    } else {
+      for (const result of own) {
+        for (const violation of latencyViolations(result, limits)) found.push(side + violation);
+        checkRate(side + result.row, result.perSec);
+      }
     }
   }
-  return lossMax > 0 ? [...found, ...losses(comparisons(first, second), lossMax)] : found;
+  const rows = peerPairsOf(loads).flatMap((pair) => comparisons(...pair));
+  return lossMax > 0 ? [...found, ...losses(rows, lossMax)] : found;
 }
 
 export function latencyViolations(

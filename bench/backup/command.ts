@@ -7,6 +7,7 @@ import { type Command, Option } from "commander";
 import { encodePutRequest, encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { PutRequest } from "../../src/protocol/proto/kv.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { ignoresIf } from "../flagEffects.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
@@ -37,7 +38,7 @@ interface Options {
 }
 
 export function addBackup(program: Command): void {
-  program
+  const command = program
     .command("backup")
     .description("measure the cost, time and memory of a continuous backup")
     .addOption(new Option("--only <part>", "run one part").choices(["cost", "scale"]))
@@ -58,6 +59,10 @@ export function addBackup(program: Command): void {
       }
       comparison.printVerdict();
     });
+  ignoresIf<Options>(command, [
+    ["keys", "with --only cost", ({ only }) => only === "cost"],
+    ["clients ms rounds", "with --only scale", ({ only }) => only === "scale"],
+  ]);
 }
 
 /** A value of 256 bytes that compresses to about three quarters. */

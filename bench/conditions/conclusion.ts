@@ -13,9 +13,11 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
     const ratios = (of: typeof ratioOf): readonly CaseRatio[] =>
       pairs.flatMap(({ cell, peer, name }) => {
         const spread = of(cell, peer);
-        return spread
-          ? { name, ratio: spread.median, isNoise: spread.min <= 1 && spread.max >= 1 }
-          : [];
+        if (spread === undefined) return [];
+        const isNoise = spread.min <= 1 && spread.max >= 1;
+        // The marks concern the speed.
+        const isInconclusive = of === ratioOf && marksOf(cell, peer).length > 0;
+        return { name, ratio: spread.median, isNoise, isInconclusive };
       });
     const marked = pairs.filter(({ cell, peer }) => marksOf(cell, peer).length > 0).length;
     const missing = new Set(

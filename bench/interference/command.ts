@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { Piscina } from "piscina";
 import { type Footprint, noFootprint, plus } from "../../src/cli/commands/check/footprint.ts";
+import { ignoresIf } from "../flagEffects.ts";
 import { programsOf } from "../harness/programs.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { paths } from "../load/requests.ts";
@@ -45,7 +46,10 @@ export function addInterference(program: Command): void {
   const requests = heavyRequests();
   const names = Object.keys(requests);
   const list = Object.entries(requests).map(([name, { text }]) => `  ${name.padEnd(14)}${text}`);
-  const command = program
+  const isFlood = (name: string): boolean => requests[name]?.floodWidth !== undefined;
+  const measured = (selected: readonly string[]): readonly string[] =>
+    selected.length === 0 ? names.filter((name) => !isFlood(name)) : selected;
+  const command: Command = program
     .command("interference")
     .alias("beside")
     .description("measure put latency during expensive requests (alias: beside)")
@@ -78,15 +82,31 @@ export function addInterference(program: Command): void {
       const unknown = selected.find((name) => !names.includes(name));
       if (unknown !== undefined)
         throw new Error(`unknown request "${unknown}"; --help lists the names`);
-      const isFlood = (name: string): boolean => requests[name]?.floodWidth !== undefined;
       const unbounded = selected.find(
         (name) => isFlood(name) && requests[name]?.path.endsWith("/Put"),
       );
       if (unbounded !== undefined && options.endpoints.length > 0)
         throw new Error(`${unbounded} cannot be used with --endpoints: it could fill the store`);
-      await run(selected.length === 0 ? names.filter((name) => !isFlood(name)) : selected, options);
+      await run(measured(selected), options);
     });
   for (const flag of existingClusterFlags()) command.addOption(flag);
+  const lacks =
+    (...needs: readonly (Needs | undefined)[]) =>
+    (): boolean =>
+      !measured(command.args).some((name) => needs.includes(requests[name]?.needs));
+  ignoresIf<Options>(command, [
+    [
+      "members processes peer peer-only",
+      "on an existing cluster",
+      ({ endpoints }) => endpoints.length > 0,
+    ],
+    ["at", "with one member", ({ members }) => members === 1],
+    ["flood-ms", "without a flood", () => !command.args.some(isFlood)],
+    ["keys", "on these requests", lacks("keys")],
+    ["shuffled", "on these requests", lacks("keys", "leasedKeys")],
+    ["leased", "on these requests", lacks("leasedKeys", "leases")],
+    ["large", "on these requests", lacks("largeValues")],
+  ]);
 }
 
 async function run(names: readonly string[], options: Options): Promise<void> {

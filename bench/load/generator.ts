@@ -34,7 +34,7 @@ export function runLoad(task: LoadTask, callers: readonly Caller[]): Promise<Loa
   return new Generator(task, callers).run();
 }
 
-function scenarioOf(parts: ScenarioParts): Scenario {
+export function scenarioOf(parts: ScenarioParts): Scenario {
   const { verb, scenario } = parts.task;
   if (scenario.workload !== undefined) return new WorkloadScenario(scenario.workload, parts);
   if (verb === "stm") return stmScenario(parts);

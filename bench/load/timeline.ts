@@ -2,7 +2,7 @@
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { addPacked, coarseWidth, newLatencies, type Packed, pack } from "./histogram.ts";
 
-export const timelineMs = 100;
+const timelineMs = 100;
 /** The latency intervals double in length whenever a run would exceed this number. */
 const intervalsMax = 100;
 const coarseBucketCount = newLatencies().counts.length / coarseWidth;

@@ -110,7 +110,7 @@ export function ownUsage(): ServerUsage {
 /** Memory of a process excluding mapped files; 0 for none. */
 export const anonMiB = (pid: number): number => anonymousBytes(pid) / 2 ** 20;
 
-export function machineUsage(): MachineUsage {
+function machineUsage(): MachineUsage {
   const [first = ""] = readText("/proc/stat").split("\n");
   const ticks = first.trim().split(/\s+/).slice(1).map(Number);
   // user, nice, system, idle, iowait, irq, softirq, steal

@@ -7,27 +7,25 @@ import { systemClock, systemRandom } from "../../src/base/system.ts";
 import { openState } from "../../src/member/boot.ts";
 import { defaultMemberSettings } from "../../src/member/settings.ts";
 import { flushBytes, flushRows, StoreWriter } from "../../src/member/store/storeWriter.ts";
+import { encodeEvent } from "../../src/protocol/proto/watchCodec.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import { flushState } from "../../src/restore/writeRows.ts";
 import { EventLoop } from "../../src/server/host/eventLoop.ts";
 import { GarbageLimit } from "../../src/server/host/memory/garbageLimit.ts";
 import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
+import { WatchHub } from "../../src/state/watch/hub.ts";
+import type { WatchSink } from "../../src/state/watch/stream.ts";
 import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { useNativeCrc } from "../../src/storage/wal/nativeCrc.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
-import { type Latencies, newLatencies, recordMs } from "../load/histogram.ts";
-import { type Timeline, TimelineRecorder } from "../load/timeline.ts";
+import { newLatencies, recordMs } from "../load/histogram.ts";
+import { keysUnder, verificationFailed } from "../load/requests.ts";
+import { TimelineRecorder } from "../load/timeline.ts";
 import type { ApplyOptions } from "../options.ts";
-import { type NextEntry, origin, stamp } from "./entries.ts";
-
-export interface AppliedRun {
-  /** Of each entry with all its commands. */
-  readonly latencies: Latencies;
-  /** It ends with the last entry, before the store's last write. */
-  readonly timeline: Timeline;
-}
+import { type Entries, origin, stamp, type WatchedKeys } from "./entries.ts";
+import type { Measurement, RunLength } from "./measurement.ts";
 
 const { member } = origin;
 const settings = defaultMemberSettings;
@@ -37,6 +35,8 @@ export class ApplyPath implements AsyncDisposable {
   readonly #directory: string | undefined;
   readonly #backend: StoreBackend;
   readonly #parts: ReturnType<typeof openState>;
+  readonly #hub: WatchHub;
+  #canceledWatchers = 0;
 
   constructor(options: ApplyOptions) {
     this.#options = options;
@@ -55,29 +55,72 @@ export class ApplyPath implements AsyncDisposable {
       { ...settings, memory: budget },
       { backend: this.#backend, clock: systemClock, log: silentLog, random: systemRandom },
     );
-    this.#parts.memory.addMeter((use) => {
-      use.storeBacklogBytes = this.#parts.state.current.store.backlogBytes;
+    const { state, memory, limits } = this.#parts;
+    const { store } = state.current;
+    memory.addMeter((use) => {
+      use.storeBacklogBytes = store.backlogBytes;
+    });
+    this.#hub = new WatchHub({
+      store,
+      encode: encodeEvent,
+      random: systemRandom,
+      wake: () => {},
+      progressTicks: 1,
+      memoryLimits: limits,
     });
   }
 
-  /** Resolves when the store has the changes of all operations. */
-  async run(nextEntry: NextEntry, total: number): Promise<AppliedRun> {
+  /** Opens watchers that receive their encoded events at once. */
+  watch({ directory, watchers, prevKv }: WatchedKeys): void {
+    const onCanceled = (): boolean => ++this.#canceledWatchers > 0;
+    const sink: WatchSink = {
+      onEvents: (_, { parts }) => parts.length > 0,
+      onProgress: () => true,
+      onCompacted: onCanceled,
+      onDenied: onCanceled,
+      onStopped: () => {},
+    };
+    const wants = { prevKv, noPut: false, noDelete: false, fragment: false, progress: false };
+    const spec = { ...keysUnder(directory), start: 0, wants, id: 0 };
+    for (let i = 0; i < watchers; i++)
+      if (typeof this.#hub.open(sink).create(spec) === "string") onCanceled();
+  }
+
+  /**
+   * Resolves when the store has all changes. A latency is that of an entry with its events. The timeline
+   * ends with the last entry.
+   */
+  async run(entries: Entries, { total, durationMs }: RunLength): Promise<Measurement> {
     const { batch, store } = this.#options;
+    const applier = this.#parts.state.current;
     const [latencies, timeline, startMs] = [newLatencies(), new TimelineRecorder(), now()];
-    let [left, lastMs] = [total, startMs];
+    const eventsBefore = this.#hub.eventCount;
+    let [done, lastMs] = [0, startMs];
     await this.#takeTurns(() => {
-      const count = Math.min(batch, left);
-      const data = nextEntry(count);
+      const count = Math.min(batch, total - done);
+      const data = entries.next(count);
       const beginMs = now();
       this.#apply(data);
       lastMs = now();
       timeline.record(lastMs - startMs, recordMs(latencies, lastMs - beginMs), count);
-      left -= count;
-      return left > 0;
+      done += count;
+      return done < total && lastMs - startMs < durationMs;
     });
     // The writer would wait for more changes before it wrote a small batch.
-    if (store !== "none") await flushState(this.#parts.state.current, this.#backend.engine);
-    return { latencies, timeline: timeline.end(lastMs - startMs) };
+    if (store !== "none") await flushState(applier, this.#backend.engine);
+    const failures = {
+      [`${verificationFailed}: a command changed no key`]: entries.revision - applier.revision,
+      "a watcher was canceled": this.#canceledWatchers,
+    };
+    return {
+      done,
+      elapsedMs: now() - startMs,
+      errors: Object.fromEntries(Object.entries(failures).filter(([, count]) => count !== 0)),
+      latencies,
+      timeline: timeline.end(lastMs - startMs),
+      opsPerEntry: batch,
+      ...(this.#hub.watcherCount > 0 && { events: this.#hub.eventCount - eventsBefore }),
+    };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -97,9 +140,10 @@ export class ApplyPath implements AsyncDisposable {
           requestTurn();
         }
         memory.update();
+        if (this.#hub.turn()) requestTurn();
         if (this.#options.store === "none") this.#discardRows();
         else writer.turn();
-        if (!hasMore && writer.isIdle) resolve();
+        if (!hasMore && writer.isIdle && !this.#hub.isCatchingUp) resolve();
       };
       loop = new EventLoop({ turn, flush: new GarbageLimit(memory).check });
       const { requestTurn, requestTurnIn } = loop;
@@ -123,6 +167,7 @@ export class ApplyPath implements AsyncDisposable {
     const index = LogIndex(applier.applied + 1);
     stamp(data, index);
     applier.apply({ term: Term(1), index, kind: EntryKind.normal, data }, this.#options.wanted);
+    this.#hub.deliver();
   }
 
   #discardRows(): void {

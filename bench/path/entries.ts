@@ -8,44 +8,69 @@ import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
 import { writer } from "../load/requests.ts";
 import { KeyPicker, Template, templatePut } from "../load/scenarios/keys.ts";
 import type { ApplyOptions } from "../options.ts";
+import type { KeySetSpec } from "../workloads/workload.ts";
 
-/** Returns the data of an entry with this number of operations. It is valid until the next call. */
-export type NextEntry = (operations: number) => Uint8Array;
+export interface Entries {
+  /** The first operations write this many keys, and are not measured. */
+  readonly initialKeys: number;
+  readonly watched: readonly WatchedKeys[];
+  /** Of a store that has applied all entries so far. */
+  readonly revision: number;
+  /** The data of an entry with this number of operations. It is valid until the next call. */
+  next(operations: number): Uint8Array;
+}
 
-type Shape = Pick<ApplyOptions, "keySize" | "valSize" | "keySpace" | "seed">;
+export interface WatchedKeys extends Pick<KeySetSpec, "watchers" | "prevKv"> {
+  /** A prefix that ends with a slash. */
+  readonly directory: string;
+}
 
 export const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 } as const;
 
 /** Where a batch holds its sequence; see state/apply/command.ts. */
 const sequenceAt = 15;
 
-/** Puts of keys 0 to `count`, each once, in an order that looks random. */
-export function eachOnce(shape: Shape, count: number): NextEntry {
-  // A step without a common divisor visits all of them.
-  let step = Math.floor(count * 0.618) + shape.seed;
-  while (divisor(step, count) !== 1) step++;
-  let key = 0;
-  const next = (): number => {
-    key = (key + step) % count;
-    return key;
+/** More new keys than a run of any duration can write. */
+const newKeysMax = 2 ** 40;
+
+export function putEntries(options: ApplyOptions): Entries {
+  const { keySize, keySpace, newKeys, total, seed, duration, warmupTime } = options;
+  const isTimed = duration !== undefined || warmupTime !== undefined;
+  const distinctKeys = newKeys ? (isTimed ? newKeysMax : total) : keySpace;
+  const eachOnce = scattered(distinctKeys, seed);
+  const atRandom = new KeyPicker({ keySpace, random: new Prng(seed) });
+  const put = Buffer.from(encodePutRequest(writer, templatePut(options)));
+  let last: { readonly puts: number; readonly template: Template } | undefined;
+  let done = 0;
+  return {
+    initialKeys: newKeys ? 0 : keySpace,
+    watched: [],
+    get revision() {
+      return done + 1;
+    },
+    next(puts) {
+      if (last?.puts !== puts) {
+        const builder = new BatchBuilder();
+        while (builder.count < puts) builder.add(CommandKind.put, put);
+        last = { puts, template: new Template(builder.finish(origin), keySize) };
+      }
+      done += puts;
+      return last.template.fill(done <= distinctKeys ? eachOnce : atRandom);
+    },
   };
-  return putsOf(shape, { next });
 }
 
-/** Puts of keys at random. */
-export const atRandom = (shape: Shape): NextEntry =>
-  putsOf(shape, new KeyPicker({ keySpace: shape.keySpace, random: new Prng(shape.seed) }));
-
-function putsOf(shape: Shape, keys: Pick<KeyPicker, "next">): NextEntry {
-  const put = Buffer.from(encodePutRequest(writer, templatePut(shape)));
-  let last: { readonly puts: number; readonly template: Template } | undefined;
-  return (puts) => {
-    if (last?.puts !== puts) {
-      const builder = new BatchBuilder();
-      while (builder.count < puts) builder.add(CommandKind.put, put);
-      last = { puts, template: new Template(builder.finish(origin), shape.keySize) };
-    }
-    return last.template.fill(keys);
+/** Visits each number below `count` once, in an order that looks random. */
+function scattered(count: number, seed: number): Pick<KeyPicker, "next"> {
+  // A step without a common divisor visits all of them.
+  let step = Math.floor(count * 0.618) + seed;
+  while (divisor(step, count) !== 1) step++;
+  let key = 0;
+  return {
+    next: () => {
+      key = (key + step) % count;
+      return key;
+    },
   };
 }
 

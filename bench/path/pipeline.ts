@@ -1,57 +1,57 @@
-// pipeline: propose, durable on a majority, applied, completed; over member threads, without a listener. The
-// callers live in the leader's thread.
+// pipeline: the time from a proposal until it is durable on a majority and applied. The members are threads
+// without a client port, and the callers run in the leader's thread.
 
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
+import { threadLimits } from "../../src/cluster/memberThread.ts";
+import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
 import { samplingIntervalUs, withProfiles } from "../explain/profiles.ts";
 import { MemberThreadProfiler } from "../explain/threadProfiler.ts";
+import { freePorts } from "../harness/ports.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
-import { coarseBuckets, latencyMs } from "../load/histogram.ts";
-import { timelineMs } from "../load/timeline.ts";
-import { machineFacts } from "../measure/machine.ts";
-import { machineUsage, ownUsage } from "../measure/usage.ts";
-import type { BenchOptions } from "../options.ts";
-import type { BenchResult } from "../result.ts";
-import { warningsOf } from "../warnings.ts";
-import type {
-  FromPipelineThread,
-  PipelineResult,
-  PipelineThreadData,
-  ToPipelineThread,
-} from "./pipelineThread.ts";
+import { ownVersion } from "../measure/machine.ts";
+import type { PipelineOptions } from "../options.ts";
+import type { OnResult } from "../result.ts";
+import { startedSetup } from "../targets/setup.ts";
+import { lengthOf, type Measurement, measure, type RunLength } from "./measurement.ts";
+import type { FromPipelineThread, PipelineThreadData, ToPipelineThread } from "./pipelineThread.ts";
 
-type PipelineOptions = Omit<BenchOptions, "connection">;
-
-export async function runPipeline(options: PipelineOptions, round: number): Promise<BenchResult> {
-  const { memory, dataDir } = options;
+export async function runPipeline(options: PipelineOptions, onResult: OnResult): Promise<void> {
+  const { memory, dataDir, transport, clients, total, duration, warmup, warmupTime } = options;
   const folder = memory ? undefined : tempDir(dataDir);
-  const members = startMembers(options.members, folder);
+  const members = await startMembers(options, folder);
   try {
-    await Promise.all(members.map((member) => member.received("started")));
-    joinAll(members);
-    const [leader] = members;
-    if (leader === undefined) throw new Error("no member");
-    leader.post({ kind: "campaign" });
-    await leader.received("leader");
-    if (options.warmup > 0) await loaded(leader, { ...options, total: options.warmup });
-    const profiler = options.explain ? new MemberThreadProfiler() : undefined;
-    await profiler?.start(samplingIntervalUs());
-    const before = { own: ownUsage(), machine: machineUsage(), atMs: performance.now() };
-    const result = summary(options, round, await loaded(leader, options), before);
-    const [profiles] = (await profiler?.stop()) ?? [];
-    return profiles === undefined ? result : withProfiles(result, profiles.threads, options);
+    const leader = await electLeader(members, options);
+    const load = async (length: RunLength): Promise<Measurement> => {
+      leader.post({ kind: "load", load: { ...options, ...length } });
+      return (await leader.received("done")).measurement;
+    };
+    if ((warmupTime ?? warmup) > 0) await load(lengthOf(warmup, warmupTime));
+    const form = transport === "ws" ? "pipeline over WebSockets" : "pipeline over MessagePorts";
+    const setup = startedSetup(`Quorlet ${ownVersion()}`, options, form);
+    for (let round = 0; round < options.rounds; round++) {
+      const profiler = options.explain ? new MemberThreadProfiler() : undefined;
+      await profiler?.start(samplingIntervalUs(duration));
+      const result = await measure(
+        { row: pipelineRow(options), verb: "pipeline", round, clients, setup, options },
+        () => load(lengthOf(total, duration)),
+      );
+      const [profiles] = (await profiler?.stop()) ?? [];
+      onResult(profiles === undefined ? result : withProfiles(result, profiles.threads, options));
+    }
   } finally {
     await Promise.all(members.map((member) => member.stop()));
     if (folder !== undefined) removeDir(folder);
   }
 }
 
-async function loaded(leader: MemberOfPipeline, options: PipelineOptions): Promise<PipelineResult> {
-  const { clients, total, keySize, valSize, keySpace, seed } = options;
-  leader.post({ kind: "load", load: { clients, total, keySize, valSize, keySpace, seed } });
-  const message = await leader.received("done");
-  if (message.kind !== "done") throw new Error(message.kind);
-  return message.result;
+export const pipelineRow = ({ members, memory, clients }: RowSettings): string =>
+  `pipeline${members ? ` ${members} members` : ""}${memory ? " in memory" : ""} × ${clients}`;
+
+interface RowSettings {
+  readonly members?: number;
+  readonly memory?: boolean | undefined;
+  readonly clients: number;
 }
 
 class MemberOfPipeline {
@@ -66,6 +66,7 @@ class MemberOfPipeline {
     this.#worker = new Worker(new URL("./pipelineThread.js", import.meta.url), {
       workerData: data,
       name: `m${data.id}`,
+      resourceLimits: threadLimits(data.memory),
     });
     this.#worker.on("message", (message: FromPipelineThread) => this.#onMessage(message));
     this.#worker.on("error", (error) =>
@@ -83,10 +84,12 @@ class MemberOfPipeline {
   }
 
   /** @throws when the member fails before. */
-  async received(kind: FromPipelineThread["kind"]): Promise<FromPipelineThread> {
+  async received<Kind extends FromPipelineThread["kind"]>(
+    kind: Kind,
+  ): Promise<FromPipelineThread & { readonly kind: Kind }> {
     for (;;) {
       const message = this.#received.shift();
-      if (message?.kind === kind) return message;
+      if (message?.kind === kind) return message as FromPipelineThread & { readonly kind: Kind };
       if (message?.kind === "failed") throw new Error(message.reason);
       if (message !== undefined) continue;
       if (this.#ended) throw new Error(`member ${this.id} ended`);
@@ -113,11 +116,31 @@ class MemberOfPipeline {
   }
 }
 
-function startMembers(count: number, folder: string | undefined): readonly MemberOfPipeline[] {
+async function startMembers(
+  { members: count, transport }: PipelineOptions,
+  folder: string | undefined,
+): Promise<readonly MemberOfPipeline[]> {
   const ids = Array.from({ length: count }, (_, i) => BigInt(i + 1));
+  const ports = transport === "ws" ? await freePorts(count) : undefined;
+  const memory = memoryBudgetOf(count);
   return ids.map(
-    (id) => new MemberOfPipeline({ id, ids, folder: folder && join(folder, `m${id}`) }),
+    (id) =>
+      new MemberOfPipeline({ id, ids, ports, memory, folder: folder && join(folder, `m${id}`) }),
   );
+}
+
+/** The others do not campaign before they have seen a leader, so the first member wins. */
+async function electLeader(
+  members: readonly MemberOfPipeline[],
+  { transport }: PipelineOptions,
+): Promise<MemberOfPipeline> {
+  if (transport !== "ws") joinAll(members);
+  await Promise.all(members.map((member) => member.received("connected")));
+  const [leader] = members;
+  if (leader === undefined) throw new Error("no member");
+  leader.post({ kind: "campaign" });
+  await leader.received("leader");
+  return leader;
 }
 
 /** A port between each two. */
@@ -129,52 +152,4 @@ function joinAll(members: readonly MemberOfPipeline[]): void {
       two.post({ kind: "peer", peer: one.id, port: port2 });
     }
   }
-}
-
-function summary(
-  options: PipelineOptions,
-  round: number,
-  found: PipelineResult,
-  before: {
-    own: ReturnType<typeof ownUsage>;
-    machine: ReturnType<typeof machineUsage>;
-    atMs: number;
-  },
-): BenchResult {
-  const { clients, members, memory } = options;
-  const after = { own: ownUsage(), machine: machineUsage(), atMs: performance.now() };
-  const wallMs = after.atMs - before.atMs;
-  const systemMs = after.own.systemMs - before.own.systemMs;
-  const cpuMs = after.own.userMs - before.own.userMs + systemMs;
-  const busyMs = after.machine.busyMs - before.machine.busyMs;
-  const done = found.latencies.count;
-  const result = {
-    name: options.label ?? "quorlet",
-    verb: "pipeline" as const,
-    round,
-    done,
-    clients,
-    row: `pipeline ${members} members${memory ? " in memory" : ""} × ${clients}`,
-    conns: 0,
-    errors: found.rejected > 0 ? { refused: found.rejected } : {},
-    elapsedSec: found.elapsedMs / 1000,
-    perSec: (done * 1000) / found.elapsedMs,
-    latencyMs: latencyMs(found.latencies),
-    buckets: coarseBuckets(found.latencies),
-    timeline: { everyMs: timelineMs, counts: found.timeline },
-    server: {
-      cpuUs: (cpuMs * 1000) / done,
-      systemUs: (systemMs * 1000) / done,
-      rssMiB: after.own.rssMiB,
-      anonMiB: after.own.anonMiB,
-      opsPerEntry: done / found.entries,
-    },
-    // The callers are part of the leader.
-    load: { cpuUs: 0, busy: 0 },
-    foreignCores: Math.max(0, busyMs - cpuMs) / wallMs,
-    stealCores: (after.machine.stealMs - before.machine.stealMs) / wallMs,
-    options,
-    machine: machineFacts(),
-  };
-  return { ...result, warnings: warningsOf(result, { total: options.total, rate: 0 }) };
 }

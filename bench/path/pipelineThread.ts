@@ -4,44 +4,48 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { MemberId } from "../../src/base/brand.ts";
+import { MemberId, noMember } from "../../src/base/brand.ts";
+import { MemoryAccounts } from "../../src/base/memory/memoryAccounts.ts";
+import type { MemoryBudget } from "../../src/base/memory/memoryBudget.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { largeMessagesBytes } from "../../src/base/requestLimits.ts";
 import { systemClock, systemRandom } from "../../src/base/system.ts";
 import { bootMember } from "../../src/member/boot.ts";
-import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { ProposalCompletion } from "../../src/member/service.ts";
 import { defaultMemberSettings } from "../../src/member/settings.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { EventLoop } from "../../src/server/host/eventLoop.ts";
+import { GarbageLimit } from "../../src/server/host/memory/garbageLimit.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
-import { PortLink } from "../../src/server/transport/port.ts";
+import { PeerNetwork } from "../../src/server/host/peerNetwork.ts";
+import { recentLogBytesMax, segmentBytesMax } from "../../src/server/host/settings.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { openRaftLog } from "../../src/storage/wal/raftLog.ts";
-import { type Latencies, newLatencies, recordMs } from "../load/histogram.ts";
+import { newLatencies, recordMs } from "../load/histogram.ts";
 import { KeyPicker, Template, templatePut } from "../load/scenarios/keys.ts";
-import { timelineMs } from "../load/timeline.ts";
+import { TimelineRecorder } from "../load/timeline.ts";
+import type { PipelineOptions } from "../options.ts";
+import type { Measurement, RunLength } from "./measurement.ts";
 
 export interface PipelineThreadData {
   readonly id: bigint;
   readonly ids: readonly bigint[];
   /** undefined: in memory. */
   readonly folder: string | undefined;
+  /** The peer port of each member, for WebSockets on the loopback interface. */
+  readonly ports: readonly number[] | undefined;
+  readonly memory: MemoryBudget;
 }
 
-export interface PipelineLoad {
-  readonly clients: number;
-  readonly total: number;
-  readonly keySize: number;
-  readonly valSize: number;
-  readonly keySpace: number;
-  readonly seed: number;
-}
+type PipelineLoad = RunLength &
+  Pick<PipelineOptions, "clients" | "keySize" | "valSize" | "keySpace" | "seed">;
 
 export type ToPipelineThread =
   | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }
@@ -50,75 +54,93 @@ export type ToPipelineThread =
   | { readonly kind: "stop" };
 
 export type FromPipelineThread =
-  | { readonly kind: "started" | "leader" | "stopped" }
+  | { readonly kind: "connected" | "leader" | "stopped" }
   | { readonly kind: "failed"; readonly reason: string }
-  | { readonly kind: "done"; readonly result: PipelineResult };
+  | { readonly kind: "done"; readonly measurement: Measurement };
 
-export interface PipelineResult {
-  readonly latencies: Latencies;
-  readonly timeline: readonly number[];
-  readonly elapsedMs: number;
-  readonly rejected: number;
-  readonly entries: number;
-}
-
-const recentBytesMax = 32 << 20;
-const segmentBytesMax = 16 << 20;
+const clusterId = 1n;
+const host = "127.0.0.1";
 
 class PipelineThread {
   readonly #post: (message: FromPipelineThread) => void;
-  readonly #link = new PortLink();
+  readonly #peers: PeerNetwork;
+  readonly #loop: EventLoop;
   readonly #log: RaftLog;
   readonly #backend: StoreBackend;
   readonly #member: Member;
-  readonly #ticker: NodeJS.Timeout;
-  #turnRequested = false;
+  /** Whether it has campaigned or seen a leader. Until then, no election timeout runs. */
+  #hasBegun = false;
 
-  constructor({ id, ids, folder }: PipelineThreadData, post: (m: FromPipelineThread) => void) {
-    this.#post = post;
+  constructor(data: PipelineThreadData, post: (message: FromPipelineThread) => void) {
+    const { id, ids, folder, ports } = data;
+    const settings = { ...defaultMemberSettings, memory: data.memory };
+    const memory = new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
     const self = MemberId(id);
     const membership = { voters: ids.map(MemberId), outgoing: [], learners: [] };
-    this.#log =
-      folder === undefined
-        ? new MemoryLog({ membership })
-        : openLog(join(folder, "log"), self, membership);
+    const disk = folder === undefined ? undefined : new FsLogDisk(join(folder, "log"));
+    // As a member with peers in other processes does.
+    if (ports !== undefined && ids.length > 1) disk?.runInBackground(silentLog);
+    this.#post = post;
+    this.#log = disk ? openLog(disk, self, membership) : new MemoryLog({ membership });
     this.#backend = openStore({
       directory: folder && join(folder, "store"),
       raftLog: this.#log,
-      owner: { clusterId: 1n, memberId: self },
+      owner: { clusterId, memberId: self },
       log: silentLog,
     });
-    const identity = { clusterId: 1n, id: self, incarnation: 1, members: [] };
+    this.#peers = new PeerNetwork(silentLog, undefined, () => memory.limits.storeBacklogBytes);
+    if (ports !== undefined) this.#openSockets(data, ports).catch(this.#fail);
+    const turn = (): void => this.#member.turn();
+    this.#loop = new EventLoop({ turn, flush: new GarbageLimit(memory).check });
     this.#member = bootMember(
-      { identity, settings: defaultMemberSettings },
+      { identity: { clusterId, id: self, incarnation: 1, members: [] }, settings },
       {
         clock: systemClock,
         random: systemRandom,
         log: silentLog,
-        link: this.#link,
+        link: this.#peers.link,
         raftLog: this.#log,
         backend: this.#backend,
-        requestTurn: () => this.#requestTurn(),
-        fail: (error) => post({ kind: "failed", reason: error.message }),
-        onLeader: ({ role }) => role === "leader" && post({ kind: "leader" }),
+        memory,
+        requestTurn: this.#loop.requestTurn,
+        requestTurnIn: this.#loop.requestTurnIn,
+        fail: this.#fail,
+        onLeader: ({ leader, role }) => {
+          this.#hasBegun ||= leader !== noMember;
+          if (role === "leader") post({ kind: "leader" });
+        },
       },
     );
-    this.#link.onFrame = (from, bytes) => this.#member.handle({ kind: "frame", from, bytes });
-    this.#ticker = setInterval(() => this.#member.handle({ kind: "tick" }), defaultTiming.tickMs);
-    post({ kind: "started" });
+    const unconnected = new Set(ids.filter((other) => other !== id));
+    if (unconnected.size === 0) post({ kind: "connected" });
+    this.#peers.link.onFrame = (from, bytes) => this.#member.handle({ kind: "frame", from, bytes });
+    this.#peers.onEvent = (event) => {
+      this.#member.handle(event);
+      if (
+        event.kind === "peerConnected" &&
+        unconnected.delete(event.peer) &&
+        unconnected.size === 0
+      )
+        post({ kind: "connected" });
+    };
+    this.#loop.startTicks(settings.timing.tickMs, () => {
+      this.#peers.tick();
+      if (this.#hasBegun) this.#member.handle({ kind: "tick" });
+    });
   }
 
   onMessage(message: ToPipelineThread): void {
     switch (message.kind) {
       case "peer":
-        this.#link.attach(MemberId(message.peer), message.port);
+        this.#peers.attach(MemberId(message.peer), message.port);
         break;
       case "campaign":
+        this.#hasBegun = true;
         this.#member.handle({ kind: "campaign" });
         break;
       case "load":
-        new Callers(this.#member, message.load, (result) =>
-          this.#post({ kind: "done", result }),
+        new Callers(this.#member, message.load, (measurement) =>
+          this.#post({ kind: "done", measurement }),
         ).start();
         break;
       case "stop":
@@ -127,36 +149,52 @@ class PipelineThread {
     }
   }
 
+  /** Replaces the link at once, and dials when the port is bound. */
+  async #openSockets({ id, ids }: PipelineThreadData, ports: readonly number[]): Promise<void> {
+    this.#peers.open({
+      self: { clusterId, id: MemberId(id) },
+      electionTicks: defaultMemberSettings.timing.electionTicks,
+      peerStatus: () => "member",
+      acceptsRelayed: () => true,
+      members: () => "",
+    });
+    const port = ports[ids.indexOf(id)] ?? 0;
+    await this.#peers.listen({ listen: [{ host, port, isTls: false }], urls: [] });
+    this.#peers.follow(
+      ids.map((peer, at) => ({
+        id: MemberId(peer),
+        name: `m${peer}`,
+        logId: 0,
+        isLearner: false,
+        clientUrls: [],
+        peerUrls: [`http://${host}:${ports[at]}`],
+      })),
+    );
+  }
+
+  readonly #fail = ({ message }: Error): void => this.#post({ kind: "failed", reason: message });
+
   async #stop(): Promise<void> {
     this.#member.handle({ kind: "stop" });
-    clearInterval(this.#ticker);
-    this.#link.close();
+    this.#loop.stop();
+    this.#peers.close();
     this.#log.close();
     await this.#backend.close();
     this.#post({ kind: "stopped" });
     process.exit(0);
   }
-
-  #requestTurn(): void {
-    if (this.#turnRequested) return;
-    this.#turnRequested = true;
-    setImmediate(() => {
-      this.#turnRequested = false;
-      this.#member.turn();
-    });
-  }
 }
 
 function openLog(
-  folder: string,
+  disk: FsLogDisk,
   memberId: MemberId,
   membership: Parameters<typeof openRaftLog>[0]["membership"],
 ): RaftLog {
   return openRaftLog({
-    disk: new FsLogDisk(folder),
+    disk,
     clock: systemClock,
     log: silentLog,
-    owner: { clusterId: 1n, memberId },
+    owner: { clusterId, memberId },
     salt: () => randomBytes(8).readBigUInt64LE(),
     defer: (run) => void setImmediate(run),
     segmentBytesMax,
@@ -164,7 +202,7 @@ function openLog(
     membership,
     mayCreate: true,
     mayRepair: false,
-    recentBytesMax,
+    recentBytesMax: recentLogBytesMax,
   });
 }
 
@@ -172,18 +210,18 @@ function openLog(
 class Callers {
   readonly #member: Member;
   readonly #load: PipelineLoad;
-  readonly #onDone: (result: PipelineResult) => void;
+  readonly #onDone: (measurement: Measurement) => void;
   readonly #template: Template;
   readonly #keys: KeyPicker;
   readonly #latencies = newLatencies();
-  readonly #timeline: number[] = [];
+  readonly #timeline = new TimelineRecorder();
   readonly #firstEntry: number;
   #startedMs = 0;
   #started = 0;
   #active: number;
   #rejected = 0;
 
-  constructor(member: Member, load: PipelineLoad, onDone: (result: PipelineResult) => void) {
+  constructor(member: Member, load: PipelineLoad, onDone: (measurement: Measurement) => void) {
     this.#member = member;
     this.#load = load;
     this.#onDone = onDone;
@@ -204,9 +242,8 @@ class Callers {
       startedMs: 0,
       onOutcome: () => {
         const nowMs = performance.now();
-        recordMs(this.#latencies, nowMs - caller.startedMs);
-        const slot = Math.floor((nowMs - this.#startedMs) / timelineMs);
-        this.#timeline[slot] = (this.#timeline[slot] ?? 0) + 1;
+        const bucket = recordMs(this.#latencies, nowMs - caller.startedMs);
+        this.#timeline.record(nowMs - this.#startedMs, bucket);
         this.#call(caller);
       },
       onRejected: () => {
@@ -219,22 +256,25 @@ class Callers {
   }
 
   #call(caller: Caller): void {
-    if (this.#started >= this.#load.total) {
+    const { total, durationMs } = this.#load;
+    caller.startedMs = performance.now();
+    if (this.#started >= total || caller.startedMs - this.#startedMs >= durationMs) {
       if (--this.#active === 0) this.#end();
       return;
     }
     this.#started++;
-    caller.startedMs = performance.now();
     this.#member.service.propose(CommandKind.put, this.#template.fill(this.#keys), caller);
   }
 
   #end(): void {
+    const [done, elapsedMs] = [this.#latencies.count, performance.now() - this.#startedMs];
     this.#onDone({
+      done,
+      elapsedMs,
+      errors: this.#rejected > 0 ? { refused: this.#rejected } : {},
       latencies: this.#latencies,
-      timeline: Array.from(this.#timeline, (count) => count ?? 0),
-      elapsedMs: performance.now() - this.#startedMs,
-      rejected: this.#rejected,
-      entries: this.#member.service.status().applied - this.#firstEntry,
+      timeline: this.#timeline.end(elapsedMs),
+      opsPerEntry: done / (this.#member.service.status().applied - this.#firstEntry),
     });
   }
 }

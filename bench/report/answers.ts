@@ -1,10 +1,12 @@
 // The few figures with which an HTML report opens.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount } from "../failures.ts";
-import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
+import { comparisons, mediansOf, type RowComparison } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";
+import { onlyPairOf, sidesOf } from "../sides.ts";
 import { type Limits, violations } from "../thresholds.ts";
 import { wasDisturbed } from "../warnings.ts";
+import { needsOverview } from "./overview.ts";
 import { capacityLimit, caveatOf } from "./summaryTables.ts";
 import { digits } from "./table.ts";
 
@@ -21,9 +23,11 @@ const grouped = (value = 0): string => Math.round(value).toLocaleString("en-US")
 export function answersOf(results: readonly BenchResult[]): readonly Answer[] {
   const steps = results.filter(({ section }) => section === "capacity");
   if (steps.length > 0) return capacityAnswers(sidesOf(steps));
-  const [first = [], second = []] = sidesOf(results.filter(({ section }) => !section));
-  const rows = comparisons(first, second);
-  const speed = rows.length > 0 ? comparisonAnswers(rows) : runAnswers(first);
+  const loads = results.filter(({ section }) => section !== "cost");
+  // A chart shows these.
+  if (needsOverview(loads)) return [];
+  const pair = onlyPairOf(loads);
+  const speed = pair ? comparisonAnswers(comparisons(...pair)) : runAnswers(loads);
   return [...speed, ...memoryAnswers(results.filter(({ section }) => section === "cost"))];
 }
 
@@ -46,7 +50,7 @@ export function thresholdAnswers(
 }
 
 function memoryAnswers(cost: readonly BenchResult[]): readonly Answer[] {
-  const [first = [], second = []] = sidesOf(cost);
+  const [first, second] = onlyPairOf(cost) ?? [[], []];
   const ratios = comparisons(first, second).flatMap(({ memory }) => memory?.median ?? []);
   if (ratios.length === 0) return [];
   const value = `${digits(minOf(ratios))}× to ${digits(maxOf(ratios))}×`;
@@ -65,7 +69,7 @@ function capacityAnswers(sides: readonly (readonly BenchResult[])[]): readonly A
     };
   });
   const [first = 0, second = 0] = sides.map(capacityOf);
-  if (first === 0 || second === 0) return answers;
+  if (first === 0 || second === 0 || sides.length > 2) return answers;
   const isExact = sides.every((steps) => !capacityLimit(steps).isLowerBound);
   const detail = isExact ? "each capacity is exact within 5%" : "a capacity is only a lower bound";
   const label = sides.map((steps) => steps[0]?.name).join(" divided by ");
@@ -105,8 +109,12 @@ function runAnswers(runs: readonly BenchResult[]): readonly Answer[] {
   const rows = [...new Set(runs.map(({ row }) => row))];
   if (rows.length !== 1)
     return rows.slice(0, answersMax).map((label) => {
-      const { perSec, p99 } = mediansOf(runs.filter(({ row }) => row === label));
-      return { label, value: `${grouped(perSec)}/s`, detail: `p99 ${digits(p99)} ms` };
+      const { name, perSec, p99 } = mediansOf(runs.filter(({ row }) => row === label));
+      return {
+        label: sidesOf(runs).length > 1 ? `${name}: ${label}` : label,
+        value: `${grouped(perSec)}/s`,
+        detail: `p99 ${digits(p99)} ms`,
+      };
     });
   const { perSec, p50, p99 } = mediansOf(runs);
   const sum = (of: (run: BenchResult) => number) => runs.reduce((n, run) => n + of(run), 0);
@@ -115,7 +123,11 @@ function runAnswers(runs: readonly BenchResult[]): readonly Answer[] {
     runs.length > 1 ? `median of ${runs.length} runs` : `over ${digits(runs[0]?.elapsedSec)} s`;
   return [
     { label: "Throughput", value: `${grouped(perSec)}/s`, detail },
-    { label: "p99 latency", value: `${digits(p99)} ms`, detail: `p50 ${digits(p50)} ms` },
+    {
+      label: `p99 latency${runs[0]?.verb === "apply" ? " per entry" : ""}`,
+      value: `${digits(p99)} ms`,
+      detail: `p50 ${digits(p50)} ms`,
+    },
     {
       label: "Failed operations",
       value: grouped(failed),

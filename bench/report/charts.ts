@@ -1,15 +1,17 @@
-// SVG charts: latency percentiles, throughput and latency over time, latency against throughput, and ratios.
+// SVG charts: latency percentiles, throughput and latency over time, latency against throughput, and
+// the bars of medians or ratios.
 
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { stallsOf } from "../failures.ts";
 import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
 import { periodsOf } from "../load/timeline.ts";
-import { comparisons, type Spread, sidesOf } from "../pairs.ts";
+import { comparisons, type Spread } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
+import { onlyPairOf, type Side, sidesOf } from "../sides.ts";
+import { needsOverview, overviewsOf, type SideOverview } from "./overview.ts";
 import { byRate, caveatOf } from "./summaryTables.ts";
 import { digits, escapeHtml } from "./table.ts";
 
-type Side = readonly BenchResult[];
 type Point = readonly [x: number, y: number];
 
 interface Axis {
@@ -27,13 +29,65 @@ interface Series {
 
 /** Each is legible on a light and on a dark background. */
 const [failureColour, neutralColour] = ["#ef4444", "#8b949e"];
-const colours = ["#3b82f6", "#d97706", "#059669", "#9333ea"];
+const colours = [
+  "#3b82f6",
+  "#d97706",
+  "#059669",
+  "#9333ea",
+  "#db2777",
+  "#0891b2",
+  "#65a30d",
+  "#92400e",
+];
 const timelinePointsMax = 200;
 
 /** The capacity curves, or else the comparison. Empty if there is neither. */
 export function summaryChart(results: Side): string {
   const steps = results.filter(({ step, stopped }) => step !== undefined && !stopped);
-  return steps.length > 0 ? capacityChart(sidesOf(steps)) : ratioChart(results);
+  if (steps.length > 0) return capacityChart(sidesOf(steps));
+  return hasOverviewChart(results) ? overviewChart(loadsOf(results)) : ratioChart(results);
+}
+
+const loadsOf = (results: Side): Side =>
+  results.filter(({ section }) => section === undefined || section === "layers");
+
+/** Two builds of a part of a member differ in CPU time and latency as much as in throughput. */
+export const hasOverviewChart = (results: Side): boolean =>
+  needsOverview(loadsOf(results)) ||
+  (onlyPairOf(results) !== undefined &&
+    results.every(({ verb }) => /^(apply|pipeline)$/.test(verb)));
+
+/** A bar for each side and figure. */
+function overviewChart(results: Side): string {
+  const panels = [
+    ["Operations per second", "perSec"],
+    ["p50 latency, ms", "p50"],
+    ["p99 latency, ms", "p99"],
+    ["CPU per operation, µs", "cpuUs"],
+  ] as const;
+  const [left, panelWidth, barWidthMax, lineHeight] = [220, 170, 105, 22];
+  const parts: string[] = [];
+  let y = 0;
+  for (const { title: heading, sides } of overviewsOf(results)) {
+    const doubt = sides.some(({ isDoubtful }) => isDoubtful) ? " (grey: failure or warning)" : "";
+    const top = y + 42;
+    const lineOf = (at: number): number => top + lineHeight * (at + 1);
+    parts.push(title(heading + doubt, y + 18));
+    for (const [at, { name }] of sides.entries())
+      parts.push(text(shortened(name, 32), left - 8, lineOf(at), "end"));
+    for (const [column, [label, figure]] of panels.entries()) {
+      const x = left + column * panelWidth;
+      const max = maxOf([Number.MIN_VALUE, ...sides.map((side) => side[figure] ?? 0)]);
+      const bar = ({ [figure]: value, isDoubtful }: SideOverview, at: number): string => {
+        const width = Math.max(1, Math.round((barWidthMax * (value ?? 0)) / max));
+        return `<rect x="${x}" y="${lineOf(at) - 11}" width="${width}" height="14" rx="2" fill="${isDoubtful ? neutralColour : colours[0]}"/>
+${text(digits(value), x + width + 5, lineOf(at))}`;
+      };
+      parts.push(text(label, x, top), ...sides.map(bar));
+    }
+    y = lineOf(sides.length);
+  }
+  return svg(900, y, parts);
 }
 
 export function latencyChart(sides: readonly Side[]): string {
@@ -123,10 +177,8 @@ function capacityChart(sides: readonly Side[]): string {
 }
 
 function ratioChart(results: Side): string {
-  const rowsOf = (section: BenchResult["section"]) => {
-    const [first = [], second = []] = sidesOf(results.filter((one) => one.section === section));
-    return comparisons(first, second);
-  };
+  const rowsOf = (section: BenchResult["section"]) =>
+    comparisons(...(onlyPairOf(results.filter((one) => one.section === section)) ?? [[], []]));
   const [speed, cost] = [rowsOf(undefined), rowsOf("cost")];
   const sample = speed[0] ?? cost[0];
   if (sample === undefined) return "";
@@ -162,12 +214,7 @@ ${text(`${digits(median)}× ${caveat}`.trim(), x(Math.max(1, max)) + 6, y)}`;
       if (ratio === undefined) continue;
       y += 22;
       parts.push(
-        bar(
-          row,
-          ratio,
-          of === "perSec" ? ratio.median >= 1 : ratio.median <= 1,
-          caveatOf(one, of === "memory" ? "cpu" : of),
-        ),
+        bar(row, ratio, of === "perSec" ? ratio.median >= 1 : ratio.median <= 1, caveatOf(one, of)),
       );
     }
   }
@@ -186,7 +233,15 @@ function lineChart(chart: {
   bands?: readonly Point[];
 }): string {
   const { width = 540 } = chart;
-  const [left, right, top, bottom] = [64, width - 30, 52, 0.42 * width];
+  const legend = { width: 220, lineHeight: 16, columns: Math.floor((width - 64) / 220) };
+  const legendHeight =
+    legend.lineHeight * Math.max(0, Math.ceil(chart.sides.length / legend.columns) - 1);
+  const [left, right, top, bottom] = [
+    64,
+    width - 30,
+    52 + legendHeight,
+    0.42 * width + legendHeight,
+  ];
   const x = (value: number) => Math.round(left + chart.x.position(value) * (right - left));
   const y = (value: number) => Math.round(bottom - chart.y.position(value) * (bottom - top));
   const lines = chart.series.flatMap(({ side, points, isDashed }) => {
@@ -202,10 +257,11 @@ function lineChart(chart: {
   });
   return svg(width, Math.round(bottom + 28), [
     title(chart.title, 17),
-    ...chart.sides.map(
-      ([run], i) =>
-        `<circle cx="${left + 5 + i * 200}" cy="33" r="5" fill="${colours[i % colours.length]}"/>${text(run?.name.replace(/^(.{27}).{2,}/su, "$1…") ?? "", left + 15 + i * 200, 37)}`,
-    ),
+    ...chart.sides.map(([run], i) => {
+      const cx = left + 5 + (i % legend.columns) * legend.width;
+      const cy = 33 + Math.floor(i / legend.columns) * legend.lineHeight;
+      return `<circle cx="${cx}" cy="${cy}" r="5" fill="${colours[i % colours.length]}"/>${text(shortened(run?.name ?? "", 32), cx + 10, cy + 4)}`;
+    }),
     ...(chart.bands ?? []).map(
       ([from, to]) =>
         `<rect x="${x(from)}" y="${top}" width="${Math.max(1, x(to) - x(from))}" height="${Math.round(bottom - top)}" fill="${failureColour}" opacity="0.25"/>`,
@@ -256,6 +312,12 @@ function ratesOf({ timeline: { everyMs, counts } }: BenchResult): readonly Point
     return [(i + 0.5) * seconds, count / seconds];
   });
 }
+
+/** Keeps the end of a long name, which has the settings of its side. */
+const shortened = (name: string, lengthMax: number): string =>
+  [...name].length > lengthMax
+    ? `${[...name].slice(0, 10).join("")}…${[...name].slice(11 - lengthMax).join("")}`
+    : name;
 
 const svg = (width: number, height: number, parts: readonly string[]): string =>
   `<svg viewBox="0 0 ${width} ${height}" role="img" xmlns="http://www.w3.org/2000/svg">\n${parts.join("\n")}\n</svg>`;

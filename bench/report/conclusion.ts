@@ -14,6 +14,8 @@ export interface CaseRatio {
   /** The first side divided by the second. */
   readonly ratio: number;
   readonly isNoise?: boolean;
+  /** The report marks it as doubtful, so it is neither a win nor a loss. */
+  readonly isInconclusive?: boolean;
   /** Replaces the ratio in the sentence. */
   readonly text?: string;
 }
@@ -36,10 +38,11 @@ const namedCasesMax = 2;
 
 const listed = (parts: readonly string[]): string => new Intl.ListFormat("en-GB").format(parts);
 
-/** Two sentences, and a third if there are failures or doubts. */
+/** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
 export function conclusionOf({ first, second, measures, failures, doubts }: Comparison): string {
   const wins = listed(measures.flatMap(winText));
   const losses = listed(measures.flatMap(lossText));
+  const open = listed(measures.flatMap(inconclusiveText));
   const failed = [...new Set(failures.map(({ side }) => side))].map((side) => {
     const names = [...new Set(failures.flatMap((one) => (one.side === side ? one.name : [])))];
     return `${side} failed in ${names.length > namedCasesMax ? `${names.length} cases` : listed(names)}`;
@@ -49,6 +52,7 @@ export function conclusionOf({ first, second, measures, failures, doubts }: Comp
     ? [
         `Against ${second}, ${first} ${wins ? `won in ${wins}` : "had no clear win"}.`,
         losses ? `It lost in ${losses}.` : "It had no clear loss in the compared figures.",
+        ...(open ? [`Inconclusive: ${open}.`] : []),
       ]
     : [`No figure of ${first} could be compared with ${second}.`];
   return [...sentences, ...(reasons ? [`Caution: ${reasons}.`] : [])].join(" ");
@@ -62,11 +66,23 @@ function clearCases({ better, ratios }: Measure, outcome: "win" | "loss"): reado
   const factorOf = ({ ratio }: CaseRatio): number =>
     (better === "higher") === (outcome === "win") ? ratio : 1 / ratio;
   return ratios
-    .filter((one) => !one.isNoise && factorOf(one) >= factorMin)
+    .filter((one) => !one.isNoise && !one.isInconclusive && factorOf(one) >= factorMin)
     .sort((a, b) => factorOf(b) - factorOf(a));
 }
 
 const ratioText = ({ ratio, text }: CaseRatio): string => text ?? `${digits(ratio)}×`;
+
+/** The differences that would otherwise count. */
+function inconclusiveText({ name, ratios }: Measure): readonly string[] {
+  const cases = ratios.filter(
+    ({ ratio, isNoise, isInconclusive }) =>
+      isInconclusive && !isNoise && Math.max(ratio, 1 / ratio) >= factorMin,
+  );
+  if (cases[0] === undefined) return [];
+  const text =
+    ratios.length === 1 ? ratioText(cases[0]) : `${cases.length} of ${ratios.length} cases`;
+  return [`${name} (${text})`];
+}
 
 function winText(measure: Measure): readonly string[] {
   const { name, ratios } = measure;

@@ -8,8 +8,8 @@ import {
   type Stage,
   stageNames,
 } from "../explain/explanation.ts";
-import { sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
+import { type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
 import { digits, percentText, type Table } from "./table.ts";
 
 export type ExplainedResult = BenchResult & { readonly explanation: Explanation };
@@ -20,14 +20,9 @@ const waitRowsMax = 5;
 const isExplained = (result: BenchResult): result is ExplainedResult =>
   result.explanation !== undefined;
 
-const byRow = (results: readonly BenchResult[]): readonly (readonly BenchResult[])[] =>
-  [...new Set(results.map(({ row }) => row))].map((row) =>
-    results.filter((result) => result.row === row),
-  );
-
 /** For each row and side, the run with the median throughput. Of a capacity search, the lowest rate that failed. */
 export function typicalRuns(results: readonly BenchResult[]): readonly ExplainedResult[] {
-  return byRow(results)
+  return rowsOf(results)
     .flatMap(sidesOf)
     .flatMap((side) => {
       const rateOf = ({ step, perSec }: BenchResult): number => step?.rate ?? perSec;
@@ -44,7 +39,7 @@ export const runTitle = ({ name, row, step }: BenchResult): string =>
 /** In a comparison, the changes in CPU time replace each side's own tables of it. */
 export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
   const runs = typicalRuns(results);
-  return byRow(results).flatMap((ofRow) => {
+  return rowsOf(results).flatMap((ofRow) => {
     const changes = changeTables(ofRow);
     const tables = runs
       .filter((run) => ofRow.includes(run))
@@ -184,14 +179,16 @@ export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): re
 }
 
 /** @param results of one row. */
-export function changeTables(results: readonly BenchResult[]): readonly Table[] {
-  const [first = [], second = []] = sidesOf(results.filter(({ step }) => step === undefined));
+export const changeTables = (results: readonly BenchResult[]): readonly Table[] =>
+  pairsOf(results.filter(({ step }) => step === undefined)).flatMap(changesOfPair);
+
+function changesOfPair([first, second]: Pair): readonly Table[] {
   const [ours = [], theirs = []] = [first, second].map((side) =>
     side.flatMap(({ explanation }) => explanation?.cpu ?? []),
   );
   if (ours.length === 0 || theirs.length === 0) return [];
   const head = ["", first[0]?.name ?? "", second[0]?.name ?? "", "change"];
-  const rowsOf = (changes: readonly CpuChange[]) =>
+  const cellsOf = (changes: readonly CpuChange[]) =>
     changes
       .slice(0, rowsMax)
       .map(({ name, file, firstUs, secondUs, isNoise }) => [
@@ -203,11 +200,11 @@ export function changeTables(results: readonly BenchResult[]): readonly Table[] 
   const title = (what: string) =>
     `${what} that changed most, in µs per operation (${first[0]?.row})`;
   return [
-    { title: title("Modules"), head, rows: rowsOf(moduleChanges(ours, theirs)) },
+    { title: title("Modules"), head, rows: cellsOf(moduleChanges(ours, theirs)) },
     {
       title: title("Functions"),
       head,
-      rows: rowsOf(functionChanges(ours, theirs)),
+      rows: cellsOf(functionChanges(ours, theirs)),
       note: "Medians of the rounds. ~ marks a change within the noise. A renamed function appears as one that was removed and one that was added.",
     },
   ];

@@ -2,12 +2,18 @@
 
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
-import { sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
+import { sidesOf } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import type { Limits } from "../thresholds.ts";
 import { type Answer, answersOf, thresholdAnswers } from "./answers.ts";
-import { latencyChart, latencyOverTimeChart, rateChart, summaryChart } from "./charts.ts";
+import {
+  hasOverviewChart,
+  latencyChart,
+  latencyOverTimeChart,
+  rateChart,
+  summaryChart,
+} from "./charts.ts";
 import { explanationSections } from "./explanationHtml.ts";
 import { conclusionOfRuns } from "./runConclusion.ts";
 import {
@@ -35,9 +41,10 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
   const rows = unique(results.map(({ row }) => row));
   const sides = unique(results.map(({ name }) => name));
-  const names = sides.join(" compared with ");
+  const isLayers = results.every(({ section }) => section === "layers");
+  const names = isLayers ? "Layers" : sides.join(sides.length > 2 ? "; " : " compared with ");
   // The answers already contain the ratio of a single row.
-  const hasChart = rows.length > 1 || results.some(({ step }) => step);
+  const hasChart = rows.length > 1 || results.some(({ step }) => step) || hasOverviewChart(results);
   return htmlPage({
     title: rows.length === 1 ? `${names}: ${rows[0]}` : names,
     machine: results[0]?.machine,

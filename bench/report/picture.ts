@@ -13,6 +13,6 @@ export const standaloneSvg = (chart: string): string =>
 export function ratioPicture(results: readonly BenchResult[]): string {
   const chart = summaryChart(results);
   if (chart === "")
-    throw new Error("--picture requires a capacity search or a comparison of two sides");
+    throw new Error("--picture requires a capacity search or a comparison of at least two sides");
   return standaloneSvg(chart);
 }

@@ -1,12 +1,12 @@
-// The verdict on the runs or the capacity searches of two clusters.
+// The verdicts on the runs or the capacity searches of clusters, one for each pair that is compared.
 import { failedCount } from "../failures.ts";
-import { comparisons, sidesOf } from "../pairs.ts";
+import { comparisons } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";
+import { pairsOf, type Side } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { type Comparison, conclusionOf, singleRunsDoubt } from "./conclusion.ts";
-import { capacityLimit } from "./summaryTables.ts";
+import { capacityLimit, caveatOf, differencesOfPair } from "./summaryTables.ts";
 
-type Side = readonly BenchResult[];
 type Outcome = Omit<Comparison, "first" | "second">;
 
 const figures = [
@@ -17,28 +17,44 @@ const figures = [
   ["bytes written", "lower", "written"],
 ] as const;
 
-/** Empty unless the results have two sides. */
-export function conclusionOfRuns(results: readonly BenchResult[]): readonly string[] {
+/** Layers do not compete, so they have no verdict. */
+export function conclusionOfRuns(results: Side): readonly string[] {
   // Rows with their own clusters can have other names for them, but keep the order of the sides.
-  const pairs = [...new Set(results.map(({ row }) => row))]
-    .map((name) => sidesOf(results.filter(({ row }) => row === name)))
-    .filter((sides) => sides.length > 1);
-  const [first = [], second = []] = [0, 1].map((at) => pairs.flatMap((sides) => sides[at] ?? []));
-  if (first[0] === undefined || second[0] === undefined) return [];
-  const { doubts, ...outcome } = (first[0].step ? compareCapacities : compareRuns)(first, second);
-  const busy = results.filter(wasDisturbed).length;
-  return [
-    conclusionOf({
-      ...outcome,
-      first: first[0].name,
-      second: second[0].name,
-      doubts: [
-        results.some(({ isPartial }) => isPartial) && "the command ended early",
-        busy > 0 && `the machine was busy in ${busy} of ${results.length} runs`,
-        ...doubts,
-      ],
-    }),
-  ];
+  const kindOf = ({ section, verb }: BenchResult): string | undefined =>
+    section ?? (verb === "start" ? verb : undefined);
+  const [main = [], cost = [], start = [], capacity = []] = [
+    undefined,
+    "cost",
+    "start",
+    "capacity",
+  ].map((kind) => pairsOf(results.filter((result) => kindOf(result) === kind)));
+  const groups = [main, cost, start].filter(({ length }) => length > 0);
+  const merged =
+    groups.every(({ length }) => length === 1) && groups.length > 0
+      ? [[0, 1].map((at) => groups.flatMap(([pair]) => pair?.[at] ?? []))]
+      : groups.flat();
+  return [...merged, ...capacity].map(([first = [], second = []]) =>
+    conclusionOfPair(first, second),
+  );
+}
+
+function conclusionOfPair(first: Side, second: Side): string {
+  const all = [...first, ...second];
+  const { doubts, ...outcome } = (first[0]?.step ? compareCapacities : compareRuns)(first, second);
+  const busy = all.filter(wasDisturbed).length;
+  const differences = differencesOfPair([first, second]);
+  return conclusionOf({
+    ...outcome,
+    first: first[0]?.name ?? "",
+    second: second[0]?.name ?? "",
+    doubts: [
+      all.some(({ isPartial }) => isPartial) && "the command ended early",
+      busy > 0 && `the machine was busy in ${busy} of ${all.length} runs`,
+      differences.some(({ name }) => name !== "harness") && "the settings differ",
+      differences.some(({ name }) => name === "harness") && "the harnesses differ",
+      ...doubts,
+    ],
+  });
 }
 
 function compareRuns(first: Side, second: Side): Outcome {
@@ -54,15 +70,15 @@ function compareRuns(first: Side, second: Side): Outcome {
     measures: figures.map(([name, better, figure]) => ({
       name,
       better,
-      ratios: (figure === "perSec" || figure === "p99" ? loads : rows).flatMap(
-        ({ row, [figure]: ratio }) =>
-          ratio ? { name: row, ratio: ratio.median, isNoise: ratio.isNoise } : [],
-      ),
+      ratios: (figure === "perSec" || figure === "p99" ? loads : rows).flatMap((row) => {
+        const { median: ratio, isNoise = false } = row[figure] ?? {};
+        const isInconclusive = caveatOf(row, figure) !== "";
+        return ratio === undefined ? [] : { name: row.row, ratio, isNoise, isInconclusive };
+      }),
     })),
     failures: failed.map(({ name, row }) => ({ side: name, name: row })),
     doubts: [
       warned > 0 && `see the warnings of ${warned} of ${all.length} runs`,
-      rows.some(({ differences }) => differences.length > 0) && "the settings differ",
       rows.length > 0 && rows.every(({ pairs }) => pairs === 1) && singleRunsDoubt,
       all.some(({ options }) => "quick" in options) &&
         "--quick omits the first requests after a start and the cost at low load",
@@ -72,7 +88,15 @@ function compareRuns(first: Side, second: Side): Outcome {
 
 function compareCapacities(first: Side, second: Side): Outcome {
   const [own, other] = [capacityOf(first), capacityOf(second)];
-  const ratio = { name: "", ratio: own / other, text: `${own} against ${other} per second` };
+  const ratio = {
+    name: "",
+    ratio: own / other,
+    text: `${own} against ${other} per second`,
+    isInconclusive:
+      capacityLimit(own < other ? first : second).isLowerBound ||
+      [...first, ...second].some(wasDisturbed) ||
+      differencesOfPair([first, second]).length > 0,
+  };
   return {
     measures: [{ name: "capacity", better: "higher", ratios: own + other > 0 ? [ratio] : [] }],
     failures: [],

@@ -79,7 +79,7 @@ export function detailLines(result: BenchResult): readonly string[] {
     ...(verdictOf(result) ? timeAxis(result) : []),
     ...indented([
       `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
-      `latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
+      `latency${result.verb === "apply" ? " per entry" : ""} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
       costLine(result),
       memoryLine(result),
       writtenLine(result),
@@ -104,10 +104,12 @@ function warmUpLines({ warmUp, round }: BenchResult): readonly string[] {
   ];
 }
 
-function costLine({ server, load }: BenchResult): string {
+function costLine({ server, load, verb }: BenchResult): string {
   const servers = server
     ? `${digits(server.cpuUs)} µs (${digits(server.systemUs)} system)`
     : "unknown";
+  if (verb === "apply" || verb === "pipeline")
+    return `CPU per operation: ${servers}, including the load`;
   return `CPU per operation: servers ${servers}, load ${digits(load.cpuUs)} µs`;
 }
 
@@ -128,6 +130,7 @@ function counterLine({ server }: BenchResult): string {
   const counters = {
     "operations per fsync": server?.opsPerSync,
     [server?.opsPerSync ? "per log entry" : "operations per log entry"]: server?.opsPerEntry,
+    "watch events": server?.events,
     "ms of GC pauses": server?.gcMs,
     "ms p99 event loop delay": server?.loopDelayP99Ms,
   };

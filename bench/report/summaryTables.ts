@@ -2,13 +2,7 @@
 
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
-import {
-  comparisons,
-  type RowComparison,
-  type RowMedians,
-  type Spread,
-  sidesOf,
-} from "../pairs.ts";
+import { comparisons, type RowComparison, type RowMedians, type Spread } from "../pairs.ts";
 import {
   type BenchResult,
   capacityOf,
@@ -16,10 +10,12 @@ import {
   type MemoryFigure,
   memoryFigureOf,
 } from "../result.ts";
-import { differencesOf } from "../settings.ts";
-import type { Setup } from "../targets/setup.ts";
+import { type Difference, differencesOf } from "../settings.ts";
+import { onlyPairOf, type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
+import { type Setup, setupText } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { disturbancesOf, groupWarnings } from "../warnings.ts";
+import { needsOverview, overviewTables } from "./overview.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
 /** Failures come first, because they invalidate the figures. */
@@ -62,32 +58,45 @@ export const errorLines = ({ errors }: BenchResult): readonly string[] =>
 /** The cost rows have their own clusters, which the title of their table describes. */
 export function setupTables(results: readonly BenchResult[]): readonly Table[] {
   const others = results.filter(({ section }) => section !== "cost");
-  const sides = sidesOf(others.length > 0 ? others : results);
-  const unknown = { version: "not recorded", topology: "", settings: "" };
-  const setups = sides.map((side) => {
-    const {
-      name = "",
-      setup = unknown,
-      mergedFrom,
-    } = side.find((one) => one.setup) ?? side[0] ?? {};
-    const load = mergedFrom ? `\nload from ${mergedFrom} generators` : "";
-    return [name, { ...setup, settings: setup.settings + load }] as const;
+  const shown = others.length > 0 ? others : results;
+  const clusters = results.some(({ setup }) => setup) ? sidesOf(shown).flatMap(clustersOf) : [];
+  const pairs = pairsOf(shown.filter(({ section }) => section !== "layers"));
+  return withRows([clustersTable(clusters), ...pairs.map(differencesTable)]);
+}
+
+/** If the rows of a side ran on different clusters, each is named by its rows. */
+function clustersOf(side: readonly BenchResult[]): readonly (readonly [string, Setup])[] {
+  const known = side.flatMap(({ setup }) => (setup ? [[setupText(setup), setup] as const] : []));
+  const setups = [...new Map(known)];
+  const { name = "", mergedFrom } = side[0] ?? {};
+  if (setups.length === 0) return [[name, { version: "not recorded", topology: "", settings: "" }]];
+  const load = mergedFrom ? `\nload from ${mergedFrom} generators` : "";
+  return setups.map(([text, setup]) => {
+    const runs = side.filter((run) => run.setup && setupText(run.setup) === text);
+    const rows = setups.length > 1 ? rowsOf(runs).map(([run]) => run?.row) : [];
+    return [[name, ...rows].join("\n"), { ...setup, settings: setup.settings + load }];
   });
-  const [first = [], second = []] = sides;
+}
+
+export function differencesOfPair([first, second]: Pair): readonly Difference[] {
   // The rate and the clients of a capacity search are its result.
   const differences = first[0]?.step
     ? differencesOf(first, second).filter(({ name }) => !/^--(rate|clients)$/.test(name))
     : comparisons(first, second).flatMap((row) => row.differences);
-  const unique = new Map(differences.map((one) => [JSON.stringify(one), one]));
-  return withRows([
-    clustersTable(results.some(({ setup }) => setup) ? setups : []),
-    {
-      title: "Warning: the settings differ",
-      head: ["setting", first[0]?.name ?? "", second[0]?.name ?? ""],
-      isText: true,
-      rows: [...unique.values()].map(({ name, first, second }) => [name, first, second]),
-    },
-  ]);
+  return [...new Map(differences.map((one) => [JSON.stringify(one), one])).values()];
+}
+
+function differencesTable(pair: Pair): Table {
+  const differences = differencesOfPair(pair);
+  return {
+    title: "Warning: the settings differ",
+    head: ["setting", ...pair.map(([run]) => run?.name ?? "")],
+    isText: true,
+    rows: differences.map(({ name, first, second }) => [name, first, second]),
+    ...(differences.some(({ name }) => name === "harness") && {
+      note: "Each build ran its own harness, so the ratios include the change of the benchmark. To compare only the servers, use `bench put --peer`.",
+    }),
+  };
 }
 
 export const clustersTable = (clusters: readonly (readonly [name: string, Setup])[]): Table => ({
@@ -103,17 +112,30 @@ export const clustersTable = (clusters: readonly (readonly [name: string, Setup]
 
 export function figureTables(results: readonly BenchResult[]): readonly Table[] {
   const section = (name: BenchResult["section"]) => results.filter((one) => one.section === name);
-  const [first = [], second = []] = sidesOf(section(undefined));
-  const compared = comparisons(first, second);
-  const single = section(undefined).filter(({ row }) => !compared.some((one) => one.row === row));
+  const loads = [...section(undefined), ...section("layers")];
   return withRows([
-    ...comparisonTables(compared, memoryFigureOf([...first, ...second])),
-    { ...runsTable(single), ...(second.length > 0 && { title: "Runs without a counterpart" }) },
+    ...(needsOverview(loads) ? overviewTables(loads) : pairTables(loads)),
     ...costTables(section("cost")),
     ...sidesOf(section("capacity")).map(capacityTable),
     warmUpTable(results),
   ]);
 }
+
+function pairTables(results: readonly BenchResult[]): readonly Table[] {
+  const [first, second] = onlyPairOf(results) ?? [[], []];
+  const compared = comparisons(first, second);
+  const isCompared = (run: BenchResult): boolean =>
+    [first, second].some((side) => side.includes(run)) &&
+    compared.some(({ row }) => row === run.row);
+  const single = runsTable(results.filter((run) => !isCompared(run)));
+  return [
+    ...comparisonTables(compared, memoryFigureOf([...first, ...second]), latencyName(results)),
+    { ...single, ...(sidesOf(results).length > 1 && { title: "Runs without a counterpart" }) },
+  ];
+}
+
+const latencyName = (results: readonly BenchResult[]): string =>
+  results.every(({ verb }) => verb === "apply") ? "Latency per entry" : "Latency";
 
 /** How many of the first intervals of a warm-up are shown. */
 export const firstIntervals = 3;
@@ -173,7 +195,11 @@ export function caveatOf(row: RowComparison, ratio: RatioName): string {
   return row.hasWarnings ? "see warnings" : "";
 }
 
-function comparisonTables(rows: readonly RowComparison[], memory: MemoryFigure): readonly Table[] {
+function comparisonTables(
+  rows: readonly RowComparison[],
+  memory: MemoryFigure,
+  latency: string,
+): readonly Table[] {
   const { first, second, pairs } = rows[0] ?? {};
   const table = (
     title: string,
@@ -202,7 +228,11 @@ function comparisonTables(rows: readonly RowComparison[], memory: MemoryFigure):
   const throughput = (side: RowMedians) => integerText(side.perSec);
   return [
     { ...table("Throughput, operations per second", "perSec", throughput), note },
-    table("Latency, p50 / p99 in ms", "p99", ({ p50, p99 }) => `${digits(p50)} / ${digits(p99)}`),
+    table(
+      `${latency}, p50 / p99 in ms`,
+      "p99",
+      ({ p50, p99 }) => `${digits(p50)} / ${digits(p99)}`,
+    ),
     ...(rows.some(({ cpu }) => cpu)
       ? [table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs))]
       : []),
@@ -239,6 +269,9 @@ export function runsTable(results: readonly BenchResult[]): Table {
       ...[elapsedSec, perSec, p50, p99, server?.cpuUs].map(digits),
       integerText(server?.[memory]),
     ]),
+    ...(results.some(({ verb }) => verb === "apply") && {
+      note: "The latency of apply is that of an entry with all its operations.",
+    }),
   };
 }
 

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { leaseFootprint, noFootprint, times } from "../../src/cli/commands/check/footprint.ts";
+import { actsOn } from "../flagEffects.ts";
 import { interrupted } from "../interrupt.ts";
 import type { Caller } from "../load/caller.ts";
 import { footprintOfPuts } from "../load/manyKeys.ts";
@@ -32,6 +33,8 @@ interface ScaleCommand {
   readonly measure: Measure;
   readonly preset: number;
   readonly text: string;
+  /** Those of --clients, --warmup and --ms that it uses. */
+  readonly flags: string;
   /** What `--count` counts, if not keys. */
   readonly counts?: "leases" | "watchers" | "revisions";
   /** Whether it puts for a fixed time. */
@@ -41,18 +44,21 @@ interface ScaleCommand {
 const commands: Readonly<Record<string, ScaleCommand>> = {
   "scale-leases": {
     measure: leaseMemory,
+    flags: "warmup",
     counts: "leases",
     preset: 100_000,
     text: "measure memory per lease",
   },
   "scale-expiry": {
     measure: leaseExpiry,
+    flags: "clients",
     isTimed: true,
     preset: 50_000,
     text: "measure mass lease expiry",
   },
   "scale-watchers": {
     measure: idleWatchers,
+    flags: "clients warmup ms",
     counts: "watchers",
     isTimed: true,
     preset: 100_000,
@@ -60,6 +66,7 @@ const commands: Readonly<Record<string, ScaleCommand>> = {
   },
   "scale-compaction": {
     measure: compaction,
+    flags: "clients ms",
     counts: "revisions",
     isTimed: true,
     preset: 1_000_000,
@@ -67,11 +74,13 @@ const commands: Readonly<Record<string, ScaleCommand>> = {
   },
   "scale-emptied": {
     measure: emptied,
+    flags: "ms",
     preset: 300_000,
     text: "measure memory after deleting many keys",
   },
   "scale-range": {
     measure: longRanges,
+    flags: "",
     isTimed: true,
     preset: 100_000,
     text: "measure puts during large range reads",
@@ -79,10 +88,6 @@ const commands: Readonly<Record<string, ScaleCommand>> = {
 };
 
 export function addScale(program: Command): void {
-  const targetFlags = [
-    ...existingClusterFlags(),
-    ...only(clusterFlags(), "members memory data-dir"),
-  ];
   for (const [name, row] of Object.entries(commands)) {
     const { preset, text } = row;
     const command = program
@@ -93,7 +98,12 @@ export function addScale(program: Command): void {
       .addOption(count("--warmup <n>", "leases or watchers created before measuring", 20_000, 0))
       .addOption(count("--ms <n>", "milliseconds for which puts are measured", 5_000))
       .addOption(count("--conns <n>", "connections", 4, 2));
-    for (const flag of targetFlags) command.addOption(flag);
+    for (const flag of [
+      ...existingClusterFlags(),
+      ...only(clusterFlags(), "members memory data-dir"),
+    ])
+      command.addOption(flag);
+    actsOn(command, row.flags, only(command.options, "clients warmup ms"));
     command.action(async (options: BenchOptions & ScaleOptions) => await run(row, options));
   }
   addKeys(program);

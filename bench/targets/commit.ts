@@ -19,7 +19,8 @@ export function buildCommit(revision: string): Program {
     mkdirSync(folder, { recursive: true });
     output("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
     output("tar", ["-xf", "tree.tar"], folder);
-    if (output("git", ["diff", "--name-only", name, "--", "package-lock.json"], root) === "")
+    // Another version of a dependency also changes its checksum, unlike one of Quorlet itself.
+    if (output("git", ["diff", '-I^ *"version": ', name, "--", "package-lock.json"], root) === "")
       symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
     else output("npm", ["ci", "--silent"], folder);
     output("npm", ["run", "build"], folder);

@@ -1,10 +1,12 @@
 // Selects the clusters to measure, and rejects settings that cannot apply to all of them.
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
 import { conditionFlags, type TargetOptions } from "../options.ts";
+import { labelOf } from "../sides.ts";
 import { buildCommit } from "./commit.ts";
 import { embeddedTarget } from "./embedded.ts";
 import { existingTarget } from "./existing.ts";
@@ -31,8 +33,19 @@ export async function openTarget(options: TargetOptions): Promise<Target> {
   );
 }
 
-/** The first target, followed by the one to compare it with, if any. */
+/** For each variant, the target followed by the one to compare it with, if any. */
 export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
+  const { variants, label = quorlet.name } = options;
+  if (variants === undefined) return targetAndPeer(options);
+  return variants.flatMap((variant) =>
+    targetAndPeer({ ...options, ...variant, label }).map((open) => async () => {
+      const target = await open();
+      return { ...target, ...labelOf(target.name, variant), variant };
+    }),
+  );
+}
+
+function targetAndPeer(options: TargetOptions): readonly OpenTarget[] {
   rejectConflicts(options);
   const { peer, against = [], againstPids = [], againstLabel = "", connection } = options;
   const first = () => openTarget(options);
@@ -109,6 +122,7 @@ function rejectConflicts(options: TargetOptions): void {
     "--cacert or --cert": connection.access.isSecure,
     "a TLS endpoint": options.endpoints?.some((endpoint) => /^(https|unixs):/.test(endpoint)),
     "--peer": peer,
+    "a list of values": options.variants,
     [`--peer ${peer?.split("=")[0]}`]: true,
     [`--client ${client}`]: true,
     [`--transport ${transport}`]: true,
@@ -124,6 +138,11 @@ function rejectConflicts(options: TargetOptions): void {
       "it configures a cluster that the benchmark starts",
     ],
     ["--against", ["--peer"], "a comparison has two sides"],
+    [
+      "a list of values",
+      ["--endpoints", "--against", "--embedded"],
+      "each value needs a new cluster in its own processes",
+    ],
     ["--embedded", [...settings, "--peer", "--against"], "an embedded cluster uses no sockets"],
     ["--peer", ["--user", "a TLS endpoint", "--cacert or --cert"], unequal],
     ["--peer etcd", ["--memory", "--client ws"], unequal],

@@ -24,7 +24,7 @@ export const setupText = ({ version, topology, settings }: Setup): string =>
 export function startedSetup(
   version: string,
   options: ClusterOptions,
-  form: "processes" | "threads" | "embedded",
+  form: "processes" | "threads" | "embedded" | `pipeline over ${"MessagePorts" | "WebSockets"}`,
 ): Setup {
   const { members, memory, tls, auth, rtt, syncDelay, cpuLimit, uncached, readIops, readMbps } =
     options;
@@ -32,6 +32,8 @@ export function startedSetup(
     processes: members === 1 ? "in its own process" : "as separate processes",
     threads: members === 1 ? "as a thread" : "as threads of one process, without peer sockets",
     embedded: "embedded in the benchmark, without sockets",
+    "pipeline over MessagePorts": "as threads with MessagePorts, without client connections",
+    "pipeline over WebSockets": "as threads with WebSockets, without client connections",
   }[form];
   const settings = [
     memory ? "in memory" : "on disk with fsync",

@@ -1,4 +1,5 @@
 // The cluster that a benchmark measures.
+
 import { errorMessage } from "../../src/base/builtins.ts";
 import type { Footprint } from "../../src/cli/commands/check/footprint.ts";
 import { callMethod as callMember, headerOf } from "../../src/cli/connection/callMethod.ts";
@@ -9,12 +10,15 @@ import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { callMethod, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
+import type { Variant } from "../options.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
+import type { Label } from "../sides.ts";
 import { withConnection } from "./advertised.ts";
 import type { Setup } from "./setup.ts";
 
-export interface Target extends AsyncDisposable {
-  readonly name: string;
+export interface Target extends AsyncDisposable, Label {
+  /** Its values of the flags that have several. */
+  readonly variant?: Variant;
   readonly endpoints: readonly string[];
   readonly setup: Setup;
   readonly scope: Scope;

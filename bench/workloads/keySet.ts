@@ -14,6 +14,7 @@ import {
 } from "../../src/protocol/proto/encodeRequests.ts";
 import type { KeyValue, PutRequest } from "../../src/protocol/proto/kv.ts";
 import type { Caller } from "../load/caller.ts";
+import type { LoadTask } from "../load/loadTask.ts";
 import {
   callOnce,
   inParallel,
@@ -25,7 +26,7 @@ import {
   wellFormed,
   writer,
 } from "../load/requests.ts";
-import type { ScenarioParts } from "../load/scenarios/scenario.ts";
+import type { Recorder } from "../load/scenarios/scenario.ts";
 import { Watchers } from "../load/watchers.ts";
 import { chargeDeletion, type WriteMeter } from "../load/writeMeter.ts";
 import type { KeySetSpec } from "./workload.ts";
@@ -36,6 +37,12 @@ const firstTemporary = 1e11;
 const keyDigits = 12;
 const loadPageKeys = 1_000;
 const loadBytesInFlight = 4 << 20;
+
+interface Parts {
+  readonly task: Pick<LoadTask, "scope" | "generators">;
+  /** Without it, the set has no watchers. */
+  readonly recorder?: Recorder;
+}
 
 /** Keys are identified by number. */
 export class KeySet {
@@ -61,12 +68,7 @@ export class KeySet {
   #nextPermanentKey: number;
   #nextTemporaryKey = firstTemporary;
 
-  constructor(
-    spec: KeySetSpec,
-    directory: string,
-    random: Prng,
-    { task, recorder }: ScenarioParts,
-  ) {
+  constructor(spec: KeySetSpec, directory: string, random: Prng, { task, recorder }: Parts) {
     this.#spec = spec;
     this.#meter = task.scope.meter;
     this.#random = random;
@@ -78,10 +80,10 @@ export class KeySet {
     // The first selection takes time in proportion to the keys, so it precedes the measurement.
     if (spec.distribution === "latest") this.#latest(0, this.count);
     this.#value = randomBytes(spec.valueSize[1]);
+    if (recorder === undefined || spec.watchers === 0) return;
     const row = `watch: ${spec.name}`;
     const record = (ms: number): void => recorder.recordAs(row, ms);
-    const fail = recorder.fail.bind(recorder);
-    this.watchers = spec.watchers > 0 ? new Watchers(spec.watchers, { record, fail }) : undefined;
+    this.watchers = new Watchers(spec.watchers, { record, fail: recorder.fail.bind(recorder) });
   }
 
   /** Removes the keys that an earlier run added, writes the missing ones and opens the watchers. */

@@ -1,10 +1,12 @@
 // The operation types of a workload. Each verifies its responses and throws if one is incorrect.
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { LeaseId } from "../../src/base/brand.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import { decodeTxnResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { PutRequest } from "../../src/protocol/proto/kv.ts";
 import type { Caller } from "../load/caller.ts";
 import {
   grantLease,
@@ -33,7 +35,7 @@ import type { OperationSpec, OperationType } from "./workload.ts";
 
 const swapAttemptsMax = 1_000;
 /** As in Kubernetes, keys with a TTL share a lease for a limited time and number of keys. */
-const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
+export const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
 
 /** A simulated client, which runs one operation at a time. */
 export interface WorkloadClient {
@@ -202,13 +204,7 @@ async function read(
 /** Writes key `n` if it has its last known revision, and otherwise reads it, as Kubernetes does. */
 async function swap(caller: Caller, set: KeySet, n: number, lease?: LeaseId): Promise<boolean> {
   const [sentMs, expected] = [performance.now(), set.revisionOf(n)];
-  const put = set.putRequest(n, lease);
-  const request = encodeTxnRequest(writer, {
-    compare: [modRevisionIs(put.key, expected)],
-    success: [{ kind: "put", request: put }],
-    failure: [{ kind: "range", request: rangeRequest({ key: put.key }) }],
-  });
-  const reply = await callOnce(caller, paths.txn, request);
+  const reply = await callOnce(caller, paths.txn, encodeSwap(set.putRequest(n, lease), expected));
   const { succeeded, header, responses } = wellFormed(decodeTxnResponse(reply));
   if (succeeded) {
     const latest = set.revisionOf(n);
@@ -225,6 +221,13 @@ async function swap(caller: Caller, set: KeySet, n: number, lease?: LeaseId): Pr
   }
   return succeeded;
 }
+
+export const encodeSwap = (put: PutRequest, modRevision: number): Uint8Array =>
+  encodeTxnRequest(writer, {
+    compare: [modRevisionIs(put.key, modRevision)],
+    success: [{ kind: "put", request: put }],
+    failure: [{ kind: "range", request: rangeRequest({ key: put.key }) }],
+  });
 
 function sharedLeases(scope: Scope, ttlMs: number): (caller: Caller) => Promise<LeaseId> {
   const reuseMs = Math.min(leaseReuse.msMax, ttlMs / 20);

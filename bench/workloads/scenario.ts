@@ -11,7 +11,7 @@ import { callOnce, paths, writer } from "../load/requests.ts";
 import type { Scenario, ScenarioParts } from "../load/scenarios/scenario.ts";
 import { KeySet } from "./keySet.ts";
 import { type Operation, operations, type WorkloadClient } from "./operations.ts";
-import type { Workload } from "./workload.ts";
+import { type Workload, weightedChoice } from "./workload.ts";
 
 /** Compaction keeps at least this much history, which lists and watchers may still need. */
 const historyMsMin = 2_000;
@@ -19,11 +19,8 @@ const historyMsMin = 2_000;
 export class WorkloadScenario implements Scenario {
   readonly #workload: Workload;
   readonly #parts: ScenarioParts;
-  readonly #random: Prng;
   readonly #sets = new Map<string, KeySet>();
-  /** `upTo` is the cumulative weight. */
-  readonly #mix: { name: string; upTo: number; run: Operation }[] = [];
-  #totalWeight = 0;
+  readonly #choose: () => { readonly name: string; readonly run: Operation };
   #clients: readonly WorkloadClient[] = [];
   /** The next compaction removes the history before this point. */
   #checkpoint = { revision: 0, atMs: 0, operationsSince: 0 };
@@ -35,17 +32,16 @@ export class WorkloadScenario implements Scenario {
     this.#workload = workload;
     this.#parts = parts;
     // Separate from the keys, whose order depends on timing: every server gets the same operations.
-    this.#random = new Prng(random.bits32());
+    const order = new Prng(random.bits32());
     for (const spec of workload.keys) {
       const directory = `${scope.prefix}${workload.name}/${spec.name}/${generator}/`;
       this.#sets.set(spec.name, new KeySet(spec, directory, random, parts));
     }
-    for (const spec of workload.operations) {
+    const mix = workload.operations.map((spec) => {
       const set = this.#sets.get(spec.keys) ?? unreachable("the key set was validated");
-      const run = operations[spec.type]({ spec, set, scope, random });
-      this.#totalWeight += spec.weight;
-      this.#mix.push({ name: spec.name, upTo: this.#totalWeight, run });
-    }
+      return { ...spec, run: operations[spec.type]({ spec, set, scope, random }) };
+    });
+    this.#choose = weightedChoice(mix, order);
   }
 
   async prepare(callers: readonly Caller[]): Promise<void> {
@@ -65,8 +61,7 @@ export class WorkloadScenario implements Scenario {
   }
 
   run(client: number, caller: Caller, onReply: OnReply, dueMs: number): void {
-    const point = (this.#random.bits32() / 2 ** 32) * this.#totalWeight;
-    const { name, run } = this.#mix.find(({ upTo }) => point < upTo) ?? unreachable("a weight");
+    const { name, run } = this.#choose();
     const state = this.#clients[client] ?? unreachable("the client was prepared");
     state.caller = caller;
     run(state).then(

@@ -1,4 +1,6 @@
 // A workload: sets of keys, and a weighted mix of operations on them.
+import { unreachable } from "../../src/base/assert.ts";
+import type { Prng } from "../../src/base/prng.ts";
 
 export const distributions = ["uniform", "zipfian", "latest"] as const;
 
@@ -26,6 +28,9 @@ export const operationFields = {
 } as const;
 
 export type OperationType = keyof typeof operationFields;
+
+/** They add nothing to the log. */
+export const readOnlyTypes: readonly OperationType[] = ["get", "scan", "list", "keep-alive"];
 
 export interface KeySetSpec {
   readonly name: string;
@@ -55,4 +60,20 @@ export interface Workload {
   readonly operations: readonly OperationSpec[];
   /** Operations between compactions; 0: never. */
   readonly compactEvery: number;
+}
+
+/** @returns a function that selects an item, with a probability in proportion to its weight. */
+export function weightedChoice<Item extends { readonly weight: number }>(
+  items: readonly Item[],
+  random: Prng,
+): () => Item {
+  let totalWeight = 0;
+  const mix = items.map((item) => {
+    totalWeight += item.weight;
+    return { item, upTo: totalWeight };
+  });
+  return () => {
+    const point = (random.bits32() / 2 ** 32) * totalWeight;
+    return mix.find(({ upTo }) => point < upTo)?.item ?? unreachable("a weight");
+  };
 }

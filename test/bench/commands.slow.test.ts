@@ -1,4 +1,5 @@
 // Runs each benchmark command with a tiny input, to check that it still works.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -7,6 +8,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { BenchOptions } from "../../bench/options.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
@@ -191,6 +193,55 @@ test("the apply benchmark runs on each store engine", async () => {
     ["--store", "lmdb"],
   ];
   await assertDone(rows.map((args) => ({ args: ["apply", ...args, ...small], done: 200 })));
+});
+
+test("lists compare their values, and each result records the settings that it used", async () => {
+  const few = ["--clients=4", "--total=40", "--warmup=0", "--json"];
+  const output = await benchAll([
+    ["put", "--members=1,2", "--memory", "--rounds=2", ...few],
+    ["pipeline", "--members=2", "--transport=port,ws", "--rounds=1", ...few],
+  ]);
+  const results = output
+    .trim()
+    .split("\n")
+    .map((line): BenchResult => JSON.parse(line));
+  const summaryOf = ({ name, options, setup, done }: BenchResult): string => {
+    const { members, transport }: Partial<BenchOptions> = options;
+    return `${name}; ${members} ${transport}; ${setup?.topology.split(",")[0]}; ${done}`;
+  };
+  const one = "quorlet (1 member); 1 port; 1 member as a thread; 40";
+  const two = "quorlet (2 members); 2 port; 2 members as threads of one process; 40";
+  assert.deepEqual(results.map(summaryOf), [
+    ...[one, two, two, one],
+    "quorlet (port); 2 port; 2 members as threads with MessagePorts; 40",
+    "quorlet (ws); 2 ws; 2 members as threads with WebSockets; 40",
+  ]);
+});
+
+test("apply and pipeline run their rounds, and alternate with another build", async () => {
+  const few = ["--total=40", "--key-space=20", "--rounds=2", "--label=own", "--json"];
+  const output = await benchAll([
+    ["pipeline", "--members=1", "--memory", "--warmup=0", ...few],
+    ["apply", `--peer=build=${projectRoot}`, ...few],
+  ]);
+  assert.deepEqual(
+    lines(output).map(({ name }) => name.split(" ")[0]),
+    ["own", "own", "own", "build", "build", "own"],
+  );
+});
+
+test("layers measures five layers, and writes a table and a chart", async () => {
+  const out = tempDir();
+  const few = ["--duration=100ms", "--rounds=1", "--members=1", "--key-space=20", "--clients=4"];
+  const text = await bench("layers", ...few, "--out", out);
+  const table = text.slice(text.indexOf("Layers of put 256 B × 4")).split("\n").slice(2, 7);
+  assert.equal(
+    table.filter((line) => / [1-9]\d* +- +[\d.]+ +[\d.]+ +[\d.]+$/.test(line)).length,
+    5,
+    text,
+  );
+  assert.doesNotMatch(text, /Verdict|settings differ|FAILED/);
+  assert.equal(readFileSync(join(out, "layers.svg"), "utf8").match(/<rect x=/g)?.length, 20);
 });
 
 test("a comparison benchmarks two clusters alternately and writes a table and an HTML report", async () => {

@@ -12,7 +12,7 @@ import {
   recordMs,
   sumOf,
 } from "../../bench/load/histogram.ts";
-import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
+import { comparisons, losses } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { checkWritable } from "../../bench/report/output.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
@@ -20,6 +20,7 @@ import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
+import { sidesOf } from "../../bench/sides.ts";
 import { warningsOf } from "../../bench/warnings.ts";
 import { perfLines } from "../../src/cli/commands/check/perfVerdict.ts";
 import { metricValues } from "../../src/cli/metrics/metricValues.ts";

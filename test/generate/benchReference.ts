@@ -89,11 +89,11 @@ function section(command: Command, shared: readonly Option[]): string {
 
 export function benchReference(): string {
   const { commands } = benchCommand("");
-  // `put` accepts every group of flags.
+  // `put` accepts every group of flags, but its help omits those for other types of requests.
   const shared = commands
     .filter((command) => command.name() === "put")
-    .flatMap(visibleFlags)
-    .filter((flag) => flag.helpGroupHeading !== undefined);
+    .flatMap(({ options }) => options)
+    .filter(({ hidden, helpGroupHeading: group }) => group && (!hidden || group === "Requests:"));
   return blocks(
     head,
     ...byHeading(commands, (command) => command.helpGroup()).flatMap(([heading, group]) => [

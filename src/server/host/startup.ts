@@ -42,13 +42,11 @@ import { logMemoryBudget } from "./memory/memoryLimit.ts";
 import { watchMemory } from "./memory/memoryWatch.ts";
 import { largeStoreFile, openStore } from "./openStore.ts";
 import type { HostResources } from "./resources.ts";
+import { recentLogBytesMax, segmentBytesMax } from "./settings.ts";
 import { StartReports } from "./startReports.ts";
 import { surveyStore } from "./storeSurvey.ts";
 import { followUserLimits } from "./userLimitsFile.ts";
 
-/** Log entries kept in memory for peers that lag slightly. */
-const recentLogBytesMax = 4 << 20;
-const segmentBytesMax = 16 << 20;
 /** Smaller, since without a disk there is nothing to preallocate. */
 const memorySegmentBytesMax = 8 << 20;
 

@@ -1,0 +1,37 @@
+// Runs a benchmark command in a new process, which may be of another build. No run then inherits the
+// memory of an earlier one.
+
+import { execFile } from "node:child_process";
+import type { Program } from "../harness/programs.ts";
+import { interrupted } from "../interrupt.ts";
+import { flagOf } from "../options.ts";
+import type { BenchResult } from "../result.ts";
+
+const outputBytesMax = 256 << 20;
+
+/** By the names of their options. Durations need their unit. */
+export type Flags = Readonly<Record<string, string | number | boolean | undefined>>;
+
+export function resultsOfProcess(
+  program: Program,
+  command: string,
+  flags: Flags,
+): Promise<readonly BenchResult[]> {
+  const args = Object.entries(flags).flatMap(([name, value]) => {
+    if (value === undefined || value === false) return [];
+    return value === true ? flagOf(name) : `${flagOf(name)}=${value}`;
+  });
+  return new Promise((resolve, reject) => {
+    execFile(
+      process.execPath,
+      [program.path, "bench", command, ...args, "--json"],
+      { maxBuffer: outputBytesMax, signal: interrupted },
+      (error, stdout, stderr) => {
+        // The exit code is also 1 if operations failed, which the results report.
+        const lines = stdout.split("\n").slice(0, -1);
+        if (lines.length > 0) resolve(lines.map((line): BenchResult => JSON.parse(line)));
+        else reject(new Error(`${program.name}: bench ${command}: ${stderr.trim() || error}`));
+      },
+    );
+  });
+}

@@ -1,0 +1,103 @@
+// Divides results into the sides of a comparison, and selects the sides to compare with each other.
+import type { Variant } from "./options.ts";
+import type { BenchResult } from "./result.ts";
+import { identityOf } from "./settings.ts";
+import { counted } from "./targets/setup.ts";
+
+export type Side = readonly BenchResult[];
+/** Ratios divide the first by the second. */
+export type Pair = readonly [Side, Side];
+
+export type Label = Pick<BenchResult, "name" | "varied">;
+
+export function labelOf(name: string, variant: Variant | undefined): Label {
+  if (variant === undefined) return { name };
+  const { members, transport } = variant;
+  const text = [members && counted(members, "member"), transport].filter(Boolean).join(", ");
+  const settings = ["topology", ...Object.keys(variant).map((flag) => `--${flag}`)];
+  return { name: `${name} (${text})`, varied: { settings, text } };
+}
+
+function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => unknown): readonly Item[][] {
+  return [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
+}
+
+export const sidesOf = (results: Side): readonly Side[] => groupsOf(results, ({ name }) => name);
+
+export const rowsOf = (results: Side): readonly Side[] => groupsOf(results, ({ row }) => row);
+
+/** The sides with the same varied settings: a cluster, followed by its peers. */
+export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
+  groupsOf(sidesOf(results), ([run]) => run?.varied?.text);
+
+/** Each cluster with each of its peers. */
+export const peerPairsOf = (results: Side): readonly Pair[] =>
+  variantsOf(results)
+    .flatMap(([own = [], ...peers]) => peers.map((peer): Pair => [own, peer]))
+    .filter(sharesRow);
+
+/** Without peers, each further variant is compared with the first. */
+export function pairsOf(results: Side): readonly Pair[] {
+  const pairs = peerPairsOf(results);
+  if (pairs.length > 0) return pairs;
+  const [first = [], ...others] = sidesOf(results);
+  return others.map((side): Pair => [side, first]).filter(sharesRow);
+}
+
+/** Undefined unless the results are a comparison of one cluster with one peer. */
+export function onlyPairOf(results: Side): Pair | undefined {
+  const [pair, ...others] = pairsOf(results);
+  return others.length > 0 || results.some(({ varied }) => varied) ? undefined : pair;
+}
+
+const sharesRow = ([first, second]: Pair): boolean =>
+  rowsOf(first).some(([run]) => second.some(({ row }) => row === run?.row));
+
+/**
+ * Runs with the same name and row count as rounds of one side. Where their settings differ, this adds
+ * the differences to their names.
+ */
+export function separateBySettings(results: Side): Side {
+  const labels = new Map(sidesOf(results).flatMap(labelsOf));
+  return results.map((result) => ({ ...result, ...labels.get(result) }));
+}
+
+function labelsOf(side: Side): readonly (readonly [BenchResult, Label])[] {
+  const hasSetups = side.every(({ setup, verb }) => setup !== undefined || verb === "start");
+  const identities = new Map(side.map((result) => [result, identityOf(result, hasSetups)]));
+  const valuesOf = (runs: Side, setting: string): readonly string[] => [
+    ...new Set(runs.flatMap((run) => identities.get(run)?.get(setting) ?? [])),
+  ];
+  const all = new Set([...identities.values()].flatMap((identity) => [...identity.keys()]));
+  const rows = rowsOf(side);
+  const settings = [...all].filter((name) => rows.some((runs) => valuesOf(runs, name).length > 1));
+  return side.flatMap((result) => {
+    const parts = settings.flatMap((setting) =>
+      valuesOf([result], setting).map((value) => textOf(setting, value, valuesOf(side, setting))),
+    );
+    if (parts.length === 0) return [];
+    const { name, varied } = result;
+    const text = [varied?.text ?? [], parts].flat().join(", ");
+    const label = {
+      name: `${name} (${parts.join(", ")})`,
+      varied: { settings: [...(varied?.settings ?? []), ...settings], text },
+    };
+    return [[result, label] as const];
+  });
+}
+
+/** A short text that tells this value of a setting from the others. */
+function textOf(setting: string, value: string, values: readonly string[]): string {
+  const sizeOf = (topology: string): string => /\d+ members?/.exec(topology)?.[0] ?? topology;
+  if (setting === "--members") return counted(Number(value), "member");
+  if (setting === "topology")
+    return new Set(values.map(sizeOf)).size === values.length ? sizeOf(value) : value;
+  if (setting !== "settings") return `${setting} ${value}`;
+  const isCommon = (part: string): boolean => values.every((one) => one.split(", ").includes(part));
+  return (
+    value
+      .split(", ")
+      .filter((part) => !isCommon(part))
+      .join(", ") || "default settings"
+  );
+}

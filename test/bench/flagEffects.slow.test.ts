@@ -1,0 +1,209 @@
+// Every flag of every benchmark command acts, or the command says that it does not.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Command, Option } from "commander";
+import { benchCommand } from "../../bench/cli.ts";
+import type { Caller } from "../../bench/load/caller.ts";
+import { scenarioOf } from "../../bench/load/generator.ts";
+import type { LoadTask } from "../../bench/load/loadTask.ts";
+import { KeyPicker } from "../../bench/load/scenarios/keys.ts";
+import { newScope } from "../../bench/load/scope.ts";
+import { type BenchOptions, requestCommands, requestFlags } from "../../bench/options.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { projectRoot } from "../support/paths.ts";
+
+const output = "report/output thresholds";
+const session = `${output} session run targets/ conditions/hardware load/goClient`;
+const scale = "scale/scale targets/";
+/** The files and folders whose code runs for each command. */
+const sources: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    Object.keys(requestCommands).map((name) => [name, `${session} etcdSyntax`]),
+  ),
+  layers: "report/output path/layers",
+  apply: `${output} path/apply path/applyPath path/entries path/builds path/measurement`,
+  pipeline: `${output} path/pipeline path/builds path/measurement`,
+  headline: `${session} suite`,
+  suite: `${session} suite load/scenarios/`,
+  run: session,
+  capacity: `${session} capacity`,
+  failover: "report/output failover/",
+  conditions: "report/output conditions/ targets/started run",
+  compare: "cli",
+  draw: "cli",
+  merge: output,
+  interference: "interference/ targets/",
+  "catch-up": "catchUp/",
+  backup: "backup/",
+  "scale-leases": `${scale} scale/leases`,
+  "scale-expiry": `${scale} scale/leases`,
+  "scale-watchers": `${scale} scale/watchers`,
+  "scale-compaction": `${scale} scale/history`,
+  "scale-emptied": `${scale} scale/emptied`,
+  "scale-range": `${scale} scale/ranges`,
+  "scale-keys": "scale/keys targets/started",
+  "scale-history": "scale/keys targets/started",
+  "scale-restart": "scale/restart",
+};
+
+/** Without comments, strings and the fields of types, which name options without reading them. */
+function codeOf(paths: string): string {
+  const folder = join(projectRoot, "bench");
+  return paths
+    .split(" ")
+    .flatMap((path) =>
+      path.endsWith("/")
+        ? readdirSync(join(folder, path)).map((name) => path + name)
+        : `${path}.ts`,
+    )
+    .map((file) => readFileSync(join(folder, file), "utf8"))
+    .join("\n")
+    .replace(/\btake(?:<\w+>)?\("(\w+)"\)/g, "$1")
+    .replace(/\/\*[\s\S]*?\*\/|\/\/ .*|"[^"\n]*"|readonly \w+\??:/g, "");
+}
+
+function argumentFor(flag: Option): string {
+  if (!flag.required) return `${flag.long}`;
+  const soon = `${Math.round(Date.now() / 1000) + 3_600}`;
+  const values = ["70", "300", "2s", "ycsb-b", "one-writer", "sync-100ms", soon];
+  const isValid = (value: string): boolean => {
+    try {
+      flag.parseArg?.(value, undefined);
+      return value !== `${flag.defaultValue}`;
+    } catch {
+      return false;
+    }
+  };
+  return `${flag.long}=${(flag.argChoices ?? values).find(isValid)}`;
+}
+
+interface Parsed {
+  /** The flags that the warnings name. */
+  readonly warned: readonly string[];
+  /** Undefined if the line was rejected. */
+  readonly options: BenchOptions | undefined;
+}
+
+/** Parses command lines without running them. */
+function parser(t: TestContext): { program: Command; parse(line: string): Promise<Parsed> } {
+  const { mock } = t.mock.method(console, "error", () => {});
+  const program = benchCommand("");
+  let options: BenchOptions | undefined;
+  for (const command of program.commands)
+    command.exitOverride().action(() => {
+      options = { ...command.opts<BenchOptions>() };
+    });
+  const parse = async (line: string): Promise<Parsed> => {
+    mock.resetCalls();
+    options = undefined;
+    await program.parseAsync(line.split(" "), { from: "user" }).catch((error: Error) => {
+      assert.match(error.message, /--[a-z]|cannot read/, line);
+    });
+    const texts = mock.calls.map((call) => `${call.arguments}`);
+    const warned = texts.flatMap((text) => /^Warning: (\S+) has no effect/.exec(text)?.[1] ?? []);
+    return { warned, options };
+  };
+  return { program, parse };
+}
+
+/** What the first operations of a load send to a server that accepts everything. */
+async function requestsOf(verb: LoadTask["verb"], options: BenchOptions): Promise<string> {
+  const sent: string[] = [];
+  const record = (message: Uint8Array): void =>
+    void sent.push(Buffer.from(message).toString("hex"));
+  const succeeded = Uint8Array.of(0x10, 1);
+  const caller: Caller = {
+    isGone: false,
+    call(path, message, onReply) {
+      record(message);
+      if (path.endsWith("Txn")) onReply(succeeded, "");
+    },
+    stream() {
+      sent.push("stream");
+      return { send: record };
+    },
+    flush() {},
+    close() {},
+  };
+  const { keySpace, sequential, seed } = options;
+  const task = { verb, scenario: options, scope: { ...newScope(), firstLease: 1n }, generator: 0 };
+  const scenario = scenarioOf({
+    task: task as unknown as LoadTask,
+    keys: new KeyPicker({ keySpace, ...(!sequential && { random: new Prng(seed) }) }),
+    recorder: { record() {}, recordAs() {}, fail() {} },
+  });
+  void scenario.prepare?.([caller]);
+  for (let i = 0; i < 10; i++) scenario.run(0, caller, () => {}, 0);
+  await nextTurn();
+  // Reads follow the puts of their keys.
+  return sent.join() + (verb === "range" ? await requestsOf("put", options) : "");
+}
+
+test("every flag of every command acts, is rejected, or causes a warning", async (t) => {
+  const { program, parse } = parser(t);
+  const ofRequests = ["seed", ...requestFlags().map((flag) => flag.name())];
+  const operands: Readonly<Record<string, string>> = {
+    compare: " a b",
+    draw: " a",
+    merge: " a",
+    conditions: " --peer=etcd",
+  };
+  const wrong: string[] = [];
+  for (const command of program.commands.filter(({ options }) => options.length > 0)) {
+    const name = command.name();
+    const code = codeOf(sources[name] ?? assert.fail(`list the sources of ${name}`));
+    // --discovery-srv would query a name server, and --durable only confirms the default.
+    for (const flag of command.options.filter(({ long }) => !/srv$|durable/.test(`${long}`))) {
+      const base = name + (operands[name] ?? "") + (flag.long === "--limit" ? " --prefix" : "");
+      const { options: defaults } = await parse(base);
+      const argument = argumentFor(flag);
+      const { warned, options } = await parse(`${base} ${argument}`);
+      if (options === undefined || defaults === undefined) continue;
+      const [key, isWarned] = [flag.attributeName(), warned.includes(`${flag.long}`)];
+      let acts = isWarned ? false : new RegExp(`\\b${key}\\b`).test(code);
+      if (name in requestCommands && ofRequests.includes(flag.name())) {
+        const verb = name as keyof typeof requestCommands;
+        const changed = { ...defaults, [key]: flag.required ? 70 : true };
+        acts = (await requestsOf(verb, changed)) !== (await requestsOf(verb, defaults));
+      }
+      if (acts === isWarned) wrong.push(`${name} ${argument}: acts ${acts}, warns ${isWarned}`);
+    }
+  }
+  assert.deepEqual(wrong, []);
+});
+
+test("a flag that another flag makes useless causes a warning", async (t) => {
+  const { parse } = parser(t);
+  const existing = "--endpoints 127.0.0.1:1";
+  const rows = {
+    [`put ${existing} --members 5 --memory --compact`]: "--members --memory",
+    [`put ${existing} --members 5 --peer etcd`]: "",
+    [`beside ${existing} --peer etcd`]: "--peer",
+    "put --memory --data-dir /tmp": "--data-dir",
+    "put --members 1 --rtt 1ms": "--rtt",
+    "put --members 1,3 --rtt 1ms": "",
+    "put --embedded --generators 2": "--generators",
+    "put --client go --go-client x --seed 2": "--seed",
+    "range key --limit 5 --val-size 8 --consistency s": "--val-size",
+    "txn-mixed key --limit 5": "",
+    "apply --store lmdb --data-dir /tmp --new-keys --key-space 5": "--key-space",
+    "apply --workload kubernetes --val-size 8": "--val-size",
+    "pipeline --transport ws --rounds 2 --peer commit": "",
+    "pipeline --peer etcd": "--peer",
+    "backup --only scale --keys 10 --rounds 2": "--rounds",
+    "scale-leases --warmup 1 --clients 2 --ms 1": "--clients --ms",
+  };
+  for (const [line, flags] of Object.entries(rows)) {
+    const { warned, options } = await parse(line);
+    assert.ok(options, line);
+    assert.equal(warned.join(" "), flags, line);
+  }
+});
+
+test("the value of a flag without effect does not reach the results", async (t) => {
+  const { options } = await parser(t).parse("pipeline --rate 5 --sequential --clients 7");
+  assert.deepEqual([options?.rate, options?.sequential, options?.clients], [0, false, 7]);
+});

@@ -1,0 +1,131 @@
+// Results with different settings are different sides, and a verdict agrees with its report.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { verdictOf } from "../../bench/failures.ts";
+import { htmlReport } from "../../bench/report/html.ts";
+import { ratioPicture } from "../../bench/report/picture.ts";
+import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
+import { summaryTables } from "../../bench/report/summaryTables.ts";
+import { textTable } from "../../bench/report/table.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { labelOf, separateBySettings, sidesOf } from "../../bench/sides.ts";
+import { startedSetup } from "../../bench/targets/setup.ts";
+import { violations } from "../../bench/thresholds.ts";
+import { resultOf } from "./support.ts";
+
+const setupOf = (members: number, memory = false) =>
+  startedSetup("Quorlet 1", { members, memory }, "threads");
+
+const cluster = (members: number, changes: Partial<BenchResult> = {}): BenchResult =>
+  resultOf({ setup: setupOf(members), options: { members }, perSec: 6_000 / members, ...changes });
+
+const textOf = (results: readonly BenchResult[]): string =>
+  summaryTables(results).flatMap(textTable).join("\n");
+
+test("only runs with the same settings are rounds of one side", () => {
+  const { machine } = resultOf();
+  const rows: readonly (readonly [readonly BenchResult[], string])[] = [
+    [[cluster(3), cluster(3)], "a"],
+    [[cluster(3), cluster(3, { row: "range", options: { conns: 9 } })], "a"],
+    [[cluster(1), cluster(3), cluster(1)], "a (1 member); a (3 members)"],
+    [
+      [cluster(3), cluster(3, { setup: setupOf(3, true) })],
+      "a (on disk with fsync); a (in memory)",
+    ],
+    [[1, 2].map((conns) => cluster(3, { options: { conns } })), "a (--conns 1); a (--conns 2)"],
+    [
+      ["x", "y"].map((commit) => cluster(3, { machine: { ...machine, commit } })),
+      "a (commit x); a (commit y)",
+    ],
+    // Releases before 0.4.0 recorded no setup.
+    [[resultOf({ options: { members: 1 } }), cluster(3)], "a (1 member); a (3 members)"],
+    [
+      [10, 20].map((rate) =>
+        cluster(3, { options: { rate }, step: { rate, targetMs: 5, outcome: "met" } }),
+      ),
+      "a",
+    ],
+  ];
+  for (const [results, names] of rows) {
+    const sides = sidesOf(separateBySettings(results));
+    assert.equal(sides.map(([run]) => run?.name).join("; "), names);
+  }
+});
+
+test("three cluster sizes have a line, a bar and a verdict each", () => {
+  const results = separateBySettings([1, 3, 5, 5, 3, 1].map((members) => cluster(members)));
+  const text = textOf(results);
+  assert.match(text, /\(1 member\) +6000 .*\n.*\(3 members\) +2000 .*\n.*\(5 members\) +1200 /);
+  assert.doesNotMatch(text, /settings differ|.{81}/);
+  assert.equal(ratioPicture(results).match(/<rect x=/g)?.length, 3 * 4);
+  assert.deepEqual(conclusionOfRuns(results), [
+    "Against a (1 member), a (3 members) had no clear win. It lost in throughput (0.33×).",
+    "Against a (1 member), a (5 members) had no clear win. It lost in throughput (0.20×).",
+  ]);
+  assert.doesNotMatch(htmlReport(results), /median of|NaN|undefined/);
+});
+
+test("with a list and a peer, each value is compared with its peer and meets the thresholds", () => {
+  const results = [1, 3].flatMap((members) =>
+    ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
+  );
+  assert.deepEqual(
+    conclusionOfRuns(results).map((text) => text.split(" had")[0]),
+    ["Against b (1 member), a (1 member)", "Against b (3 members), a (3 members)"],
+  );
+  assert.deepEqual(violations(results, { minRate: 3_000 }), [
+    "a (3 members): put × 1: 2000 operations per second is below --min-rate 3000",
+  ]);
+});
+
+test("a third side is not omitted", () => {
+  const results = ["a", "b", "c"].map((name, at) => resultOf({ name, perSec: 100 + at }));
+  assert.match(textOf(results), /^ +c +102 /m);
+  assert.equal(conclusionOfRuns(results).length, 2);
+});
+
+test("the rows of one side that ran on different clusters each name their cluster", () => {
+  const text = textOf([cluster(1), cluster(3, { row: "range" })]);
+  assert.match(text, /1 member as.*\n +put × 1 [\s\S]*3 members as.*\n +range /);
+});
+
+test("a verdict claims no ratio that the report marks", () => {
+  const doubts: readonly Partial<BenchResult>[] = [
+    { warnings: ["the run was short"] },
+    { options: { conns: 2 } },
+    { isPartial: true },
+    { timeline: { everyMs: 100, counts: [1] } },
+  ];
+  const peer = resultOf({ name: "b", perSec: 100, options: { conns: 1 } });
+  assert.match(conclusionOfRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
+  for (const doubt of doubts) {
+    const [text = ""] = conclusionOfRuns([resultOf({ perSec: 200, ...doubt }), peer]);
+    assert.match(text, /no clear win.*no clear loss.* Inconclusive: throughput \(2.00×\)/);
+  }
+});
+
+test("a capacity that is only a lower bound does not lose", () => {
+  const step = (name: string, rate: number, outcome: "met" | "too slow"): BenchResult =>
+    resultOf({ name, section: "capacity", step: { rate, targetMs: 5, outcome } });
+  const results = [step("a", 200, "met"), step("a", 205, "too slow"), step("b", 100, "met")];
+  assert.match(conclusionOfRuns(results).join(), /no clear win.* Inconclusive: capacity/);
+});
+
+test("a comparison says if the builds have different harnesses for apply", () => {
+  const old = resultOf({ name: "old", verb: "apply" });
+  const timeline = { ...old.timeline, latency: { everyMs: 100, histograms: [] } };
+  const own = resultOf({ verb: "apply", timeline, perSec: 1e5 });
+  assert.match(
+    textOf([own, old]),
+    /harness +a member's setup +before 0.10[\s\S]*Latency per entry/,
+  );
+  assert.match(conclusionOfRuns([own, old]).join(), /Inconclusive.*the harnesses differ/);
+  assert.doesNotMatch(textOf([own, { ...own, name: "b" }]), /harness/);
+});
+
+test("the store's last write is no stall of apply, but a pause between entries is", () => {
+  const run = (counts: readonly number[]): BenchResult =>
+    resultOf({ verb: "apply", elapsedSec: 5, timeline: { everyMs: 1_000, counts } });
+  assert.equal(verdictOf(run([9, 9])), undefined);
+  assert.equal(verdictOf(run([9, 0, 9])), "STALLED");
+});
