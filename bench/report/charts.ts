@@ -72,7 +72,8 @@ function overviewChart(results: Side): string {
     const doubt = sides.some(({ isDoubtful }) => isDoubtful) ? " (grey: failure or warning)" : "";
     const top = y + 42;
     const lineOf = (at: number): number => top + lineHeight * (at + 1);
-    parts.push(title(heading + doubt, y + 18));
+    const isPerEntry = sides.every(({ runs }) => runs[0]?.verb === "apply");
+    parts.push(title(`${heading}${isPerEntry ? "; latency per entry" : ""}${doubt}`, y + 18));
     for (const [at, { name }] of sides.entries())
       parts.push(text(shortened(name, 32), left - 8, lineOf(at), "end"));
     for (const [column, [label, figure]] of panels.entries()) {
