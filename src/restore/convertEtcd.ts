@@ -5,6 +5,10 @@
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { LogIndex, MemberId, noMember, Term } from "../base/brand.ts";
+import { type EtcdError, errPermissionDenied } from "../base/errors.ts";
+import type { Entry } from "../raft/types.ts";
+import { readAuthenticated } from "../state/apply/authenticatedCommand.ts";
+import { CommandKind, forEachCommand } from "../state/apply/command.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
 import { entryOf } from "./etcdCommands.ts";
@@ -24,10 +28,15 @@ const termGap = 1_000_000;
 
 const rejoin = "remove this member from the cluster, empty its data directory, and add it again";
 
+const unknownOutcome = (what: string): SnapshotFileError =>
+  new SnapshotFileError(
+    `its database lacks the outcome of ${what}: start etcd on it again, write any key, stop it with SIGTERM, and repeat the conversion. If the other members are converted already, ${rejoin}`,
+  );
+
 export interface Conversion extends InPlaceOptions {
   readonly name: string;
-  /** Receives lines for the operator. */
-  readonly onStatus?: (line: string) => void;
+  /** The minimum that follows from etcd's --election-timeout. */
+  readonly leaseTtlSecMin?: number;
 }
 
 /** @throws {StartError} */
@@ -63,7 +72,7 @@ interface Target extends Conversion {
 }
 
 async function build(database: EtcdDatabase, target: Target): Promise<void> {
-  const { dataDir, walDir = path.join(dataDir, nestedName, "wal"), file, onStatus } = target;
+  const { dataDir, walDir = path.join(dataDir, nestedName, "wal"), file, leaseTtlSecMin } = target;
   const stored = database.meta.lastEntry;
   const start = readRaftSnapshot(
     snapshotsIn(path.dirname(file)).findLast(({ index }) => index <= stored)?.file,
@@ -73,12 +82,8 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
   const commit = LogIndex(Math.max(log.committed, stored));
   const members = new EtcdMembers(database, start);
   for (const { index, data } of log.memberChanges) {
-    if (index > commit) {
-      throw new SnapshotFileError(
-        `its log ends with a change of members whose outcome it does not know: run etcd on it until it has a leader, and convert it again. If the others are converted already, ${rejoin}`,
-      );
-    }
-    members.apply(data, { isStored: index <= stored });
+    if (index > commit || !members.apply(data, { isStored: index <= stored }))
+      throw unknownOutcome("a change of members");
   }
   const [id = noMember] = integersIn(log.metadata, 1).map(MemberId);
   const [clusterId = 0n] = integersIn(log.metadata, 2);
@@ -89,9 +94,10 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoin}`,
     );
   }
-  function* entries(from: number, to: number) {
-    for (const entry of log.entries(from, to)) yield entryOf(entry, { stored });
+  function* entries(from: number, to: number): Generator<Entry, void> {
+    for (const entry of log.entries(from, to)) yield entryOf(entry, { stored, leaseTtlSecMin });
   }
+  const uncommitted = [...entries(commit, log.lastIndex)];
   await restoreSnapshot({
     ...target,
     dataDir: target.staging,
@@ -106,10 +112,24 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       members: present,
       learners: [...learners],
       removed,
-      applyCommitted: (engine) => applyEtcdEntries(engine, entries(start.index, commit), onStatus),
-      uncommitted: [...entries(commit, log.lastIndex)],
+      applyCommitted: (engine) =>
+        applyEtcdEntries(engine, entries(start.index, commit), { onDenied, uncommitted }),
+      uncommitted,
       hardState: { term: Term(log.term + termGap), vote: noMember, commit },
     },
+  });
+}
+
+/**
+ * Releases of etcd differ in the permissions that they require for transactions and for revoking a lease
+ * without keys. Another member's database may therefore contain the effect of such a request.
+ */
+function onDenied(entry: Entry, error: EtcdError): void {
+  forEachCommand(entry.data, (_kind, from) => {
+    const { kind } = readAuthenticated(entry.data, from);
+    const isRevocation = kind === CommandKind.leaseRevoke && error !== errPermissionDenied;
+    if (kind === CommandKind.txn || isRevocation)
+      throw unknownOutcome("a request that some releases of etcd permit and others do not");
   });
 }
 

@@ -68,20 +68,28 @@ const uncheckedKinds: ReadonlySet<CommandKind> = new Set([
 
 /** etcd's defaults; its log does not say which values it ran with. */
 const bcryptCost = 10;
-const leaseTtlSecMin = 2;
+const defaultLeaseTtlSecMin = 2;
 const saltBytes = 16;
 
 /** No member has this ID, since IDs are hashes or random. */
 const origin = MemberId(1n);
 
+interface Translation {
+  /** Index of the last entry that the database contains. Those up to it get no command. */
+  readonly stored?: number;
+  readonly leaseTtlSecMin?: number | undefined;
+}
+
 /**
- * Every member must get the same bytes for an entry, because they compare the checksums of their logs.
+ * Members must get the same bytes for an entry in their logs, because they compare its checksum.
  *
- * @param stored index of the last entry that the database contains. Those up to it get no command.
  * @throws {SnapshotFileError}
  */
-export function entryOf({ index, term, request }: EtcdEntry, { stored = 0 } = {}): Entry {
-  const command = index > stored ? etcdCommandOf(request) : undefined;
+export function entryOf(
+  { index, term, request }: EtcdEntry,
+  { stored = 0, leaseTtlSecMin }: Translation = {},
+): Entry {
+  const command = index > stored ? etcdCommandOf(request, leaseTtlSecMin) : undefined;
   const batch = new BatchBuilder(64);
   if (command !== undefined) {
     const writer = new AuthenticatedCommandWriter(command.caller);
@@ -95,7 +103,10 @@ export function entryOf({ index, term, request }: EtcdEntry, { stored = 0 } = {}
  * @returns undefined if the request changes nothing that a new cluster takes over.
  * @throws {SnapshotFileError} for a request that is unknown: it may be a write.
  */
-export function etcdCommandOf(request: Uint8Array): EtcdCommand | undefined {
+export function etcdCommandOf(
+  request: Uint8Array,
+  leaseTtlSecMin = defaultLeaseTtlSecMin,
+): EtcdCommand | undefined {
   const reader = new Reader(request);
   let [field, message, header] = [0, emptyBytes, emptyBytes];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -117,7 +128,7 @@ export function etcdCommandOf(request: Uint8Array): EtcdCommand | undefined {
   if (kind === undefined) {
     throw new SnapshotFileError(`its log has a request of unknown kind ${field}: use a snapshot`);
   }
-  const body = kind === CommandKind.leaseGrant ? withLeastTtl(message) : message;
+  const body = kind === CommandKind.leaseGrant ? withLeastTtl(message, leaseTtlSecMin) : message;
   return { kind, body, caller: uncheckedKinds.has(kind) ? internalCaller : callerOf(header) };
 }
 
@@ -132,7 +143,7 @@ function callerOf(header: Uint8Array): Caller {
   return wellFormed(reader.fault ?? { user, authRevision });
 }
 
-function withLeastTtl(message: Uint8Array): Uint8Array {
+function withLeastTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {
   const { id, ttlSec } = wellFormed(decodeLeaseGrantRequest(message));
   return encodeLeaseGrantRequest(new Writer(), { id, ttlSec: Math.max(ttlSec, leaseTtlSecMin) });
 }

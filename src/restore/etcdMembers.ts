@@ -98,14 +98,15 @@ export class EtcdMembers {
   /**
    * Applies a committed change, unless etcd has rejected it.
    * @param isStored whether the database already shows the outcome.
+   * @returns false if the outcome cannot be known.
    */
-  apply(change: Uint8Array, { isStored }: { readonly isStored: boolean }): void {
+  apply(change: Uint8Array, { isStored }: { readonly isStored: boolean }): boolean {
     const [type = ChangeType.addVoter] = integersIn(change, 2);
     const id = MemberId(integersIn(change, 3)[0] ?? 0n);
     if (type === ChangeType.remove) {
       if (this.#ids.delete(id)) this.#removed.add(id);
       this.learners.delete(id);
-      return;
+      return true;
     }
     const member = etcdMemberOf(id, bytesIn(change, 4));
     const known = this.#attributes.get(id);
@@ -114,18 +115,20 @@ export class EtcdMembers {
       if (known && mayApply) this.#attributes.set(id, { ...known, peerUrls: member.peerUrls });
     } else if (this.#ids.has(id)) {
       if (type === ChangeType.addVoter) this.learners.delete(id);
-    } else if (member.peerUrls.length > 0) {
-      // By default, etcd allows one learner.
+    } else if (member.peerUrls.length > 0 && (known || mayApply)) {
       const isLearner = type === ChangeType.addLearner;
-      if (known === undefined && (!mayApply || (isLearner && this.learners.size > 0))) return;
+      // Whether etcd accepts a second learner depends on its settings.
+      if (known === undefined && isLearner && this.learners.size > 0) return false;
       this.#attributes.set(id, known ?? member);
       this.#ids.add(id);
       if (isLearner) this.learners.add(id);
     }
+    return true;
   }
 
-  #isUrlInUse({ peerUrls }: MemberAttributes): boolean {
-    return [...this.#ids].some((id) =>
+  #isUrlInUse({ id: own, peerUrls }: MemberAttributes): boolean {
+    const others = [...this.#ids].filter((id) => id !== own);
+    return others.some((id) =>
       this.#attributes.get(id)?.peerUrls.some((url) => peerUrls.includes(url)),
     );
   }

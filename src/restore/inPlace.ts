@@ -27,6 +27,8 @@ type Build = (staging: string) => Promise<unknown>;
 /** Free space with which the member can start and write its first log segments. */
 const freeBytesMin = 32 << 20;
 
+const keptLogName = ".etcd";
+
 /** The contents of the file member/snap. */
 const etcdBarrier = `This directory belongs to Quorlet. This file prevents etcd from starting here with an empty database.
 To return to etcd, see "Return to etcd" in Quorlet's manual.
@@ -45,7 +47,7 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
   try {
     const lock = await lockDirectory(dataDir);
     try {
-      if (!isStaged(dataDir)) await stage(dataDir, build);
+      if (!isStaged(dataDir)) await stage(options, build);
       if (walDir !== undefined) await moveEtcdLog(walDir);
       await fs.rename(path.join(staging, nestedName), member);
       await syncDirectoryAsync(dataDir);
@@ -59,7 +61,7 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
 }
 
 /** Steps 1 and 2. */
-async function stage(dataDir: string, build: Build): Promise<void> {
+async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise<void> {
   const member = path.join(dataDir, nestedName);
   const staging = path.join(dataDir, importingName);
   const lock = await lockForReading(etcdDatabaseIn(dataDir));
@@ -70,10 +72,11 @@ async function stage(dataDir: string, build: Build): Promise<void> {
     await fs.writeFile(path.join(staging, nestedName, "snap"), etcdBarrier);
     await syncDirectoryAsync(path.join(staging, nestedName));
     const { bavail, bsize } = await fs.statfs(dataDir);
-    if (bavail * bsize < freeBytesMin) throw new Error("no space would be left on its device");
-    let original = `${member}.etcd`;
-    for (let n = 2; existsSync(original); n++) original = `${member}.etcd.${n}`;
-    await fs.rename(member, original);
+    if (bavail * bsize < freeBytesMin)
+      throw new Error(`less than ${freeBytesMin >> 20} MiB would be left on its device`);
+    if (walDir !== undefined) await moveAside(path.join(walDir, keptLogName));
+    await moveAside(`${member}.etcd`);
+    await fs.rename(member, `${member}.etcd`);
   } catch (error) {
     await fs.rm(staging, { recursive: true, force: true });
     throw error;
@@ -83,11 +86,19 @@ async function stage(dataDir: string, build: Build): Promise<void> {
   await syncDirectoryAsync(dataDir);
 }
 
+/** Frees the name of an earlier original, so that the way back to etcd always uses the same name. */
+async function moveAside(original: string): Promise<void> {
+  if (!existsSync(original)) return;
+  let number = 2;
+  while (existsSync(`${original}.${number}`)) number++;
+  await fs.rename(original, `${original}.${number}`);
+}
+
 /** The member moves its own log there when it starts, and needs an otherwise empty directory. */
 async function moveEtcdLog(walDir: string): Promise<void> {
   const names = await logsIn(walDir);
   if (!names.some((name) => name.endsWith(".wal"))) return;
-  const kept = path.join(walDir, ".etcd");
+  const kept = path.join(walDir, keptLogName);
   await makeDirectoryDurably(kept);
   // The files that identify the directory as etcd's go last, so that a repetition finds the rest.
   const isWal = (name: string): number => Number(name.endsWith(".wal"));

@@ -7,7 +7,12 @@ import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { MemberId } from "../base/brand.ts";
-import { errAuthOldRevision, errPermissionDenied, errUserEmpty } from "../base/errors.ts";
+import {
+  type EtcdError,
+  errAuthOldRevision,
+  errPermissionDenied,
+  errUserEmpty,
+} from "../base/errors.ts";
 import type { OnProgress } from "../base/ports.ts";
 import type { Entry } from "../raft/types.ts";
 import { Applier } from "../state/apply/applier.ts";
@@ -55,7 +60,13 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
   try {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     await writeRows(engine, rows.rows(), { fileBytes: database.file.bytes, onProgress });
-    await applyEtcdEntries(engine, renumbered(entries), onStatus);
+    let deniedCount = 0;
+    await applyEtcdEntries(engine, renumbered(entries), { onDenied: () => deniedCount++ });
+    if (deniedCount > 0) {
+      onStatus?.(
+        `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
+      );
+    }
     const file = path.join(folder, "db");
     await writeDatabase(engine, file);
     return file;
@@ -70,6 +81,13 @@ function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
   for (const { request } of entries) yield entryOf({ index: ++index, term: 1, request });
 }
 
+interface DenialChecks {
+  /** Called for each request whose caller lacks the permission. */
+  readonly onDenied: (entry: Entry, error: EtcdError) => void;
+  /** Later entries, which are only checked. The engine does not receive their changes. */
+  readonly uncommitted?: readonly Entry[];
+}
+
 /**
  * @param entries continue the state in the engine.
  * @returns the position of the last one.
@@ -77,28 +95,27 @@ function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
 export async function applyEtcdEntries(
   engine: Engine,
   entries: Iterable<Entry>,
-  onStatus: EtcdReplay["onStatus"],
+  { onDenied, uncommitted = [] }: DenialChecks,
 ): Promise<Applied> {
   const applier = Applier.open(engine);
-  let deniedCount = 0;
-  for (const entry of entries) {
+  const apply = (entry: Entry): void => {
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
-      if (outcome.kind === "rejected" && denials.has(outcome.error)) deniedCount++;
+      if (outcome.kind === "rejected" && denials.has(outcome.error)) onDenied(entry, outcome.error);
       releaseRows(outcome);
     }
+  };
+  for (const entry of entries) {
+    apply(entry);
     if (applier.unflushedBytes > unflushedBytesMax) await flushState(applier, engine);
   }
   do {
     applier.store.sweep(stepRowsMax);
     await flushState(applier, engine);
   } while (!applier.store.compactionSettled);
-  if (deniedCount > 0) {
-    onStatus?.(
-      `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
-    );
-  }
-  return { index: applier.applied, term: applier.appliedTerm };
+  const applied = { index: applier.applied, term: applier.appliedTerm };
+  for (const entry of uncommitted) apply(entry);
+  return applied;
 }
 
 async function writeDatabase(engine: Engine, file: string): Promise<void> {

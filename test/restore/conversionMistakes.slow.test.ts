@@ -148,20 +148,22 @@ test("a conversion that cannot proceed changes nothing", options, async (t) => {
   host.start("quorlet", []);
   await assertFails(host, new RegExp(`add --from-etcd=${dataDir}`));
   const statfs = t.mock.method(fsPromises, "statfs", async () => ({ bavail: 1, bsize: 4_096 }));
-  await assert.rejects(convertEtcd(host), /no space/);
+  await assert.rejects(convertEtcd(host), /less than 32 MiB/);
   statfs.mock.restore();
   assert.deepEqual(visible(), ["member"]);
   host.start("etcd");
   assert.equal(await keysAt(host), "kept");
   await host.child.stop();
 
-  // A crash between the two renames.
+  // A crash between the two renames. The newest original has the name without a number.
+  fs.mkdirSync(join(dataDir, "member.etcd/earlier"), { recursive: true });
   await convertEtcd(host);
+  assert.deepEqual(fs.readdirSync(join(dataDir, "member.etcd.2")), ["earlier"]);
   fs.mkdirSync(join(dataDir, ".importing"));
   fs.renameSync(join(dataDir, "member"), join(dataDir, ".importing/member"));
   host.start("quorlet");
   assert.equal(await keysAt(host), "kept");
-  assert.deepEqual(visible(), ["member", "member.etcd"]);
+  assert.deepEqual(visible(), ["member", "member.etcd", "member.etcd.2"]);
 
   await host.child.kill9();
   fs.rmSync(dataDir, { recursive: true });
@@ -182,6 +184,9 @@ test("users, leases and a separate log directory are converted", options, async 
   await root.enableUsers();
   await root.call("Lease/LeaseGrant", { ID: 7, TTL: 9_000 });
   await root.put("leased", { lease: 7 });
+  using ann = new UserSession(a.endpoint);
+  await ann.logIn("ann");
+  await assert.rejects(ann.put("b"), /permission denied/);
   const wanted = await contentOf(a.endpoint);
   await convert(...cluster.hosts);
   for (const host of cluster.hosts) await host.says(ready);
@@ -192,6 +197,43 @@ test("users, leases and a separate log directory are converted", options, async 
   await a.says(ready);
   assert.deepEqual(await contentOf(a.endpoint), wanted);
 });
+
+test(
+  "a replay that could differ from etcd's is refused until etcd has finished it",
+  options,
+  async () => {
+    const slow = (): string[] => [
+      ...flags(),
+      "--backend-batch-interval=10m",
+      "--election-timeout=2500",
+    ];
+    await using cluster = await MixedCluster.start({ ...layout, voters: 1, flags: slow });
+    const [host] = cluster.hosts;
+    assert.ok(host);
+    using ann = new UserSession(host.endpoint);
+    await ann.enableUsers();
+    await ann.logIn("ann");
+    const success = [{ request_put: { key: Buffer.from("b") } }];
+    await assert.rejects(ann.call("KV/Txn", { success }), /permission denied/);
+    await host.child.kill9();
+    await assert.rejects(convertEtcd(host), /some releases of etcd permit.*start etcd on it again/);
+
+    host.start("etcd");
+    await host.says(/ready to serve client requests/);
+    await host.child.stop();
+    host.start("etcd");
+    await host.says(/ready to serve client requests/);
+    using before = new UserSession(host.endpoint);
+    await before.logIn("root");
+    const { TTL } = await before.call("Lease/LeaseGrant", { ID: 7, TTL: 1 });
+    await convert(host);
+    await host.says(ready);
+    using after = new UserSession(host.endpoint);
+    await after.logIn("root");
+    const { grantedTTL } = await after.call("Lease/LeaseTimeToLive", { ID: 7 });
+    assert.deepEqual([`${TTL}`, `${grantedTTL}`], ["4", "4"]);
+  },
+);
 
 test("an import into another directory warns if the flags omit members", options, async () => {
   await using cluster = await MixedCluster.start({ ...layout, voters: 2, isGrown: true });

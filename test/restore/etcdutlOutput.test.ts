@@ -57,7 +57,8 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
   fs.rmSync(at("member"), { recursive: true });
   fs.cpSync(at("member.etcd"), at("member"), { recursive: true });
   const unsynced = trackUnsynced(t, dataDir, (published) => {
-    if (published === at("member")) assert.ok(!unsynced().includes("name of member.etcd.2"));
+    if (published === at("member"))
+      assert.ok(!unsynced().some((name) => /^name of member\.etcd(\.2)?$/.test(name)));
   });
   await importAndCheck();
   assert.ok(fs.existsSync(at("member.etcd.2/snap/db")));

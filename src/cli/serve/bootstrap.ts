@@ -12,6 +12,7 @@ import { type PlannedMember, planMember, type WantedMember } from "../../cluster
 import type { ServiceManager } from "../../cluster/serviceManager.ts";
 import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
+import { leaseTtlSecMinOf } from "../../member/leases/leaseProposals.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
@@ -47,7 +48,7 @@ export async function bootstrap(
 
 /** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
 async function takeOver(
-  { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace }: ServeConfig,
+  { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace, settings }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
   if (isInUse(dataDir)) {
@@ -72,13 +73,13 @@ async function takeOver(
     onWarning: printWarning,
   };
   if (source === undefined || isInPlace) {
-    const kept = "the original is kept in member.etcd*";
+    const kept = "the original is kept in member.etcd";
     if (await importEtcdutlOutput(place))
       printInfo(`imported the restored etcd data in ${dataDir}; ${kept}`);
     else if (source !== undefined) {
       if (!existsSync(etcdDatabaseIn(dataDir))) throw nothingToConvert(dataDir);
       const { convertEtcd } = await import("../../restore/convertEtcd.ts");
-      await convertEtcd(place);
+      await convertEtcd({ ...place, leaseTtlSecMin: leaseTtlSecMinOf(settings.timing) });
       printInfo(`converted the etcd data in ${dataDir}; ${kept}`);
     }
     return;

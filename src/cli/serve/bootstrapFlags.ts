@@ -41,7 +41,7 @@ export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags
   const fromEtcd = settings.text("from-etcd") || undefined;
   const isInPlace = fromEtcd !== undefined && isSameDirectory(fromEtcd, dataDir);
   const initialState = settings.choice("initial-cluster-state");
-  if (fromEtcd !== undefined && !isInPlace && initialState === "existing") {
+  if (fromEtcd !== undefined && !isInPlace && initialState === "existing" && !isInUse?.(dataDir)) {
     throw new ConfigError(
       "--from-etcd requires --initial-cluster-state=new, unless it names the data directory itself: a joining member receives its data from the leader",
     );

@@ -84,7 +84,7 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
   if (inner === undefined) return { kind: "empty" };
   if (["snap", "wal"].includes(inner)) {
-    const found = `member, which holds etcd data; to convert it in place, add --from-etcd=${shellWord(directory)}`;
+    const found = `member, which holds etcd data; to convert it in place, add --from-etcd=${shellWord(directory)}, or set from-etcd in the configuration file`;
     throw new EtcdDataError(directory, found);
   }
   throw foreign(`${nestedName}/${inner}, but no ${nestedName}/${markerName}`);
