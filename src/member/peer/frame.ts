@@ -29,7 +29,10 @@ import {
   writeMessage,
 } from "./messageCodec.ts";
 
-/** Kinds of frames. The numbers are on the wire: never reuse one. */
+/**
+ * Kinds of frames. The numbers are on the wire: never reuse one. A new kind is encoded with msgpack,
+ * and is listed in src/docs/internals/peer-protocol.md.
+ */
 export const FrameKind = {
   raft: 1,
   /** Chunks of snapshots; they travel on the bulk connection, never mixed with raft messages. */

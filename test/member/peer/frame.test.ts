@@ -1,8 +1,10 @@
 // Frames: what goes in comes out, and nothing hostile gets past the checks.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import { pack } from "msgpackr";
+import { pack, Unpackr } from "msgpackr/pack";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import {
   decodeFrame,
@@ -13,6 +15,7 @@ import {
 } from "../../../src/member/peer/frame.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import { type Entry, EntryKind } from "../../../src/raft/types.ts";
+import { projectRoot } from "../../support/paths.ts";
 
 const from = MemberId(0xffff_ffff_ffff_ffffn);
 const to = MemberId(1n);
@@ -144,6 +147,49 @@ function rawFrame(header: Uint8Array, options: { claimedBytes?: number; payload?
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const bytes = (...values: readonly number[]): Uint8Array => Buffer.from(values);
 
+/**
+ * An array of 10,000 records whose field has a name of 20 kB, and one more byte. msgpackr would
+ * convert all of it to JSON, for its error message.
+ */
+const repeatedRecord = (): Uint8Array =>
+  Buffer.concat([
+    bytes(0xdc, 0x27, 0x10, 0xd4, 0x72, 0x40),
+    packed("a".repeat(20_000)),
+    Buffer.alloc(20_000, bytes(0, 0x40)),
+  ]);
+
+test("a header with a value of any other msgpack type is rejected before it is decoded", (t) => {
+  const unpack = t.mock.method(Unpackr.prototype, "unpack");
+  const numberTags = [0xcb, 0xcc, 0xcd, 0xce];
+  for (let tag = 0x80; tag <= 0xff; tag++) {
+    if (numberTags.includes(tag)) continue;
+    const frame = rawFrame(bytes(0x92, 10, tag, 0x72, 0xff, 0xff, 0xff));
+    rejectAll([{ frame, reason: new RegExp(`type 0x${tag.toString(16)}`), what: `tag ${tag}` }]);
+  }
+  assert.equal(unpack.mock.callCount(), 0);
+  assert.equal(decodeFrame({ from, to, bytes: rawFrame(packed(10, 1)) }).kind, "messages");
+  assert.equal(unpack.mock.callCount(), 1, "msgpackr decodes a valid header");
+});
+
+test("the bytes of a header are those of earlier releases", () => {
+  const message = { ...heartbeat, term: Term(200), commit: LogIndex(2 ** 32), readId: 70_000 };
+  const frame = Buffer.from("0101120000009403ccc8cb41f0000000000000ce00011170", "hex");
+  assert.deepEqual(plain(frameOf([message])), plain(frame));
+  assert.deepEqual(decodeFrame({ from, to, bytes: frame }), {
+    kind: "messages",
+    messages: [message],
+  });
+});
+
+test("the manual lists every kind of frame with its encoding", () => {
+  const manual = readFileSync(join(projectRoot, "src/docs/internals/peer-protocol.md"), "utf8");
+  const rows = [...manual.matchAll(/^\| (\d+) \| `(\w+)` \|[^|]+\| (\w+)/gm)];
+  assert.deepEqual(Object.fromEntries(rows.map((row) => [row[2], Number(row[1])])), FrameKind);
+  for (const [, kind, name, encoding] of rows) {
+    if (Number(kind) > FrameKind.tokens) assert.equal(encoding, "msgpack", name);
+  }
+});
+
 test("each malformed frame header is rejected with its own reason", () => {
   const float64 = (value: number): Uint8Array => {
     const number = Buffer.from([0x92, 3, 0xcb, 0, 0, 0, 0, 0, 0, 0, 0]);
@@ -192,6 +238,19 @@ test("each malformed frame header is rejected with its own reason", () => {
       what: "a bigint",
     },
     { frame: rawFrame(Buffer.alloc(100_000, 0x91)), reason: /type 0x91/, what: "depth 100,000" },
+    {
+      frame: rawFrame(bytes(0x93, 10, 1), { payload: [0xd4, 0x72, 0x40, 0x90] }),
+      reason: /truncated/,
+      what: "an array that continues in the payload",
+    },
+    { frame: rawFrame(bytes(0x92, 10, 0xcc)), reason: /truncated/, what: "a uint 8 without data" },
+    { frame: rawFrame(bytes(0x92, 10, 0xce, 1)), reason: /truncated/, what: "a part of a uint 32" },
+    { frame: rawFrame(repeatedRecord()), reason: /type 0xd4/, what: "a repeated record" },
+    {
+      frame: rawFrame(Buffer.concat([bytes(0xdd, 0, 0x80, 0, 0), Buffer.alloc(0x80_0000)])),
+      reason: /too many numbers/,
+      what: "8 million numbers",
+    },
     { frame: rawFrame(packed(10, -1)), reason: /type 0xff/, what: "a negative term" },
     { frame: rawFrame(packed(10, -70_000)), reason: /type 0xd2/, what: "a very negative term" },
     { frame: rawFrame(packed(10, 2 ** 53)), reason: /not a counter/, what: "term 2^53" },
