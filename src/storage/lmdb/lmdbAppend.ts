@@ -3,6 +3,9 @@
 // When a new last row does not fit, LMDB moves the row before it to the new page as well, so every
 // page stays one row short. MDB_APPEND prevents that, but fails for a row that is not last.
 //
+// The package lmdb creates a promise for each appended row, and keeps it until the next full garbage
+// collection. Of the key table, only the rows that start a page are therefore appended.
+//
 // node-lmdb takes the flag only for a whole transaction, and a member's batches also overwrite its
 // saved state. There, an empty row is put last in each full page. LMDB moves this spacer instead, and
 // the same transaction deletes it:
@@ -41,18 +44,20 @@ export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbW
   const { reader, framer } = target;
   const atEnd = tablesAtEnd(puts, reader);
   const mayAppend = target.appendsPerRow || !atEnd.includes(false);
-  const leaf = !mayAppend && atEnd[Table.key] ? target.lastLeaf() : undefined;
-  // A spacer must never replace a stored row.
-  const isUsable =
-    leaf !== undefined &&
-    leaf.lastKey.length < engineKeyBytesMax &&
-    !hasRowFrom(reader, Table.key, successorOf(leaf.lastKey));
-  const spacers = isUsable ? placeSpacers(puts, leaf) : new Map<TableRow, Uint8Array>();
+  const needsLeaf = atEnd[Table.key] === true && (target.appendsPerRow || !mayAppend);
+  const leaf = needsLeaf ? target.lastLeaf() : undefined;
+  const pageStarts = leaf && mayAppend ? findPageStarts(puts, leaf) : undefined;
+  const usesSpacers = leaf && !mayAppend && mayAddSpacer(reader, leaf);
+  const spacers = usesSpacers ? placeSpacers(puts, leaf) : new Map<TableRow, Uint8Array>();
+  const appends = (row: TableRow): boolean =>
+    pageStarts !== undefined && row.table === Table.key
+      ? pageStarts.has(row)
+      : mayAppend && atEnd[row.table] === true;
   return (rows) => {
     for (const row of puts) {
       const spacer = spacers.get(row);
       if (spacer !== undefined) rows.put(Table.key, spacer, emptyBytes, false);
-      rows.put(row.table, row.key, framer.frame(row), mayAppend && atEnd[row.table] === true);
+      rows.put(row.table, row.key, framer.frame(row), appends(row));
     }
     for (const spacer of spacers.values()) rows.delete(Table.key, spacer);
     for (const { table, key } of deletes) rows.delete(table, key);
@@ -81,14 +86,34 @@ function hasRowFrom(reader: LmdbReader, table: Table, key: Uint8Array): boolean 
   }
 }
 
+/** The rows of the key table that will start a page if they are appended. */
+function findPageStarts(puts: EngineBatch["puts"], leaf: LastLeaf): Set<TableRow> {
+  const starts = new Set<TableRow>();
+  let { freeBytes } = leaf;
+  for (const row of puts) {
+    if (row.table !== Table.key) continue;
+    const bytes = rowBytes(leaf, row);
+    if (bytes > freeBytes) {
+      starts.add(row);
+      freeBytes = leaf.capacityBytes;
+    }
+    freeBytes -= bytes;
+  }
+  return starts;
+}
+
+/** A spacer must never replace a stored row. */
+const mayAddSpacer = (reader: LmdbReader, { lastKey }: LastLeaf): boolean =>
+  lastKey.length < engineKeyBytesMax && !hasRowFrom(reader, Table.key, successorOf(lastKey));
+
 /** The rows of the key table that will start a page, each with the key of the spacer before it. */
 function placeSpacers(puts: EngineBatch["puts"], leaf: LastLeaf): Map<TableRow, Uint8Array> {
   const spacers = new Map<TableRow, Uint8Array>();
   let { lastKey, freeBytes } = leaf;
   for (const row of puts) {
     if (row.table !== Table.key) continue;
-    const { key, value } = row;
-    const bytes = leafBytes(leaf, key.length, rowHeadBytes + key.length + value.length);
+    const { key } = row;
+    const bytes = rowBytes(leaf, row);
     const spacerBytes = leafBytes(leaf, lastKey.length + 1, 0);
     if (bytes + spacerBytes > freeBytes) {
       const spacer = successorOf(lastKey);
@@ -100,6 +125,9 @@ function placeSpacers(puts: EngineBatch["puts"], leaf: LastLeaf): Map<TableRow, 
   }
   return spacers;
 }
+
+const rowBytes = (leaf: LastLeaf, { key, value }: TableRow): number =>
+  leafBytes(leaf, key.length, rowHeadBytes + key.length + value.length);
 
 /** The space that a row takes in a leaf. Data that would take over half of it get their own pages. */
 function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number {

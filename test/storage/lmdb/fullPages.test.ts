@@ -7,8 +7,13 @@ import { Prng } from "../../../src/base/prng.ts";
 import { type EngineBatch, Table } from "../../../src/storage/engine.ts";
 import type { EngineName } from "../../../src/storage/engineNames.ts";
 import { loadAddon } from "../../../src/storage/lmdb/engineChoice.ts";
+import { planBatch } from "../../../src/storage/lmdb/lmdbAppend.ts";
 import { checkLmdbFile } from "../../../src/storage/lmdb/lmdbCheck.ts";
 import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
+import { LmdbFile } from "../../../src/storage/lmdb/lmdbFile.ts";
+import { framedBytes, RowFramer } from "../../../src/storage/lmdb/lmdbRows.ts";
+import { openTables } from "../../../src/storage/lmdb/lmdbTables.ts";
+import type { LastLeaf } from "../../../src/storage/lmdb/lmdbTree.ts";
 import { scaled } from "../../support/scale.ts";
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 
@@ -51,6 +56,59 @@ for (const [valueBytes, batchRows, hasSavedState] of [
     },
   );
 }
+
+onEachEngine(
+  `rows of mixed sizes take as few pages as if each were appended, seed ${seed}`,
+  async (engine) => {
+    const random = new Prng(seed);
+    const rows = numbered(0, 3_000, 0).map((row) => {
+      // Some rows are near the size from which they get pages of their own.
+      const bytes = random.integer(10) === 0 ? 1_980 + random.integer(50) : random.integer(400);
+      return { ...row, value: Buffer.alloc(bytes) };
+    });
+    const pagesAfter = async (lastLeaf: (file: LmdbFile) => LastLeaf | undefined) => {
+      const directory = path.join(folder, `${++stores}`);
+      fs.mkdirSync(directory);
+      const addon = loadAddon(engine);
+      const env = addon.open({ directory, mapBytes: 16 << 20 });
+      openTables(env);
+      const file = new LmdbFile(path.join(directory, "data.mdb"));
+      const [reader, framer] = [env.read(), new RowFramer()];
+      let appended = 0;
+      for (let from = 0; from < rows.length; from += 500) {
+        const batch = { puts: rows.slice(from, from + 500), deletes: [] };
+        framer.start(framedBytes(batch));
+        const { appendsPerRow } = addon;
+        const fill = planBatch(batch, {
+          reader,
+          framer,
+          appendsPerRow,
+          lastLeaf: () => lastLeaf(file),
+        });
+        fill({
+          put: (_table, _key, _value, appends) => {
+            appended += Number(appends);
+          },
+          delete: () => {},
+        });
+        framer.start(framedBytes(batch));
+        assert.equal(await new Promise((done) => env.write(fill, done)), null);
+        reader.renew();
+      }
+      const stat = reader.stat(Table.key);
+      reader.close();
+      file.close();
+      env.close();
+      return { stat, appended };
+    };
+    const all = await pagesAfter(() => undefined);
+    const planned = await pagesAfter((file) => file.lastLeaf(Table.key));
+    assert.equal(all.appended, rows.length);
+    assert.deepEqual(planned.stat, all.stat);
+    if (engine === "lmdb")
+      assert.ok(planned.appended < rows.length / 3, `${planned.appended} rows`);
+  },
+);
 
 onEachEngine("appending a row that is not last is an error", async (engine) => {
   const directory = path.join(folder, `${++stores}`);
