@@ -132,9 +132,9 @@ export class StoreState {
    */
   digestRow({ slab, from, to }: RowPlace): void {
     const headEnd = Math.min(to, from + sampledHeadBytes);
-    let digest = mixBytes(this.digest, slab, from, headEnd);
+    let digest = mixBytes(this.digest, slab.bytes, from, headEnd);
     if (headEnd < to) {
-      digest = mixBytes(digest, slab, Math.max(headEnd, to - sampledTailBytes), to);
+      digest = mixBytes(digest, slab.bytes, Math.max(headEnd, to - sampledTailBytes), to);
     }
     this.digest = mixWord(digest, to - from);
   }

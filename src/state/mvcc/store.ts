@@ -386,6 +386,7 @@ export class Store {
    * @returns the changes since the last batch; undefined if there are none. Call `flushed` before
    * the next batch. A long deletion or large copies take several batches, and only the last one
    * changes the saved state. After a crash between them, the change has not happened.
+   * The values are valid until `flushed`.
    *
    * @param applied last entry whose changes are included.
    */

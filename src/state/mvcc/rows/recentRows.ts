@@ -11,15 +11,15 @@
 // copy of a value (rowCopy.ts) may take the place of a slab.
 import { assert } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/collections/fifo.ts";
-import { type RowPlace, rowAt } from "./row.ts";
+import { type RowPlace, rowAt, storedAt } from "./row.ts";
 import { RowCopy } from "./rowCopy.ts";
+import { noSlab, type Slab } from "./slab.ts";
 
 /** Memory of a row besides its bytes. */
 const rowOverheadBytes = 24;
 const slotsMin = 64;
 /** Length of a row that was compacted before it was written; real rows are never empty. */
 const dropped = 0;
-const noSlab = Buffer.alloc(0);
 
 /** Consecutive rows that are created when they are read. */
 export interface RowRun {
@@ -49,6 +49,17 @@ type VisitRow = (
   maker?: RowRun | RowCopy,
 ) => boolean;
 
+interface Visitor {
+  readonly visit: VisitRow;
+  /** Whether it is done with the bytes before their rows are evicted. */
+  readonly isBorrowing: boolean;
+}
+
+interface RowRevision {
+  readonly main: number;
+  readonly sub: number;
+}
+
 /** The rows in [row, end), of one main revision. The first has the sub-revision `sub`. */
 interface RowSpan {
   readonly main: number;
@@ -63,7 +74,7 @@ const runRowBytes = 1_024;
 export class RecentRows {
   budgetBytes: number;
   #starts = new Float64Array(slotsMin);
-  #slabs = new Array<Buffer | RowCopy>(slotsMin).fill(noSlab);
+  #slabs = new Array<Slab | RowCopy>(slotsMin).fill(noSlab);
   #startOffsets = new Uint32Array(slotsMin);
   #lengths = new Uint32Array(slotsMin);
   #firstRevision: number;
@@ -132,7 +143,7 @@ export class RecentRows {
     this.lazyBytes += copy.source.valueBytes;
   }
 
-  #append(main: number, sub: number, slab: Buffer | RowCopy, from: number, length: number): void {
+  #append(main: number, sub: number, slab: Slab | RowCopy, from: number, length: number): void {
     const row = this.#nextRow++;
     if (sub === 0) this.#open(main, row);
     else
@@ -198,15 +209,18 @@ export class RecentRows {
     if (slot === undefined) return undefined;
     const slab = this.#slabs[slot] ?? noSlab;
     if (slab instanceof RowCopy) return rowAt(slab.build());
-    const from = slab.byteOffset + (this.#startOffsets[slot] ?? 0);
-    return new Uint8Array(slab.buffer, from, this.#lengths[slot]);
+    return slab.view(this.#startOffsets[slot] ?? 0, this.#lengths[slot] ?? 0);
   }
 
   /**
    * Visits views of rows with their flags, from (main, sub) on, in the order of revisions, until
    * `visit` returns false.
    */
-  visit(from: { readonly main: number; readonly sub: number }, visit: VisitRow): void {
+  visit(from: RowRevision, visit: VisitRow): void {
+    this.#visit(from, { visit, isBorrowing: false });
+  }
+
+  #visit(from: RowRevision, visitor: Visitor): void {
     let main = Math.max(from.main, this.#firstRevision);
     for (let row = this.#startOf(main); main < this.#nextRevision; main++) {
       const fromSub = main === from.main ? from.sub : 0;
@@ -214,13 +228,13 @@ export class RecentRows {
       for (const placed of this.#runs) {
         if (placed.main !== main) continue;
         const end = row + placed.sub - sub;
-        if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
-        if (!visitRun(placed, fromSub, visit)) return;
+        if (!this.#visitRows({ main, sub, row, end }, fromSub, visitor)) return;
+        if (!visitRun(placed, fromSub, visitor.visit)) return;
         row = end;
         sub = placed.sub + placed.run.count;
       }
       const end = this.#endOf(main);
-      if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
+      if (!this.#visitRows({ main, sub, row, end }, fromSub, visitor)) return;
       row = end;
     }
   }
@@ -246,7 +260,7 @@ export class RecentRows {
   }
 
   /**
-   * Passes the oldest waiting rows to a batch, with their flags.
+   * Passes the oldest waiting rows to a batch, with their flags. Their bytes are valid until `flushed`.
    *
    * @param copyBytesMax a batch of this size takes no further copy.
    * @returns false if some rows are left.
@@ -263,7 +277,7 @@ export class RecentRows {
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     const rowsLeft = this.#waitingRows - rowsMax;
     let runBytesLeft = rowsMax * runRowBytes;
-    this.visit(from, (main, sub, stored, bytes, maker) => {
+    const add: VisitRow = (main, sub, stored, bytes, maker) => {
       const isCopy = maker instanceof RowCopy;
       const isFull = this.#waitingRows === rowsLeft || runBytesLeft < 0;
       if (isFull || (isCopy && this.#bytesInBatch > copyBytesMax)) {
@@ -283,7 +297,8 @@ export class RecentRows {
       }
       visit(main, sub, stored);
       return true;
-    });
+    };
+    this.#visit(from, { visit: add, isBorrowing: true });
     return this.#batchedUpToRevision === this.#nextRevision;
   }
 
@@ -333,7 +348,8 @@ export class RecentRows {
     return row;
   }
 
-  #visitRows({ main, sub, row, end }: RowSpan, fromSub: number, visit: VisitRow): boolean {
+  #visitRows({ main, sub, row, end }: RowSpan, fromSub: number, visitor: Visitor): boolean {
+    const { visit, isBorrowing } = visitor;
     const subOfRow0 = sub - row;
     for (let at = row + Math.max(0, fromSub - sub); at < end; at++) {
       const slot = at & (this.#slabs.length - 1);
@@ -342,11 +358,12 @@ export class RecentRows {
       const slab = this.#slabs[slot] ?? noSlab;
       const bytes = length + rowOverheadBytes;
       if (slab instanceof RowCopy) {
-        const place = slab.build();
-        const stored = storedAt(place.slab, place.from, place.to - place.from);
-        if (!visit(main, subOfRow0 + at, stored, bytes, slab)) return false;
+        if (!visit(main, subOfRow0 + at, storedAt(slab.build()), bytes, slab)) return false;
       } else {
-        const stored = storedAt(slab, this.#startOffsets[slot] ?? 1, length);
+        const flagAt = (this.#startOffsets[slot] ?? 1) - 1;
+        const stored = isBorrowing
+          ? slab.borrow(flagAt, 1 + length)
+          : slab.view(flagAt, 1 + length);
         if (!visit(main, subOfRow0 + at, stored, bytes)) return false;
       }
     }
@@ -366,7 +383,10 @@ export class RecentRows {
     for (; this.#firstRow < end; this.#firstRow++) {
       const slot = this.#firstRow & (this.#slabs.length - 1);
       const length = this.#lengths[slot] ?? dropped;
-      if (length !== dropped) this.#retainedBytes -= length + rowOverheadBytes;
+      if (length === dropped) continue;
+      this.#retainedBytes -= length + rowOverheadBytes;
+      const slab = this.#slabs[slot];
+      if (!(slab instanceof RowCopy)) slab?.evictUpTo((this.#startOffsets[slot] ?? 0) + length);
       this.#slabs[slot] = noSlab;
     }
     while (this.#runs[0]?.main === this.#firstRevision)
@@ -386,7 +406,7 @@ export class RecentRows {
   #growRows(): void {
     const mask = this.#slabs.length - 1;
     const slots = 2 * this.#slabs.length;
-    const slabs = new Array<Buffer | RowCopy>(slots).fill(noSlab);
+    const slabs = new Array<Slab | RowCopy>(slots).fill(noSlab);
     const startOffsets = new Uint32Array(slots);
     const lengths = new Uint32Array(slots);
     for (let row = this.#firstRow; row < this.#nextRow - 1; row++) {
@@ -400,10 +420,6 @@ export class RecentRows {
     this.#lengths = lengths;
   }
 }
-
-/** A view of a row with its flag. */
-const storedAt = (slab: Buffer, from: number, length: number): Uint8Array =>
-  new Uint8Array(slab.buffer, slab.byteOffset + from - 1, 1 + length);
 
 function visitRun({ main, sub, run }: PlacedRun, fromSub: number, visit: VisitRow): boolean {
   const bytes = run.bytes / run.count;

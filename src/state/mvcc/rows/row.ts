@@ -12,29 +12,34 @@ import {
   writeRow,
   writeTombstone,
 } from "../../../protocol/proto/row.ts";
+import { noSlab, Slab } from "./slab.ts";
 
 export const RowFlag = { put: 1, tombstone: 2 } as const;
 export type RowFlag = (typeof RowFlag)[keyof typeof RowFlag];
 
 /** Position of a row: bytes [from, to) of `slab`; its flag is the byte before. */
 export interface RowPlace {
-  readonly slab: Buffer;
+  readonly slab: Slab;
   readonly from: number;
   readonly to: number;
 }
 
 /** A view of a row without its flag. */
 export function rowAt({ slab, from, to }: RowPlace): Uint8Array {
-  return new Uint8Array(slab.buffer, slab.byteOffset + from, to - from);
+  return slab.view(from, to - from);
+}
+
+/** A view of a row with its flag. */
+export function storedAt({ slab, from, to }: RowPlace): Uint8Array {
+  return slab.view(from - 1, to - from + 1);
 }
 
 const slabBytesMin = 8_192;
-const noSlab = Buffer.alloc(0);
 
 /**
  * Appends rows to slabs. A row thus needs no allocation of its own, and does not keep the log entry
- * of its value in memory. A slab is freed together with its last row. The writer object itself
- * describes the last written row, so that writing creates no object.
+ * of its value in memory. The writer object itself describes the last written row, so that writing
+ * creates no object.
  */
 export class RowWriter implements RowPlace {
   readonly #slabBytes: number;
@@ -56,12 +61,12 @@ export class RowWriter implements RowPlace {
   put(head: RowHead, pair: KeyValueSpans, lease: LeaseId): this {
     const { key, value } = pair;
     const from = this.#begin(RowFlag.put, key.to - key.from + value.to - value.from);
-    return this.#end(writeRow(this.slab, from, head, pair, lease));
+    return this.#end(writeRow(this.slab.bytes, from, head, pair, lease));
   }
 
   tombstone(key: ByteSpan, main: number): this {
     const from = this.#begin(RowFlag.tombstone, key.to - key.from);
-    return this.#end(writeTombstone(this.slab, from, key, main));
+    return this.#end(writeTombstone(this.slab.bytes, from, key, main));
   }
 
   /**
@@ -72,20 +77,21 @@ export class RowWriter implements RowPlace {
     const bytesMax = 1 + rowFieldBytesMax + pairBytes;
     // A row that would use much of a slab gets its own buffer.
     if (bytesMax > this.#slabBytes / 4) {
-      this.slab = Buffer.allocUnsafeSlow(bytesMax);
+      this.slab = new Slab(bytesMax);
       this.from = 1;
     } else {
-      if (this.#freeOffset + bytesMax > this.#currentSlab.length) this.#openNext(bytesMax);
+      if (this.#freeOffset + bytesMax > this.#currentSlab.bytes.length) this.#openNext(bytesMax);
       this.slab = this.#currentSlab;
       this.from = this.#freeOffset + 1;
     }
-    this.slab[this.from - 1] = flag;
+    this.slab.bytes[this.from - 1] = flag;
     return this.from;
   }
 
   #openNext(bytesMin: number): void {
     while (this.#nextSlabBytes < bytesMin) this.#nextSlabBytes *= 2;
-    this.#currentSlab = Buffer.allocUnsafeSlow(this.#nextSlabBytes);
+    this.#currentSlab.close(this.#freeOffset);
+    this.#currentSlab = new Slab(this.#nextSlabBytes);
     this.#freeOffset = 0;
     this.#nextSlabBytes = Math.min(2 * this.#nextSlabBytes, this.#slabBytes);
   }
@@ -93,6 +99,7 @@ export class RowWriter implements RowPlace {
   #end(to: number): this {
     this.to = to;
     if (this.slab === this.#currentSlab) this.#freeOffset = to;
+    else this.slab.close(to);
     return this;
   }
 }

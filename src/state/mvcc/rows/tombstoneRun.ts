@@ -3,7 +3,7 @@
 import type { ByteSpan } from "../../../base/bytes.ts";
 import type { SlotList } from "../deletedKeys.ts";
 import type { RowRun } from "./recentRows.ts";
-import { RowWriter } from "./row.ts";
+import { RowWriter, storedAt } from "./row.ts";
 
 /** Finds the bytes of a slot's key. */
 type KeyOfSlot = (slot: number) => ByteSpan;
@@ -31,7 +31,6 @@ export class TombstoneRun implements RowRun {
 
   stored(position: number): Uint8Array {
     const key = this.#keyOf(this.#slots.at(position));
-    const { slab, from, to } = this.#writer.tombstone(key, this.#main);
-    return new Uint8Array(slab.buffer, slab.byteOffset + from - 1, to - from + 1);
+    return storedAt(this.#writer.tombstone(key, this.#main));
   }
 }

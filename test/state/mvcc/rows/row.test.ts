@@ -17,10 +17,10 @@ import {
 } from "../../../../src/protocol/proto/row.ts";
 import {
   isTombstone,
-  type RowPlace,
   RowWriter,
   rowAt,
   rowOfStored,
+  storedAt,
 } from "../../../../src/state/mvcc/rows/row.ts";
 import { bytes } from "../support.ts";
 
@@ -120,5 +120,3 @@ test("a row does not retain the buffer that contained its value", () => {
   assert.notEqual(row.buffer, entry.buffer);
   assert.ok(row.buffer.byteLength <= 1024);
 });
-
-const storedAt = ({ slab, from, to }: RowPlace): Uint8Array => slab.subarray(from - 1, to);
