@@ -50,6 +50,8 @@ export class RaftNode {
   /** Hard state that was last handed to the log. */
   #saved: HardState;
   #awaitsAdvance = false;
+  /** Whether the last call of `mayApply` returned false. */
+  #isApplyPaused = false;
   /** Set by each tick: a commit index that moved is then saved even without another write. */
   #shouldSaveCommitIndex = false;
 
@@ -378,6 +380,7 @@ export class RaftNode {
       persist,
       messagesAfterPersist: afterPersist,
       committed,
+      cacheAfter: this.#isApplyPaused ? core.log.commit : core.log.applying,
       readStates,
       readsLost,
     };
@@ -482,7 +485,8 @@ export class RaftNode {
   #applicableLast(): LogIndex {
     const core = this.#core;
     const { log, durability } = core;
-    if (core.config.mayApply?.() === false) return log.applying;
+    this.#isApplyPaused = core.config.mayApply?.() === false;
+    if (this.#isApplyPaused) return log.applying;
     if (log.commit <= durability.index) return log.commit;
     const appliesEarly =
       durability.isSlow(core.now) &&

@@ -47,6 +47,8 @@ export interface Ready {
   readonly persist: PersistMark;
   readonly messagesAfterPersist: readonly Message[];
   readonly committed: readonly Entry[];
+  /** The entries after this index will soon be read to be applied, so the log should cache them. */
+  readonly cacheAfter: LogIndex;
   readonly readStates: readonly ReadState[];
   /** Reads that failed because the leader was lost or changed. Retry with a new ID. */
   readonly readsLost: readonly number[];

@@ -22,6 +22,8 @@ export interface LogWrite {
   readonly repair?: RepairFloor | undefined;
   /** Removes the repair floor: no acknowledged entry is missing any more. */
   readonly repaired?: boolean | undefined;
+  /** A hint that the entries after this index will be read soon. Default: the commit index. */
+  readonly cacheAfter?: LogIndex | undefined;
 }
 
 export interface RaftLog extends LogReader {

@@ -220,7 +220,7 @@ export class DiskRaftLog implements RaftLog {
     for (const entry of entries) {
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
       assert(rejection === undefined, "the entries were checked");
-      this.#recent.push(entry, this.#state.hardState.commit);
+      this.#recent.push(entry, write.cacheAfter ?? this.#state.hardState.commit);
       offset += entryRecordBytes(entry);
     }
     if (isVote) this.#repeatVote();

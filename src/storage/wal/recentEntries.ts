@@ -3,8 +3,8 @@ import type { Entry } from "../../raft/types.ts";
 
 /** Memory of an entry besides its data. */
 const entryOverheadBytes = 128;
-/** Uncommitted entries will be read when they are applied, so they may exceed the limit by this factor. */
-export const uncommittedFactor = 8;
+/** Entries that will soon be read to be applied may exceed the limit by this factor. */
+export const unappliedFactor = 8;
 
 export class RecentEntries {
   #bytesMax: number;
@@ -17,14 +17,17 @@ export class RecentEntries {
     this.#bytesMax = bytesMax;
   }
 
-  /** Adds an entry after the last one, in place of everything from its index on. */
-  push(entry: Entry, commit: number = entry.index): void {
+  /**
+   * Adds an entry after the last one, in place of everything from its index on.
+   * @param cacheAfter see `LogWrite`.
+   */
+  push(entry: Entry, cacheAfter: number = entry.index): void {
     if (entry.index <= (this.#entries.at(-1)?.index ?? 0)) this.truncateFrom(entry.index);
     this.#entries.push(entry);
     this.#bytes += costOf(entry);
     // Always keep the newest entry, whatever its size.
     while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1) {
-      if (this.first > commit && this.#bytes <= uncommittedFactor * this.#bytesMax) return;
+      if (this.first > cacheAfter && this.#bytes <= unappliedFactor * this.#bytesMax) return;
       this.#dropOldest();
     }
   }

@@ -209,3 +209,15 @@ test("a read that no leader can confirm is reported as lost", () => {
   raft.readIndex(7);
   assert.deepEqual(turn(), ["lost read 7"]);
 });
+
+test("the log is asked to cache the entries that are applied next, unless applying is paused", () => {
+  const cacheAfter = (mayApply: boolean): LogIndex => {
+    const config = { ...defaults, id: self, applied: LogIndex(0), mayApply: () => mayApply };
+    const raft = new RaftNode(config, new MemoryLog({ membership }), new Prng(1));
+    const start = { prevIndex: LogIndex(0), prevTerm: Term(0), commit: LogIndex(3) };
+    raft.step({ kind: "append", ...from, ...start, entries: [1, 2, 3, 4].map(entry) });
+    return raft.ready().cacheAfter;
+  };
+  assert.equal(cacheAfter(true), 0, "the committed entries are not durable here yet");
+  assert.equal(cacheAfter(false), 3);
+});

@@ -1,4 +1,4 @@
-// Large entries, which the log writes without copying them and keeps until they are committed.
+// Large entries, which the log writes without copying them and keeps until they are applied.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -9,9 +9,9 @@ import { silentLog } from "../../../src/base/ports.ts";
 import { systemClock } from "../../../src/base/system.ts";
 import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
 import { openRaftLog } from "../../../src/storage/wal/raftLog.ts";
-import { RecentEntries, uncommittedFactor } from "../../../src/storage/wal/recentEntries.ts";
+import { RecentEntries, unappliedFactor } from "../../../src/storage/wal/recentEntries.ts";
 import { entryRecordBytes, RecordBuilder } from "../../../src/storage/wal/record.ts";
-import { contentsOf, entries, options } from "./logFixture.ts";
+import { contentsOf, entries, hardState, options } from "./logFixture.ts";
 
 const folder = tempDir();
 /** Large and small entries in turn, with every length of padding. */
@@ -80,7 +80,20 @@ test("uncommitted entries stay in memory beyond the limit, up to a multiple of i
   push(11, 12, 5);
   assert.equal(recent.first, 6);
   push(12, 101, 5);
-  assert.equal(101 - recent.first, Math.floor((uncommittedFactor * 25_000) / 10_128));
+  assert.equal(101 - recent.first, Math.floor((unappliedFactor * 25_000) / 10_128));
   push(101, 102, 101);
   assert.equal(recent.first, 100);
+});
+
+test("committed entries that are about to be applied are not read from the disk again", () => {
+  const log = openRaftLog(
+    options(new FsLogDisk(path.join(folder, "cached")), { recentBytesMax: 25_000 }),
+  );
+  const written = entries(1, 11, 1, 10_000);
+  const write = { entries: written, hardState: hardState(1, 1n, 10), cacheAfter: LogIndex(4) };
+  log.save(write, true, assert.ifError);
+  const read = log.entries({ from: LogIndex(1), to: LogIndex(11), bytesMax: 1 << 20 });
+  const cached = read.filter((entry) => written.includes(entry)).map(({ index }) => index);
+  assert.deepEqual(cached, [5, 6, 7, 8, 9, 10]);
+  log.close();
 });
