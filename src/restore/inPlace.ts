@@ -92,6 +92,7 @@ async function moveAside(original: string): Promise<void> {
   let number = 2;
   while (existsSync(`${original}.${number}`)) number++;
   await fs.rename(original, `${original}.${number}`);
+  await syncDirectoryAsync(path.dirname(original));
 }
 
 /** The member moves its own log there when it starts, and needs an otherwise empty directory. */
