@@ -35,7 +35,6 @@ const sharedRules: readonly Rule<BenchOptions>[] = [
   ["go-client", "without --client go", ({ client }) => client !== "go"],
   ["generators seed", "with --client go", ({ client }) => client === "go"],
   ["key-size val-size key-space sequential seed", "with a key", ({ givenRange }) => givenRange],
-  ["seed", "with --sequential", ({ sequential }) => sequential],
   ["limit", "without --prefix", ({ prefix, givenRange }) => !prefix && !givenRange],
 ];
 
