@@ -69,7 +69,7 @@ export class EtcdMembers {
   readonly #removed = new Set<MemberId>();
   readonly #attributes = new Map<MemberId, MemberAttributes>();
 
-  constructor(database: EtcdDatabase, { voters, learners }: RaftSnapshot) {
+  constructor(database: Pick<EtcdDatabase, "rows">, { voters, learners }: RaftSnapshot) {
     this.#ids = new Set([...voters, ...learners]);
     this.learners = new Set(learners);
     for (const { key } of database.rows("members_removed")) this.#removed.add(idOf(key));

@@ -235,6 +235,29 @@ test(
   },
 );
 
+test("a database that a killed etcd has received but not installed is used", options, async () => {
+  await using cluster = await MixedCluster.start({
+    ...layout,
+    voters: 1,
+    flags: () => ["--snapshot-count=1"],
+  });
+  const [host] = cluster.hosts;
+  assert.ok(host);
+  const at = (name: string): string => join(host.dataDir, "member/snap", name);
+  const outdated = fs.readFileSync(at("db"));
+  for (const key of ["a", "b", "c", "d"]) await put(host, key);
+  await host.child.stop();
+  const newest = fs
+    .readdirSync(at(""))
+    .filter((name) => name.endsWith(".snap"))
+    .sort()
+    .at(-1);
+  fs.renameSync(at("db"), at(`${newest?.slice(17)}.db`));
+  fs.writeFileSync(at("db"), outdated);
+  await convert(host);
+  assert.equal(await keysAt(host), "a b c d");
+});
+
 test("an import into another directory warns if the flags omit members", options, async () => {
   await using cluster = await MixedCluster.start({ ...layout, voters: 2, isGrown: true });
   const [first] = cluster.hosts;

@@ -161,6 +161,25 @@ test("bad peer: a missing or untrusted client certificate is rejected", { skip }
   }
 });
 
+test("an etcd never receives the status 403, on which it would stop", { skip }, async (t) => {
+  using folder = new CertificateFolder();
+  const trustedCaFile = folder.ca.cert;
+  const elsewhere = folder.issue("one", { extensions: "subjectAltName=IP:10.9.9.9" });
+  const called = { ...files(folder.issue("two")), trustedCaFile };
+  const { url } = await open(t, { caller: undefined, called });
+  const tls = new PeerTls({ ...files(elsewhere), trustedCaFile }, silentLog).callOptions();
+  const outcomeWith = (headers: Record<string, string>): Promise<unknown> =>
+    new Promise((resolve) => {
+      request(`${url}/raft`, { ...tls, headers, agent: false }, (response) =>
+        resolve(response.resume().statusCode),
+      )
+        .on("error", ({ message }) => resolve(message))
+        .end();
+    });
+  assert.equal(await outcomeWith({}), 403);
+  assert.equal(await outcomeWith({ "X-Etcd-Cluster-ID": "9" }), "socket hang up");
+});
+
 test("a peer with an allowed common name or host name is accepted", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const trustedCaFile = folder.ca.cert;

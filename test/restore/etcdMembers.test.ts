@@ -1,0 +1,63 @@
+// The members that follow from etcd's snapshot, database and log.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { EtcdMembers } from "../../src/restore/etcdMembers.ts";
+
+const [addVoter, remove, update, addLearner] = [0, 1, 2, 3];
+const json = (peerURLs?: readonly string[]): Buffer => Buffer.from(JSON.stringify({ peerURLs }));
+
+/** The snapshot has the voters 1 and 2. The database lists these members, each with its ID as its URL. */
+function membersWith(...stored: readonly number[]): EtcdMembers {
+  const rows = stored.map((id) => ({ key: Buffer.from(`${id}`), value: json([`${id}`]) }));
+  return new EtcdMembers(
+    { rows: (bucket) => (bucket === "members" ? rows : []) },
+    { index: LogIndex(2), term: Term(1), voters: [1n, 2n].map(MemberId), learners: [] },
+  );
+}
+
+function change(type: number, id: number, peerUrls?: readonly string[]): Uint8Array {
+  const writer = new Writer();
+  writer.bytes(0x22, json(peerUrls));
+  writer.integer(0x18, id);
+  writer.integer(0x10, type);
+  return writer.finish();
+}
+
+const textOf = ({ present, learners }: EtcdMembers): string =>
+  present
+    .map(({ id, peerUrls }) => `${id}=${peerUrls}${learners.has(id) ? " (learner)" : ""}`)
+    .join("; ");
+
+test("the log decides who is a member, and the database which changes etcd has accepted", () => {
+  const members = membersWith(1, 2, 3, 4, 9);
+  for (const stored of [
+    change(addLearner, 3, ["3"]),
+    change(addVoter, 3),
+    change(addLearner, 4, ["4"]),
+    change(addLearner, 5, ["5"]),
+    change(remove, 2),
+  ])
+    assert.ok(members.apply(stored, { isStored: true }));
+  assert.equal(textOf(members), "1=1; 3=3; 4=4 (learner)");
+  assert.deepEqual(members.removed, [2n]);
+});
+
+test("changes that the database lacks are validated as in etcd", () => {
+  const members = membersWith(1, 2);
+  for (const missing of [
+    change(addVoter, 3, ["1"]),
+    change(update, 1, ["1", "more"]),
+    change(update, 2, ["more"]),
+    change(addVoter, 7),
+    change(addLearner, 4, ["4"]),
+  ])
+    assert.ok(members.apply(missing, { isStored: false }));
+  assert.equal(textOf(members), "1=1,more; 2=2; 4=4 (learner)");
+  assert.equal(members.apply(change(addLearner, 5, ["5"]), { isStored: false }), false);
+});
+
+test("a member of the snapshot that the database lacks is reported", () => {
+  assert.throws(() => membersWith(1).present, /lacks the member 2/);
+});
