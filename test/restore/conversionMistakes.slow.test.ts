@@ -219,10 +219,14 @@ test(
     await assert.rejects(convertEtcd(host), /some releases of etcd permit.*start etcd on it again/);
 
     host.start("etcd");
-    await host.says(/ready to serve client requests/);
+    await host.says(/serving client traffic/);
+    // etcd handles SIGTERM only some time after that line.
+    using root = new UserSession(host.endpoint);
+    await root.logIn("root");
+    await root.put("any");
     await host.child.stop();
     host.start("etcd");
-    await host.says(/ready to serve client requests/);
+    await host.says(/serving client traffic/);
     using before = new UserSession(host.endpoint);
     await before.logIn("root");
     const { TTL } = await before.call("Lease/LeaseGrant", { ID: 7, TTL: 1 });
