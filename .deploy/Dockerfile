@@ -38,6 +38,6 @@ EXPOSE 2379 2380
 STOPSIGNAL SIGTERM
 # For the socket of the health check. It is writable even if the root file system is not.
 ENV QUORLET_HEALTH_DIR=/dev/shm
-HEALTHCHECK --interval=30s --timeout=6s --start-period=2m CMD ["/opt/quorlet/bin/healthcheck"]
+HEALTHCHECK --interval=30s --timeout=6s --start-period=2m CMD test -z "$QUORLET_HEALTH_DIR" && exec quorlet probe || exec /opt/quorlet/bin/healthcheck
 ENTRYPOINT []
 CMD ["etcd"]
