@@ -9,7 +9,7 @@ import { usesExisting } from "./targets/openTarget.ts";
 type Rule<Options> = readonly [
   names: string,
   reason: string,
-  applies: (options: Options) => unknown,
+  applies: (options: Options, command: string) => unknown,
 ];
 
 const isExisting = ({ endpoints = [] }: BenchOptions): boolean => endpoints.length > 0;
@@ -33,7 +33,12 @@ const sharedRules: readonly Rule<BenchOptions>[] = [
     ({ embedded, client }) => embedded && client !== "go",
   ],
   ["go-client", "without --client go", ({ client }) => client !== "go"],
-  ["generators seed", "with --client go", ({ client }) => client === "go"],
+  // The suite's rows of cost always use the built-in generator.
+  [
+    "generators seed",
+    "with --client go",
+    ({ client }, name) => client === "go" && name !== "suite",
+  ],
   ["key-size val-size key-space sequential seed", "with a key", ({ givenRange }) => givenRange],
   ["limit", "without --prefix", ({ prefix, givenRange }) => !prefix && !givenRange],
 ];
@@ -57,7 +62,7 @@ export function ignores(command: Command, names: string, reason: string): void {
 export function ignoresIf<Options>(command: Command, rules: readonly Rule<Options>[]): void {
   command.hook("preAction", () => {
     for (const [names, reason, applies] of rules)
-      if (applies(command.opts() as Options))
+      if (applies(command.opts() as Options, command.name()))
         discard(command, only(command.options, names), reason);
   });
 }

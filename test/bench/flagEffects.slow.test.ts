@@ -187,6 +187,7 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
     "put --members 1,3 --rtt 1ms": "",
     "put --embedded --generators 2": "--generators",
     "put --client go --go-client x --seed 2": "--seed",
+    "suite --client go --go-client x --seed 2 --generators 2": "",
     "range key --limit 5 --val-size 8 --consistency s": "--val-size",
     "txn-mixed key --limit 5": "",
     "apply --store lmdb --data-dir /tmp --new-keys --key-space 5": "--key-space",
