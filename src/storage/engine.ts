@@ -31,11 +31,8 @@ export interface EngineRow {
  * The engine owns all bytes from `submit` until completion.
  */
 export interface EngineBatch {
-  readonly puts: readonly {
-    readonly table: Table;
-    readonly key: Uint8Array;
-    readonly value: Uint8Array;
-  }[];
+  /** A `PackedRow` saves a copy. */
+  readonly puts: readonly TableRow[];
   readonly deletes: readonly { readonly table: Table; readonly key: Uint8Array }[];
 }
 

@@ -1,6 +1,7 @@
 // Checks that every engine applies to a batch.
 import { unreachable } from "../base/assert.ts";
 import type { EngineBatch } from "./engine.ts";
+import { PackedRow } from "./packedRow.ts";
 
 /** LMDB's limit; callers split or hash longer keys. */
 export const engineKeyBytesMax = 511;
@@ -12,9 +13,8 @@ export function checkBatch(batch: EngineBatch): void {
 }
 
 function checkKeys(rows: readonly { readonly key: Uint8Array }[]): void {
-  for (const { key } of rows) {
-    if (key.length === 0 || key.length > engineKeyBytesMax) {
-      unreachable(`an engine key of ${key.length} bytes`);
-    }
+  for (const row of rows) {
+    const bytes = row instanceof PackedRow ? row.keyBytes : row.key.length;
+    if (bytes === 0 || bytes > engineKeyBytesMax) unreachable(`an engine key of ${bytes} bytes`);
   }
 }

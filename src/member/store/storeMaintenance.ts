@@ -4,7 +4,6 @@ import { errNoLeader } from "../../base/errors.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { HashKind } from "../../state/mvcc/checksums/hash.ts";
-import type { EngineBatch } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
 import { Downloads } from "../snapshots/downloads.ts";
@@ -133,7 +132,8 @@ export class StoreMaintenance {
       engine: ports.backend.engine,
       source: state.current,
       log: raft,
-      onDone: (error, batch) => (error === undefined ? this.#onBatch(batch) : ports.fail(error)),
+      onWritten: (batch) => this.defragment.onBatch(batch),
+      onDone: (error) => (error === undefined ? this.#onBatch() : ports.fail(error)),
       flushSec: counters.storeFlushSec,
       wakeIn: ports.requestTurnIn,
       isAwaited: () => scheduler.hasTasks,
@@ -143,9 +143,8 @@ export class StoreMaintenance {
     });
   }
 
-  #onBatch(batch: EngineBatch): void {
+  #onBatch(): void {
     const { ports, state } = this.#context;
-    this.defragment.onBatch(batch);
     for (const listener of this.#writeListeners) listener();
     this.#logCompaction.onFlushed(state.current.store.savedApplied.index);
     this.history.onWritten();

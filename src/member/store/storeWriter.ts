@@ -61,7 +61,8 @@ export class StoreWriter {
   readonly #clock: Clock;
   readonly #engine: Engine;
   readonly #source: ChangeSource;
-  readonly #onDone: (error: Error | undefined, batch: EngineBatch) => void;
+  readonly #onWritten: ((batch: EngineBatch) => void) | undefined;
+  readonly #onDone: (error: Error | undefined) => void;
   readonly #flushSec: Histogram | undefined;
   readonly #wakeIn: ((ms: number) => void) | undefined;
   readonly #isAwaited: () => boolean;
@@ -90,8 +91,10 @@ export class StoreWriter {
     engine: Engine;
     source: ChangeSource;
     log: LogPosition;
+    /** Called with each completed batch, before the source may free its rows. */
+    onWritten?: (batch: EngineBatch) => void;
     /** Called when the engine has completed the batch or failed. */
-    onDone: (error: Error | undefined, batch: EngineBatch) => void;
+    onDone: (error: Error | undefined) => void;
     /** Records the duration of each batch. */
     flushSec?: Histogram;
     /** Requests a turn after a delay. Without it, the writer never rests. */
@@ -109,6 +112,7 @@ export class StoreWriter {
     this.#engine = parts.engine;
     this.#source = parts.source;
     this.#log = parts.log;
+    this.#onWritten = parts.onWritten;
     this.#onDone = parts.onDone;
     this.#lastFlushMs = parts.clock.nowMs();
   }
@@ -217,9 +221,10 @@ export class StoreWriter {
       this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
         this.#writtenBatchCount++;
+        this.#onWritten?.(batch);
         this.#source.batchWritten();
       }
-      this.#onDone(error, batch);
+      this.#onDone(error);
     });
   }
 

@@ -444,17 +444,7 @@ export class Store {
   /** @returns false if some rows are left for the next batch. */
   #takeRows(puts: EngineBatch["puts"][number][]): boolean {
     const { recent } = this.#state.rows;
-    const rowsMax = this.#batchRowsMax();
-    const keys = Buffer.allocUnsafeSlow(Math.min(recent.waitingRows, rowsMax) * revisionKeyBytes);
-    const memory = keys.buffer;
-    let at = 0;
-    const add = (main: number, sub: number, stored: Uint8Array): void => {
-      writeKeyOf(keys, at, main, sub);
-      const key = new Uint8Array(memory, at, revisionKeyBytes);
-      puts.push({ table: Table.key, key, value: stored });
-      at += revisionKeyBytes;
-    };
-    return recent.take(rowsMax, add, this.#state.copyBytesMax());
+    return recent.take(this.#batchRowsMax(), (row) => puts.push(row), this.#state.copyBytesMax());
   }
 
   /**

@@ -15,12 +15,12 @@
 // Without either method, a row of 1,100 bytes takes 2,063 bytes instead of 1,376. The file format
 // is the same in all cases.
 import { emptyBytes, precedes } from "../../base/bytes.ts";
-import { type EngineBatch, Table, type TableRow } from "../engine.ts";
+import { type EngineBatch, Table } from "../engine.ts";
 import { engineKeyBytesMax } from "../engineBatch.ts";
-import { rowHeadBytes } from "../tables.ts";
+import type { PackedRow } from "../packedRow.ts";
 import type { LmdbReader, LmdbWriter } from "./lmdbAddon.ts";
 import { nodeHeadBytes } from "./lmdbPages.ts";
-import type { RowFramer } from "./lmdbRows.ts";
+import { frameRow, type RowPacker } from "./lmdbRows.ts";
 import type { LastLeaf } from "./lmdbTree.ts";
 
 /** Each node has an offset of this size in its page. */
@@ -32,7 +32,7 @@ export interface BatchTarget {
   readonly appendsPerRow: boolean;
   /** The last leaf of the key table, if it can be read. A wrong result only wastes space. */
   readonly lastLeaf: () => LastLeaf | undefined;
-  readonly framer: RowFramer;
+  readonly packer: RowPacker;
 }
 
 /**
@@ -40,16 +40,16 @@ export interface BatchTarget {
  * @returns the function that fills the transaction.
  */
 export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbWriter) => void {
-  const { puts, deletes } = batch;
-  const { reader, framer } = target;
+  const { reader, packer } = target;
+  const puts = packer.packAll(batch.puts);
   const atEnd = tablesAtEnd(puts, reader);
   const mayAppend = target.appendsPerRow || !atEnd.includes(false);
   const needsLeaf = atEnd[Table.key] === true && (target.appendsPerRow || !mayAppend);
   const leaf = needsLeaf ? target.lastLeaf() : undefined;
   const pageStarts = leaf && mayAppend ? findPageStarts(puts, leaf) : undefined;
   const usesSpacers = leaf && !mayAppend && mayAddSpacer(reader, leaf);
-  const spacers = usesSpacers ? placeSpacers(puts, leaf) : new Map<TableRow, Uint8Array>();
-  const appends = (row: TableRow): boolean =>
+  const spacers = usesSpacers ? placeSpacers(puts, leaf) : new Map<PackedRow, Uint8Array>();
+  const appends = (row: PackedRow): boolean =>
     pageStarts !== undefined && row.table === Table.key
       ? pageStarts.has(row)
       : mayAppend && atEnd[row.table] === true;
@@ -57,22 +57,23 @@ export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbW
     for (const row of puts) {
       const spacer = spacers.get(row);
       if (spacer !== undefined) rows.put(Table.key, spacer, emptyBytes, false);
-      rows.put(row.table, row.key, framer.frame(row), appends(row));
+      rows.put(row.table, row.key, frameRow(row), appends(row));
     }
     for (const spacer of spacers.values()) rows.delete(Table.key, spacer);
-    for (const { table, key } of deletes) rows.delete(table, key);
+    for (const { table, key } of batch.deletes) rows.delete(table, key);
   };
 }
 
 /** By table: whether its new rows ascend and follow all stored rows; undefined if it has none. */
-function tablesAtEnd(puts: EngineBatch["puts"], reader: LmdbReader): (boolean | undefined)[] {
+function tablesAtEnd(puts: readonly PackedRow[], reader: LmdbReader): (boolean | undefined)[] {
   const atEnd: (boolean | undefined)[] = [];
-  const lastKeys: (Uint8Array | undefined)[] = [];
-  for (const { table, key } of puts) {
-    const last = lastKeys[table];
-    if (last === undefined) atEnd[table] = !hasRowFrom(reader, table, key);
-    else if (atEnd[table] && !precedes(last, key)) atEnd[table] = false;
-    lastKeys[table] = key;
+  const lastRows: (PackedRow | undefined)[] = [];
+  for (const row of puts) {
+    const { table } = row;
+    const last = lastRows[table];
+    if (last === undefined) atEnd[table] = !hasRowFrom(reader, table, row.key);
+    else if (atEnd[table] && !last.precedes(row)) atEnd[table] = false;
+    lastRows[table] = row;
   }
   return atEnd;
 }
@@ -87,8 +88,8 @@ function hasRowFrom(reader: LmdbReader, table: Table, key: Uint8Array): boolean 
 }
 
 /** The rows of the key table that will start a page if they are appended. */
-function findPageStarts(puts: EngineBatch["puts"], leaf: LastLeaf): Set<TableRow> {
-  const starts = new Set<TableRow>();
+function findPageStarts(puts: readonly PackedRow[], leaf: LastLeaf): Set<PackedRow> {
+  const starts = new Set<PackedRow>();
   let { freeBytes } = leaf;
   for (const row of puts) {
     if (row.table !== Table.key) continue;
@@ -107,8 +108,8 @@ const mayAddSpacer = (reader: LmdbReader, { lastKey }: LastLeaf): boolean =>
   lastKey.length < engineKeyBytesMax && !hasRowFrom(reader, Table.key, successorOf(lastKey));
 
 /** The rows of the key table that will start a page, each with the key of the spacer before it. */
-function placeSpacers(puts: EngineBatch["puts"], leaf: LastLeaf): Map<TableRow, Uint8Array> {
-  const spacers = new Map<TableRow, Uint8Array>();
+function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow, Uint8Array> {
+  const spacers = new Map<PackedRow, Uint8Array>();
   let { lastKey, freeBytes } = leaf;
   for (const row of puts) {
     if (row.table !== Table.key) continue;
@@ -126,8 +127,8 @@ function placeSpacers(puts: EngineBatch["puts"], leaf: LastLeaf): Map<TableRow, 
   return spacers;
 }
 
-const rowBytes = (leaf: LastLeaf, { key, value }: TableRow): number =>
-  leafBytes(leaf, key.length, rowHeadBytes + key.length + value.length);
+const rowBytes = (leaf: LastLeaf, { from, keyBytes, to }: PackedRow): number =>
+  leafBytes(leaf, keyBytes, to - from);
 
 /** The space that a row takes in a leaf. Data that would take over half of it get their own pages. */
 function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number {

@@ -10,12 +10,11 @@ import { Table } from "../engine.ts";
 import { EngineFault, type MissingSpace } from "../engineFault.ts";
 import { inheritOwner } from "../fileOwner.ts";
 import { syncFile } from "../syncDirectory.ts";
-import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
 import { dataName, replaceStoreFile } from "./lmdbBoot.ts";
 import { faultOf, freeBytes } from "./lmdbFault.ts";
 import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
-import { RowFramer } from "./lmdbRows.ts";
+import { frameRow, RowPacker } from "./lmdbRows.ts";
 import { withLmdbTrees } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
 import type { LmdbTrees } from "./lmdbTree.ts";
@@ -117,7 +116,7 @@ function withSpaceDetails(fault: EngineFault, space: MissingSpace): EngineFault 
 
 /** @param onStep called with the bytes of each transaction. */
 function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => void): void {
-  const framer = new RowFramer();
+  const packer = new RowPacker();
   for (const table of Object.values(Table)) {
     const rows = trees.rows(table, { isChecked: true });
     for (let isMore = true; isMore; ) {
@@ -125,11 +124,10 @@ function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => voi
       env.writeNow((put) => {
         let count = 0;
         isMore = rows.next((key, value) => {
-          const length = rowHeadBytes + key.length + value.length;
-          framer.start(length);
+          const framed = frameRow(packer.pack({ table, key, value }));
           // The check has verified that the keys ascend.
-          put(table, key, framer.frame({ key, value }), true);
-          bytes += length;
+          put(table, key, framed, true);
+          bytes += framed.length;
           return ++count < stepRowsMax && bytes < stepBytesMax;
         });
       });

@@ -38,7 +38,7 @@ import { LmdbLookup } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
 import { dataVersionOf } from "./lmdbPages.ts";
 import { LmdbPin } from "./lmdbPin.ts";
-import { framedBytes, RowFramer, unframeRow, unframeValue } from "./lmdbRows.ts";
+import { framedBytes, RowPacker, unframeRow, unframeValue } from "./lmdbRows.ts";
 import { scanLmdbFile } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
 import type { LastLeaf, VisitRow } from "./lmdbTree.ts";
@@ -81,7 +81,7 @@ export class LmdbEngine implements Engine {
   readonly #directory: string;
   readonly #gate: ThreadGate;
   #env: LmdbEnv;
-  readonly #framer = new RowFramer();
+  readonly #packer = new RowPacker();
   #reader: LmdbReader;
   #isReading = true;
   #mapBytes: number;
@@ -207,8 +207,7 @@ export class LmdbEngine implements Engine {
 
   /** Free pages stay resident as long as the map that touched them. @throws as `reopen`. */
   trim(): boolean {
-    // Releases the buffer of a large last batch.
-    if (!this.#busy) this.#framer.start(0);
+    if (!this.#busy) this.#packer.trim();
     const isInUse = this.#busy || this.#pins.size > 0;
     if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin)
       return false;
@@ -296,12 +295,11 @@ export class LmdbEngine implements Engine {
   }
 
   #write(batch: EngineBatch, done: Done): void {
-    this.#framer.start(framedBytes(batch));
     const fill = planBatch(batch, {
       reader: this.#reader,
       appendsPerRow: this.#addon.appendsPerRow,
       lastLeaf: () => this.#lastLeaf(),
-      framer: this.#framer,
+      packer: this.#packer,
     });
     this.#gate.enter();
     try {

@@ -4,7 +4,7 @@ import { Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
 import { ownerTableName } from "../tables.ts";
 import type { LmdbEnv } from "./lmdbAddon.ts";
-import { framedBytes, RowFramer, unframeValue } from "./lmdbRows.ts";
+import { frameRow, RowPacker, unframeValue } from "./lmdbRows.ts";
 
 export interface StoreOwner {
   readonly clusterId: bigint;
@@ -32,9 +32,7 @@ function frameOf({ clusterId, memberId }: StoreOwner): Buffer {
   const value = Buffer.alloc(ownerBytes);
   value.writeBigUInt64LE(clusterId);
   value.writeBigUInt64LE(memberId, 8);
-  const framer = new RowFramer();
-  framer.start(framedBytes({ puts: [{ table: Table.meta, key, value }], deletes: [] }));
-  return Buffer.from(framer.frame({ key, value }));
+  return Buffer.from(frameRow(new RowPacker().pack({ table: Table.meta, key, value })));
 }
 
 /**

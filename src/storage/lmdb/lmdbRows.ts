@@ -1,52 +1,78 @@
 // The frame of rows in LMDB (drawn in tables.ts): written for a batch, checked on reading.
 import { crc32c, crc32cWithin } from "../../base/crc.ts";
-import type { EngineBatch, EngineRow, Table } from "../engine.ts";
+import { setUint32Le } from "../../base/integers.ts";
+import type { EngineBatch, EngineRow, Table, TableRow } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
+import { PackedRow, type RowMemory } from "../packedRow.ts";
 import { rowHeadBytes } from "../tables.ts";
 
 /** A larger buffer is released with the next batch that needs less than a quarter of this size. */
 const keptBytesMax = 4 * 1024 * 1024;
+const arenaBytesMin = 64 * 1024;
+
+const framedBytesOf = (row: TableRow): number =>
+  row instanceof PackedRow ? row.to - row.from : rowHeadBytes + row.key.length + row.value.length;
 
 /** Bytes of all framed values of a batch. */
 export function framedBytes(batch: EngineBatch): number {
   let bytes = 0;
-  for (const { key, value } of batch.puts) bytes += rowHeadBytes + key.length + value.length;
+  for (const row of batch.puts) bytes += framedBytesOf(row);
   return bytes;
 }
 
-/** Frames the values of a batch one after the other in reused memory. */
-export class RowFramer {
-  #arena = Buffer.allocUnsafeSlow(64 * 1024);
-  /** The arena's memory, since asking for it calls the runtime. */
-  #memory = this.#arena.buffer;
-  #view = new DataView(this.#memory);
+/** Copies the rows that are not packed yet into reused memory. Each call invalidates earlier copies. */
+export class RowPacker {
+  #arena = newArena(arenaBytesMin);
   #length = 0;
 
-  /** Invalidates all values framed before. */
-  start(bytes: number): void {
-    this.#length = 0;
-    const have = this.#arena.length;
-    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax / 4)) return;
-    let want = 64 * 1024;
-    while (want < bytes) want *= 2;
-    this.#arena = Buffer.allocUnsafeSlow(want);
-    this.#memory = this.#arena.buffer;
-    this.#view = new DataView(this.#memory);
+  packAll(rows: readonly TableRow[]): PackedRow[] {
+    let bytes = 0;
+    for (const row of rows) if (!(row instanceof PackedRow)) bytes += framedBytesOf(row);
+    this.#start(bytes);
+    return rows.map((row) => (row instanceof PackedRow ? row : this.#copy(row)));
   }
 
-  frame(row: EngineRow): Uint8Array {
-    const { key, value } = row;
-    const arena = this.#arena;
-    const at = this.#length;
-    const to = at + rowHeadBytes + key.length + value.length;
-    this.#view.setUint16(at + 4, key.length, true);
-    arena.set(key, at + rowHeadBytes);
-    arena.set(value, at + rowHeadBytes + key.length);
-    this.#view.setUint32(at, crc32cWithin(arena, this.#memory, at + 4, to), true);
-    this.#length = to;
-    // Costs half as much as Buffer's subarray.
-    return new Uint8Array(this.#memory, at, to - at);
+  pack(row: TableRow): PackedRow {
+    this.#start(framedBytesOf(row));
+    return this.#copy(row);
   }
+
+  /** Releases the memory of a large last batch. */
+  trim(): void {
+    this.#start(0);
+  }
+
+  #start(bytes: number): void {
+    this.#length = 0;
+    const have = this.#arena.bytes.length;
+    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax / 4)) return;
+    let want = arenaBytesMin;
+    while (want < bytes) want *= 2;
+    this.#arena = newArena(want);
+  }
+
+  #copy({ table, key, value }: TableRow): PackedRow {
+    const from = this.#length;
+    this.#length += rowHeadBytes + key.length + value.length;
+    this.#arena.bytes.set(key, from + rowHeadBytes);
+    this.#arena.bytes.set(value, from + rowHeadBytes + key.length);
+    return new PackedRow(table, this.#arena, from, key.length, this.#length);
+  }
+}
+
+function newArena(lengthBytes: number): RowMemory {
+  const bytes = Buffer.allocUnsafeSlow(lengthBytes);
+  return { bytes, buffer: bytes.buffer };
+}
+
+/** Writes the head of a row. @returns the bytes that LMDB stores, as a view. */
+export function frameRow({ memory, from, keyBytes, to }: PackedRow): Uint8Array {
+  const { bytes, buffer } = memory;
+  bytes[from + 4] = keyBytes;
+  bytes[from + 5] = keyBytes >>> 8;
+  setUint32Le(bytes, from, crc32cWithin(bytes, buffer, from + 4, to));
+  // Costs half as much as Buffer's subarray.
+  return new Uint8Array(buffer, from, to - from);
 }
 
 /**

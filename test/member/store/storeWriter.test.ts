@@ -14,6 +14,7 @@ function writer(wakeIn?: () => void) {
     bytes: 0,
     isPartlyWritten: false,
     isAwaited: false,
+    calls: [] as string[],
     done: (_error?: Error): void => {},
   };
   const engine = {
@@ -39,9 +40,10 @@ function writer(wakeIn?: () => void) {
         state.rows = 0;
         return { puts: [], deletes: [] } as unknown as EngineBatch;
       },
-      batchWritten() {},
+      batchWritten: () => state.calls.push("batchWritten"),
     },
-    onDone() {},
+    onWritten: () => state.calls.push("onWritten"),
+    onDone: () => state.calls.push("onDone"),
     wakeIn,
     isAwaited: () => state.isAwaited,
   });
@@ -200,4 +202,14 @@ test("a batch that fails on a full disk is retried until space is available", ()
   }
   assert.deepEqual([writer.isOutOfSpace, writer.isIdle], [false, true]);
   assert.deepEqual(state, { nowMs: 2_000, taken: 1, written: 1, done: 1 });
+});
+
+test("a written batch is reported before the source may free its rows", () => {
+  const { state, leavesAfter } = writer();
+  leavesAfter(1);
+  state.done();
+  assert.deepEqual(state.calls.splice(0), ["onWritten", "batchWritten", "onDone"]);
+  leavesAfter(1);
+  state.done(new Error("EIO"));
+  assert.deepEqual(state.calls, ["onDone"]);
 });

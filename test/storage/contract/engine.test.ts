@@ -13,6 +13,8 @@ import {
 } from "../../../src/storage/engine.ts";
 import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { PackedRow } from "../../../src/storage/packedRow.ts";
+import { rowHeadBytes } from "../../../src/storage/tables.ts";
 import { engines } from "../lmdb/storeFixture.ts";
 
 const folder = tempDir();
@@ -70,6 +72,27 @@ function onEach(title: string, run: (engine: Engine, make: () => Engine) => unkn
     });
   }
 }
+
+onEach("packed rows are stored in any order, and only their heads are changed", async (engine) => {
+  const head = "-".repeat(rowHeadBytes);
+  const long = "k".repeat(300);
+  const all = bytes(`${head}a1${head}${long}${long}${head}ba3${head}b4`);
+  const memory = { bytes: all, buffer: all.buffer };
+  let to = 0;
+  const next = (keyBytes: number, valueBytes: number): PackedRow => {
+    const from = to;
+    to += rowHeadBytes + keyBytes + valueBytes;
+    return new PackedRow(Table.key, memory, from, keyBytes, to);
+  };
+  const [a, k, ba, b] = [next(1, 1), next(300, 300), next(2, 1), next(1, 1)];
+  await submit(engine, { puts: [a, put("aa", "2"), ba, b] });
+  await submit(engine, { puts: [k] });
+  assert.deepEqual(rowsOf(engine), ["a=1", "aa=2", "b=4", "ba=3", `${long}=${long}`]);
+  assert.deepEqual(
+    [a, k, ba, b].map(({ key, value }) => `${text(key)}=${text(value)}`),
+    ["a=1", `${long}=${long}`, "ba=3", "b=4"],
+  );
+});
 
 onEach("a new engine is empty", (engine) => {
   assert.equal(engine.get(Table.meta, bytes("a")), undefined);

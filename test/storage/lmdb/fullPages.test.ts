@@ -11,7 +11,7 @@ import { planBatch } from "../../../src/storage/lmdb/lmdbAppend.ts";
 import { checkLmdbFile } from "../../../src/storage/lmdb/lmdbCheck.ts";
 import { LmdbEngine } from "../../../src/storage/lmdb/lmdbEngine.ts";
 import { LmdbFile } from "../../../src/storage/lmdb/lmdbFile.ts";
-import { framedBytes, RowFramer } from "../../../src/storage/lmdb/lmdbRows.ts";
+import { RowPacker } from "../../../src/storage/lmdb/lmdbRows.ts";
 import { openTables } from "../../../src/storage/lmdb/lmdbTables.ts";
 import type { LastLeaf } from "../../../src/storage/lmdb/lmdbTree.ts";
 import { scaled } from "../../support/scale.ts";
@@ -73,15 +73,14 @@ onEachEngine(
       const env = addon.open({ directory, mapBytes: 16 << 20 });
       openTables(env);
       const file = new LmdbFile(path.join(directory, "data.mdb"));
-      const [reader, framer] = [env.read(), new RowFramer()];
+      const [reader, packer] = [env.read(), new RowPacker()];
       let appended = 0;
       for (let from = 0; from < rows.length; from += 500) {
         const batch = { puts: rows.slice(from, from + 500), deletes: [] };
-        framer.start(framedBytes(batch));
         const { appendsPerRow } = addon;
         const fill = planBatch(batch, {
           reader,
-          framer,
+          packer,
           appendsPerRow,
           lastLeaf: () => lastLeaf(file),
         });
@@ -91,7 +90,6 @@ onEachEngine(
           },
           delete: () => {},
         });
-        framer.start(framedBytes(batch));
         assert.equal(await new Promise((done) => env.write(fill, done)), null);
         reader.renew();
       }

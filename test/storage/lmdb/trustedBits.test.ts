@@ -12,7 +12,7 @@ import { loadAddon } from "../../../src/storage/lmdb/engineChoice.ts";
 import { openLmdbBackend } from "../../../src/storage/lmdb/lmdbBackend.ts";
 import { checkLmdbFile } from "../../../src/storage/lmdb/lmdbCheck.ts";
 import { readMeta } from "../../../src/storage/lmdb/lmdbPages.ts";
-import { framedBytes, RowFramer } from "../../../src/storage/lmdb/lmdbRows.ts";
+import { frameRow, RowPacker } from "../../../src/storage/lmdb/lmdbRows.ts";
 import { scanLmdbFile } from "../../../src/storage/lmdb/lmdbScan.ts";
 import { ownerTableName, tableNames } from "../../../src/storage/tables.ts";
 import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
@@ -175,9 +175,7 @@ async function testBits(engine: EngineName): Promise<void> {
       const table = env.openTable(name);
       if (name !== withRow) continue;
       const row = { table: Table.meta, key: Buffer.of(1), value: Buffer.of(2) };
-      const framer = new RowFramer();
-      framer.start(framedBytes({ puts: [row], deletes: [] }));
-      env.writeNow((put) => put(table, row.key, framer.frame(row)));
+      env.writeNow((put) => put(table, row.key, frameRow(new RowPacker().pack(row))));
     }
     env.close();
     return made;

@@ -11,12 +11,13 @@
 // copy of a value (rowCopy.ts) may take the place of a slab.
 import { assert } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/collections/fifo.ts";
-import { type RowPlace, rowAt, storedAt } from "./row.ts";
+import type { PackedRow } from "../../../storage/packedRow.ts";
+import { packedAt, type RowPlace, rowAt, rowPrefixBytes, storedAt } from "./row.ts";
 import { RowCopy } from "./rowCopy.ts";
 import { noSlab, type Slab } from "./slab.ts";
 
 /** Memory of a row besides its bytes. */
-const rowOverheadBytes = 24;
+const rowOverheadBytes = 24 + rowPrefixBytes;
 const slotsMin = 64;
 /** Length of a row that was compacted before it was written; real rows are never empty. */
 const dropped = 0;
@@ -26,8 +27,8 @@ export interface RowRun {
   readonly count: number;
   /** Memory of the run. */
   readonly bytes: number;
-  /** The row with its flag; owns its memory. */
-  stored(position: number): Uint8Array;
+  /** Creates a row. The next call may reuse the returned object, but not the bytes. */
+  build(position: number): RowPlace;
 }
 
 interface PlacedRun {
@@ -44,16 +45,10 @@ interface PlacedRun {
 type VisitRow = (
   main: number,
   sub: number,
-  stored: Uint8Array,
+  place: RowPlace,
   bytes: number,
   maker?: RowRun | RowCopy,
 ) => boolean;
-
-interface Visitor {
-  readonly visit: VisitRow;
-  /** Whether it is done with the bytes before their rows are evicted. */
-  readonly isBorrowing: boolean;
-}
 
 interface RowRevision {
   readonly main: number;
@@ -216,11 +211,14 @@ export class RecentRows {
    * Visits views of rows with their flags, from (main, sub) on, in the order of revisions, until
    * `visit` returns false.
    */
-  visit(from: RowRevision, visit: VisitRow): void {
-    this.#visit(from, { visit, isBorrowing: false });
+  visit(
+    from: RowRevision,
+    visit: (main: number, sub: number, stored: Uint8Array) => boolean,
+  ): void {
+    this.#visit(from, (main, sub, place) => visit(main, sub, storedAt(place)));
   }
 
-  #visit(from: RowRevision, visitor: Visitor): void {
+  #visit(from: RowRevision, visit: VisitRow): void {
     let main = Math.max(from.main, this.#firstRevision);
     for (let row = this.#startOf(main); main < this.#nextRevision; main++) {
       const fromSub = main === from.main ? from.sub : 0;
@@ -228,13 +226,13 @@ export class RecentRows {
       for (const placed of this.#runs) {
         if (placed.main !== main) continue;
         const end = row + placed.sub - sub;
-        if (!this.#visitRows({ main, sub, row, end }, fromSub, visitor)) return;
-        if (!visitRun(placed, fromSub, visitor.visit)) return;
+        if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
+        if (!visitRun(placed, fromSub, visit)) return;
         row = end;
         sub = placed.sub + placed.run.count;
       }
       const end = this.#endOf(main);
-      if (!this.#visitRows({ main, sub, row, end }, fromSub, visitor)) return;
+      if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
       row = end;
     }
   }
@@ -260,16 +258,12 @@ export class RecentRows {
   }
 
   /**
-   * Passes the oldest waiting rows to a batch, with their flags. Their bytes are valid until `flushed`.
+   * Passes the oldest waiting rows to a batch. They are valid until `flushed`.
    *
    * @param copyBytesMax a batch of this size takes no further copy.
    * @returns false if some rows are left.
    */
-  take(
-    rowsMax: number,
-    visit: (main: number, sub: number, stored: Uint8Array) => void,
-    copyBytesMax = Infinity,
-  ): boolean {
+  take(rowsMax: number, visit: (row: PackedRow) => void, copyBytesMax = Infinity): boolean {
     assert(!this.#isBatchInProgress, "one batch at a time");
     this.#isBatchInProgress = true;
     this.#batchedUpToRevision = this.#nextRevision;
@@ -277,7 +271,7 @@ export class RecentRows {
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     const rowsLeft = this.#waitingRows - rowsMax;
     let runBytesLeft = rowsMax * runRowBytes;
-    const add: VisitRow = (main, sub, stored, bytes, maker) => {
+    const add: VisitRow = (main, sub, place, bytes, maker) => {
       const isCopy = maker instanceof RowCopy;
       const isFull = this.#waitingRows === rowsLeft || runBytesLeft < 0;
       if (isFull || (isCopy && this.#bytesInBatch > copyBytesMax)) {
@@ -293,12 +287,12 @@ export class RecentRows {
         this.#lazyBytesInBatch += maker.source.valueBytes;
       } else if (maker !== undefined) {
         this.#lazyBytesInBatch += bytes;
-        runBytesLeft -= stored.length;
+        runBytesLeft -= place.to - place.from;
       }
-      visit(main, sub, stored);
+      visit(packedAt(place, main, sub));
       return true;
     };
-    this.#visit(from, { visit: add, isBorrowing: true });
+    this.#visit(from, add);
     return this.#batchedUpToRevision === this.#nextRevision;
   }
 
@@ -348,8 +342,7 @@ export class RecentRows {
     return row;
   }
 
-  #visitRows({ main, sub, row, end }: RowSpan, fromSub: number, visitor: Visitor): boolean {
-    const { visit, isBorrowing } = visitor;
+  #visitRows({ main, sub, row, end }: RowSpan, fromSub: number, visit: VisitRow): boolean {
     const subOfRow0 = sub - row;
     for (let at = row + Math.max(0, fromSub - sub); at < end; at++) {
       const slot = at & (this.#slabs.length - 1);
@@ -358,13 +351,10 @@ export class RecentRows {
       const slab = this.#slabs[slot] ?? noSlab;
       const bytes = length + rowOverheadBytes;
       if (slab instanceof RowCopy) {
-        if (!visit(main, subOfRow0 + at, storedAt(slab.build()), bytes, slab)) return false;
+        if (!visit(main, subOfRow0 + at, slab.build(), bytes, slab)) return false;
       } else {
-        const flagAt = (this.#startOffsets[slot] ?? 1) - 1;
-        const stored = isBorrowing
-          ? slab.borrow(flagAt, 1 + length)
-          : slab.view(flagAt, 1 + length);
-        if (!visit(main, subOfRow0 + at, stored, bytes)) return false;
+        const from = this.#startOffsets[slot] ?? 0;
+        if (!visit(main, subOfRow0 + at, { slab, from, to: from + length }, bytes)) return false;
       }
     }
     return true;
@@ -424,7 +414,7 @@ export class RecentRows {
 function visitRun({ main, sub, run }: PlacedRun, fromSub: number, visit: VisitRow): boolean {
   const bytes = run.bytes / run.count;
   for (let i = Math.max(0, fromSub - sub); i < run.count; i++) {
-    if (!visit(main, sub + i, run.stored(i), bytes, run)) return false;
+    if (!visit(main, sub + i, run.build(i), bytes, run)) return false;
   }
   return true;
 }

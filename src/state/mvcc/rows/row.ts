@@ -12,12 +12,19 @@ import {
   writeRow,
   writeTombstone,
 } from "../../../protocol/proto/row.ts";
+import { Table } from "../../../storage/engine.ts";
+import { PackedRow } from "../../../storage/packedRow.ts";
+import { rowHeadBytes } from "../../../storage/tables.ts";
+import { revisionKeyBytes, writeKeyOf } from "../revision.ts";
 import { noSlab, Slab } from "./slab.ts";
 
 export const RowFlag = { put: 1, tombstone: 2 } as const;
 export type RowFlag = (typeof RowFlag)[keyof typeof RowFlag];
 
-/** Position of a row: bytes [from, to) of `slab`; its flag is the byte before. */
+/** Before each row in a slab: space for the engine's head and for the revision, and then the flag. */
+export const rowPrefixBytes = rowHeadBytes + revisionKeyBytes + 1;
+
+/** Position of a row: bytes [from, to) of `slab`. */
 export interface RowPlace {
   readonly slab: Slab;
   readonly from: number;
@@ -32,6 +39,13 @@ export function rowAt({ slab, from, to }: RowPlace): Uint8Array {
 /** A view of a row with its flag. */
 export function storedAt({ slab, from, to }: RowPlace): Uint8Array {
   return slab.view(from - 1, to - from + 1);
+}
+
+/** A row with its revision and flag, for a batch. It is valid until the row is evicted. */
+export function packedAt({ slab, from, to }: RowPlace, main: number, sub: number): PackedRow {
+  const row = new PackedRow(Table.key, slab, from - rowPrefixBytes, revisionKeyBytes, to);
+  writeKeyOf(slab.bytes, row.keyFrom, main, sub);
+  return row;
 }
 
 const slabBytesMin = 8_192;
@@ -74,15 +88,15 @@ export class RowWriter implements RowPlace {
    * @returns the position of the row.
    */
   #begin(flag: RowFlag, pairBytes: number): number {
-    const bytesMax = 1 + rowFieldBytesMax + pairBytes;
+    const bytesMax = rowPrefixBytes + rowFieldBytesMax + pairBytes;
     // A row that would use much of a slab gets its own buffer.
     if (bytesMax > this.#slabBytes / 4) {
       this.slab = new Slab(bytesMax);
-      this.from = 1;
+      this.from = rowPrefixBytes;
     } else {
       if (this.#freeOffset + bytesMax > this.#currentSlab.bytes.length) this.#openNext(bytesMax);
       this.slab = this.#currentSlab;
-      this.from = this.#freeOffset + 1;
+      this.from = this.#freeOffset + rowPrefixBytes;
     }
     this.slab.bytes[this.from - 1] = flag;
     return this.from;

@@ -3,7 +3,7 @@
 import type { ByteSpan } from "../../../base/bytes.ts";
 import type { SlotList } from "../deletedKeys.ts";
 import type { RowRun } from "./recentRows.ts";
-import { RowWriter, storedAt } from "./row.ts";
+import { type RowPlace, RowWriter } from "./row.ts";
 
 /** Finds the bytes of a slot's key. */
 type KeyOfSlot = (slot: number) => ByteSpan;
@@ -29,8 +29,8 @@ export class TombstoneRun implements RowRun {
     return this.#slots.length * Uint32Array.BYTES_PER_ELEMENT;
   }
 
-  stored(position: number): Uint8Array {
+  build(position: number): RowPlace {
     const key = this.#keyOf(this.#slots.at(position));
-    return storedAt(this.#writer.tombstone(key, this.#main));
+    return this.#writer.tombstone(key, this.#main);
   }
 }

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { noLease } from "../../../../src/base/brand.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { pairOf, rowValue } from "../../../../src/protocol/proto/row.ts";
+import { mainOfKey } from "../../../../src/state/mvcc/revision.ts";
 import { RecentRows } from "../../../../src/state/mvcc/rows/recentRows.ts";
 import { RowWriter, rowAt, rowOfStored } from "../../../../src/state/mvcc/rows/row.ts";
 import type { Slab } from "../../../../src/state/mvcc/rows/slab.ts";
@@ -61,8 +62,8 @@ test(`rows stay intact for their batch, and for readers after their eviction, se
       });
     } else if (action < 20 && batch === undefined) {
       batch = [];
-      recent.take(1 + random.integer(30), (at, _, stored) =>
-        batch?.push([at, rowOfStored(stored)]),
+      recent.take(1 + random.integer(30), ({ key, value }) =>
+        batch?.push([mainOfKey(key), rowOfStored(value)]),
       );
     } else if (action < 20 && batch !== undefined) {
       check(batch);
