@@ -30,11 +30,27 @@ export const rowsOf = (results: Side): readonly Side[] => groupsOf(results, ({ r
 export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
   groupsOf(sidesOf(results), ([run]) => run?.varied?.text);
 
-/** Each cluster with each of its peers. */
-export const peerPairsOf = (results: Side): readonly Pair[] =>
-  variantsOf(results)
-    .flatMap(([own = [], ...peers]) => peers.map((peer): Pair => [own, peer]))
-    .filter(sharesRow);
+/** The name without the varied settings. */
+const serverOf = ([run]: Side): string | undefined =>
+  run?.varied ? run.name.slice(0, -` (${run.varied.text})`.length) : run?.name;
+
+/** A setting may vary on one side only, as the version of its server does. */
+function haveSameSettings(pair: Pair): boolean {
+  const [ours, theirs] = pair.map(([run]) => run?.varied);
+  if (ours === undefined || theirs === undefined) return true;
+  if (ours.settings.length === theirs.settings.length) return ours.text === theirs.text;
+  const [fewer, more] =
+    ours.settings.length < theirs.settings.length ? [ours, theirs] : [theirs, ours];
+  return fewer.text.split(", ").every((value) => more.text.split(", ").includes(value));
+}
+
+/** Each side of the first server with each of its peers. */
+export function peerPairsOf(results: Side): readonly Pair[] {
+  const [ownSides = [], ...peers] = groupsOf(sidesOf(results), serverOf);
+  return ownSides
+    .flatMap((own) => peers.flat().map((peer): Pair => [own, peer]))
+    .filter((pair) => haveSameSettings(pair) && sharesRow(pair));
+}
 
 /** Without peers, each further variant is compared with the first. */
 export function pairsOf(results: Side): readonly Pair[] {
@@ -76,10 +92,10 @@ function labelsOf(side: Side): readonly (readonly [BenchResult, Label])[] {
       valuesOf([result], setting).map((value) => textOf(setting, value, valuesOf(side, setting))),
     );
     if (parts.length === 0) return [];
-    const { name, varied } = result;
+    const { varied } = result;
     const text = [varied?.text ?? [], parts].flat().join(", ");
     const label = {
-      name: `${name} (${parts.join(", ")})`,
+      name: `${serverOf(side)} (${text})`,
       varied: { settings: [...(varied?.settings ?? []), ...settings], text },
     };
     return [[result, label] as const];

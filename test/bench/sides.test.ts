@@ -78,6 +78,26 @@ test("with a list and a peer, each value is compared with its peer and meets the
   ]);
 });
 
+test("each of two releases is compared with the peer that ran beside it", () => {
+  const { machine } = resultOf();
+  const comparisonsOf = (commits: readonly string[]): readonly (string | undefined)[] => {
+    const results = commits.flatMap((commit, at) => [
+      cluster(3, { machine: { ...machine, commit }, setup: { ...setupOf(3), version: `${at}` } }),
+      cluster(3, { machine: { ...machine, commit }, name: "b" }),
+    ]);
+    return conclusionOfRuns(separateBySettings(results)).map((text) => text.split(" had")[0]);
+  };
+  assert.deepEqual(comparisonsOf(["x", "y"]), [
+    "Against b (commit x), a (version 0, commit x)",
+    "Against b (commit y), a (version 1, commit y)",
+  ]);
+  // An installed package records no commit.
+  assert.deepEqual(comparisonsOf(["", ""]), [
+    "Against b, a (version 0)",
+    "Against b, a (version 1)",
+  ]);
+});
+
 test("a third side is not omitted", () => {
   const results = ["a", "b", "c"].map((name, at) => resultOf({ name, perSec: 100 + at }));
   assert.match(textOf(results), /^ +c +102 /m);
