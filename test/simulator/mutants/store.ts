@@ -48,6 +48,7 @@ const state: readonly Mutant[] = [
       this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
         this.#writtenBatchCount++;
+        this.#onWritten?.(batch);
         this.#source.batchWritten();
 `,
     replace: `    this.#source.batchWritten();
@@ -63,6 +64,7 @@ const state: readonly Mutant[] = [
       this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
         this.#writtenBatchCount++;
+        this.#onWritten?.(batch);
 `,
     focus: coldReads,
   },
