@@ -34,22 +34,20 @@ export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
 const serverOf = ([run]: Side): string | undefined =>
   run?.varied ? run.name.slice(0, -` (${run.varied.text})`.length) : run?.name;
 
-/** A setting may vary on one side only, as the version of its server does. */
-function haveSameSettings(pair: Pair): boolean {
-  const [ours, theirs] = pair.map(([run]) => run?.varied);
-  if (ours === undefined || theirs === undefined) return true;
-  if (ours.settings.length === theirs.settings.length) return ours.text === theirs.text;
-  const [fewer, more] =
-    ours.settings.length < theirs.settings.length ? [ours, theirs] : [theirs, ours];
-  return fewer.text.split(", ").every((value) => more.text.split(", ").includes(value));
+/** Whether one side has all varied settings of the other, and more, such as its server's version. */
+function variesOnOneSide(pair: Pair): boolean {
+  const [ours = [], theirs = []] = pair.map(([run]) => run?.varied?.text.split(", "));
+  return ours.every((one) => theirs.includes(one)) || theirs.every((one) => ours.includes(one));
 }
 
-/** Each side of the first server with each of its peers. */
+/** Each cluster with each of its peers. */
 export function peerPairsOf(results: Side): readonly Pair[] {
-  const [ownSides = [], ...peers] = groupsOf(sidesOf(results), serverOf);
-  return ownSides
-    .flatMap((own) => peers.flat().map((peer): Pair => [own, peer]))
-    .filter((pair) => haveSameSettings(pair) && sharesRow(pair));
+  const variants = variantsOf(results);
+  const pairs = variants.flatMap(([own = [], ...peers]) => peers.map((peer): Pair => [own, peer]));
+  const unpaired = variants.filter((sides) => sides.length === 1).flat();
+  const [ownSides = [], ...peers] = groupsOf(unpaired, serverOf);
+  const candidates = ownSides.flatMap((own) => peers.flat().map((peer): Pair => [own, peer]));
+  return [...pairs, ...candidates.filter(variesOnOneSide)].filter(sharesRow);
 }
 
 /** Without peers, each further variant is compared with the first. */

@@ -8,7 +8,7 @@ import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { labelOf, separateBySettings, sidesOf } from "../../bench/sides.ts";
+import { labelOf, pairsOf, separateBySettings, sidesOf } from "../../bench/sides.ts";
 import { startedSetup } from "../../bench/targets/setup.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { resultOf } from "./support.ts";
@@ -96,6 +96,15 @@ test("each of two releases is compared with the peer that ran beside it", () => 
     "Against b, a (version 0)",
     "Against b, a (version 1)",
   ]);
+});
+
+test("further results do not change the pairs of a list and its peer", () => {
+  const list = [1, 3].flatMap((members) =>
+    ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
+  );
+  const plain = ["a", "b"].map((name) => cluster(3, { name }));
+  assert.deepEqual(pairsOf([...plain, ...list]), [...pairsOf(plain), ...pairsOf(list)]);
+  assert.deepEqual(pairsOf([cluster(3, { name: "c" }), ...list]), pairsOf(list));
 });
 
 test("a third side is not omitted", () => {
