@@ -192,5 +192,6 @@ function reconcileLogAndStore(id: MemberId, log: RaftLog, applier: Applier): voi
     throw new LogFault({ kind: "unlikeStore", firstIndex, lastIndex, applied: index });
   }
   const end = { index: lastIndex, term: log.term(lastIndex) ?? Term(0) };
-  log.restart({ index, term, membership }, repair ?? end);
+  // A log under repair keeps its floor too, but may have acknowledged entries beyond it.
+  log.restart({ index, term, membership }, end);
 }

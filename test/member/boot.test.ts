@@ -95,6 +95,21 @@ test("the status tells whether the store or the log has caused a repair", () => 
   assert.equal(causeOf(damaged, 4), "log");
 });
 
+test("if the store is lost during a repair, the floor covers the old floor and the log's end", () => {
+  const voters = [id, MemberId(2n), MemberId(3n)];
+  const base = { index: LogIndex(4), term: Term(1), membership: { ...membership, voters } };
+  const data = new Uint8Array(0);
+  const kind = EntryKind.barrier;
+  const entries = [5, 6, 7].map((i) => ({ term: Term(2), index: LogIndex(i), kind, data }));
+  for (const floorIndex of [5, 9]) {
+    const log = new MemoryLog({ membership });
+    log.restart(base, { index: LogIndex(floorIndex), term: Term(1) });
+    log.save({ entries }, true, () => {});
+    boot(log, storeAt(0));
+    assert.deepEqual(log.initialState().repair, { index: Math.max(7, floorIndex), term: 2 });
+  }
+});
+
 const rows = [
   { compacted: 0, last: 9, applied: 0, reason: "the store is new: all of it comes from the log" },
   { compacted: 4, last: 9, applied: 4, reason: "the log begins right behind the store" },
