@@ -1,5 +1,5 @@
 // Types of consensus that other modules use. See the Raft thesis (Ongaro, 2014).
-import { LogIndex, type MemberId, Term } from "../base/brand.ts";
+import type { LogIndex, MemberId, Term } from "../base/brand.ts";
 
 /** What an entry carries. The numbers are on disk and on the wire: never reuse one. */
 export const EntryKind = {
@@ -60,12 +60,12 @@ export interface RepairFloor {
   readonly term: Term;
 }
 
-/** The floor that covers both. */
+/**
+ * The floor that a repair reaches last. Terms are compared first: the index of one floor with the
+ * term of the other could be beyond the log of an idle leader, and the repair would not end.
+ */
 export function higherFloor(a: RepairFloor, b: RepairFloor): RepairFloor {
-  return {
-    index: LogIndex(Math.max(a.index, b.index)),
-    term: Term(Math.max(a.term, b.term)),
-  };
+  return a.term > b.term || (a.term === b.term && a.index > b.index) ? a : b;
 }
 
 export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";

@@ -95,18 +95,25 @@ test("the status tells whether the store or the log has caused a repair", () => 
   assert.equal(causeOf(damaged, 4), "log");
 });
 
-test("if the store is lost during a repair, the floor covers the old floor and the log's end", () => {
+test("if the store is lost during a repair, the later of the old floor and the log's end is the floor", () => {
   const voters = [id, MemberId(2n), MemberId(3n)];
   const base = { index: LogIndex(4), term: Term(1), membership: { ...membership, voters } };
   const data = new Uint8Array(0);
   const kind = EntryKind.barrier;
   const entries = [5, 6, 7].map((i) => ({ term: Term(2), index: LogIndex(i), kind, data }));
-  for (const floorIndex of [5, 9]) {
+  const at = (index: number, term: number) => ({ index: LogIndex(index), term: Term(term) });
+  for (const [old, expected] of [
+    [at(5, 2), at(7, 2)],
+    [at(9, 2), at(9, 2)],
+    // An idle leader of term 2 has no entry 9, and one of term 3 has no entry 7.
+    [at(9, 1), at(7, 2)],
+    [at(5, 3), at(5, 3)],
+  ] as const) {
     const log = new MemoryLog({ membership });
-    log.restart(base, { index: LogIndex(floorIndex), term: Term(1) });
+    log.restart(base, old);
     log.save({ entries }, true, () => {});
     boot(log, storeAt(0));
-    assert.deepEqual(log.initialState().repair, { index: Math.max(7, floorIndex), term: 2 });
+    assert.deepEqual(log.initialState().repair, expected);
   }
 });
 

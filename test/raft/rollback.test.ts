@@ -99,6 +99,22 @@ for (const term of [1, 2]) {
   });
 }
 
+test("a follower that is rolled back to a repair of an earlier term finishes it without a write", () => {
+  const cluster = newCluster({}, { terms: [1, 1, 1, 1, 1] }, { terms: [1] });
+  const { log } = cluster.member(c);
+  log.damage([1]);
+  const restore = log.saveImage();
+  cluster.restart(c);
+  cluster.elect(a);
+  commit(cluster, a, "x");
+  restore();
+  cluster.restart(c);
+  heartbeat(cluster, a);
+  assert.equal(cluster.member(c).node.isRepairing, true);
+  cluster.settle();
+  assert.equal(cluster.member(c).node.isRepairing, false);
+});
+
 test("a repaired follower does not vote again in the term whose vote it forgot", () => {
   const cluster = newCluster({}, { terms: [1] }, { terms: [1], commit: 1 });
   const restore = cluster.member(c).log.saveImage();

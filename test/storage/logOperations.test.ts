@@ -62,11 +62,16 @@ for (const [name, operate] of Object.entries(operations)) {
   });
 }
 
-test("a restarted log keeps its vote, and must be repaired up to everything that it had promised", () => {
-  const { disk, log } = start();
-  operations["a restart"]?.(log);
-  const { state, entries, repair } = afterPowerCut(disk);
-  assert.deepEqual([state, entries, repair], [hardState(5, 0xa2n, 0), [], at(9, 4)]);
+test("a restarted log keeps its vote, and the repair floor that is reached last", () => {
+  for (const [floor, expected] of [
+    [at(3, 1), at(9, 1)],
+    [at(3, 4), at(3, 4)],
+  ] as const) {
+    const { disk, log } = start();
+    log.restart({ ...at(0, 0), membership }, floor);
+    const { state, entries, repair } = afterPowerCut(disk);
+    assert.deepEqual([state, entries, repair], [hardState(5, 0xa2n, 0), [], expected]);
+  }
 });
 
 test("a snapshot, a compaction and a restart remove the segments that they replace", () => {

@@ -1,12 +1,7 @@
 // The state that the records of a log add up to. Replay and live writes change it through the same
 // methods.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
-import {
-  type HardState,
-  higherFloor,
-  type RepairFloor,
-  type SnapshotMeta,
-} from "../../raft/types.ts";
+import type { HardState, RepairFloor, SnapshotMeta } from "../../raft/types.ts";
 import { EntryIndex, type EntryLocation } from "./entryIndex.ts";
 import type { LogSummary } from "./record.ts";
 
@@ -46,7 +41,7 @@ export class LogState {
     return {
       term: hardState.term,
       vote: hardState.vote,
-      last: repair === undefined ? end : higherFloor(end, repair),
+      last: repair === undefined ? end : upperBound(end, repair),
       isRepairing: repair !== undefined,
     };
   }
@@ -108,4 +103,12 @@ export class LogState {
       if (max >= index) this.#indexMax.set(sequence, index - 1);
     }
   }
+}
+
+/** Replay checks the entries against the index in a head, so each field has its own maximum. */
+function upperBound(a: RepairFloor, b: RepairFloor): RepairFloor {
+  return {
+    index: LogIndex(Math.max(a.index, b.index)),
+    term: Term(Math.max(a.term, b.term)),
+  };
 }
