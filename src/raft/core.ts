@@ -97,7 +97,7 @@ export class Core {
   isRepairFloorUnsaved = false;
   /** Follower: highest index acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
-  /** Highest index that this member can have acknowledged in this term, even before a restart. */
+  /** Highest index that this member can have acknowledged in this term, unless it lost entries. */
   acceptedIndexMax: LogIndex;
   /**
    * This member may have granted a leader's lease before it restarted; not so on its first start.
@@ -131,7 +131,7 @@ export class Core {
     this.term = hardState.term;
     this.vote = hardState.vote;
     this.log = new EntryLog(reader, { commit: hardState.commit, applied: config.applied });
-    this.acceptedIndexMax = LogIndex(Math.max(reader.lastIndex(), repair?.index ?? 0));
+    this.acceptedIndexMax = reader.lastIndex();
     const base = LogIndex(reader.firstIndex() - 1);
     const known = config.configurations ?? [];
     const isKnown = known.length > 0;

@@ -10,7 +10,8 @@ import { higherFloor, type RepairFloor } from "./types.ts";
 
 /**
  * The commit index of a heartbeat never exceeds what this member acknowledged to that leader. If it
- * exceeds what this member remembers, the disk has returned to an earlier state.
+ * exceeds what this member remembers, the disk has lost entries. The floor of a repair in progress
+ * may not cover them, because the disk can have returned to the time of an earlier repair.
  */
 export function detectRollback(core: Core, commit: LogIndex): void {
   if (commit <= core.acceptedIndexMax) return;

@@ -115,6 +115,21 @@ test("a follower that is rolled back to a repair of an earlier term finishes it 
   assert.equal(cluster.member(c).node.isRepairing, false);
 });
 
+test("the floor of an earlier term does not hide a rollback", () => {
+  const cluster = newCluster({}, { terms: [1, 1, 1, 1, 1], term: 2 }, { terms: [1] });
+  const { log } = cluster.member(c);
+  log.damage([1]);
+  const restore = log.saveImage();
+  cluster.restart(c);
+  cluster.elect(a);
+  commit(cluster, a, "x", "y");
+  restore();
+  cluster.restart(c);
+  heartbeat(cluster, a);
+  // With the old floor, entry 2 would end the repair, and c could elect a leader without x and y.
+  assert.deepEqual(log.durableRepair, { index: 4, term: 2 });
+});
+
 test("a repaired follower does not vote again in the term whose vote it forgot", () => {
   const cluster = newCluster({}, { terms: [1] }, { terms: [1], commit: 1 });
   const restore = cluster.member(c).log.saveImage();

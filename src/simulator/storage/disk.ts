@@ -362,7 +362,7 @@ class InstrumentedLog implements RaftLog {
     const { id, sites, random, onSave, later } = this.#parts;
     sites.pass(id, "log.save");
     if (random.oneIn(this.#faults.failOneIn())) this.#failed = true;
-    if (write.repair !== undefined) {
+    if (write.repair !== undefined && this.#inner.initialState().repair === undefined) {
       const { wasRolledBack } = this.#parts.durable;
       check(wasRolledBack, "durability", () => `m${id} detects a rollback of an intact disk`);
       sites.count("rollback.detected");

@@ -88,8 +88,8 @@ const repairs: readonly Mutant[] = [
     name: "a follower mistakes its own acknowledgements for a rollback",
     trap: "own",
     file: "src/raft/core.ts",
-    find: `Math.max(reader.lastIndex(), repair?.index ?? 0)`,
-    replace: `hardState.commit`,
+    find: `this.acceptedIndexMax = reader.lastIndex()`,
+    replace: `this.acceptedIndexMax = hardState.commit`,
     focus: damagedLogs,
   },
   {
