@@ -1,7 +1,7 @@
 // Divides results into the sides of a comparison, and selects the sides to compare with each other.
 import type { Variant } from "./options.ts";
 import type { BenchResult } from "./result.ts";
-import { identityOf } from "./settings.ts";
+import { differencesOf, identityOf } from "./settings.ts";
 import { counted } from "./targets/setup.ts";
 
 export type Side = readonly BenchResult[];
@@ -40,14 +40,26 @@ function variesOnOneSide(pair: Pair): boolean {
   return ours.every((one) => theirs.includes(one)) || theirs.every((one) => ours.includes(one));
 }
 
+/** A side with a single value of a setting does not name it, so its name cannot show a mismatch. */
+const agreesInVariedSettings = (pair: Pair): boolean =>
+  differencesOf(...pair).every(({ name }) =>
+    pair.every(([run]) => !run?.varied?.settings.includes(name)),
+  );
+
 /** Each cluster with each of its peers. */
 export function peerPairsOf(results: Side): readonly Pair[] {
-  const variants = variantsOf(results);
+  // If a setting varies only for the cluster, its peers form a variant without it.
+  const hasOnlyPeers = (sides: readonly Side[]): boolean =>
+    results[0]?.varied !== undefined && sides.every((side) => serverOf(side) !== serverOf(results));
+  const variants = variantsOf(results).flatMap((sides) =>
+    hasOnlyPeers(sides) ? sides.map((side) => [side]) : [sides],
+  );
   const pairs = variants.flatMap(([own = [], ...peers]) => peers.map((peer): Pair => [own, peer]));
   const unpaired = variants.filter((sides) => sides.length === 1).flat();
   const [ownSides = [], ...peers] = groupsOf(unpaired, serverOf);
   const candidates = ownSides.flatMap((own) => peers.flat().map((peer): Pair => [own, peer]));
-  return [...pairs, ...candidates.filter(variesOnOneSide)].filter(sharesRow);
+  const matching = candidates.filter(variesOnOneSide).filter(agreesInVariedSettings);
+  return [...pairs, ...matching].filter(sharesRow);
 }
 
 /** Without peers, each further variant is compared with the first. */

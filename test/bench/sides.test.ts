@@ -98,6 +98,27 @@ test("each of two releases is compared with the peer that ran beside it", () => 
   ]);
 });
 
+const pairNamesOf = (results: readonly BenchResult[]): readonly string[] =>
+  pairsOf(separateBySettings(results)).map(([[own], [peer]]) => `${own?.name} / ${peer?.name}`);
+
+test("two peers of several releases are not compared with each other", () => {
+  const results = ["0", "1"].flatMap((version) => [
+    cluster(3, { setup: { ...setupOf(3), version } }),
+    ...["b", "c"].map((name) => cluster(3, { name })),
+  ]);
+  assert.deepEqual(pairNamesOf(results), [
+    "a (version 0) / b",
+    "a (version 0) / c",
+    "a (version 1) / b",
+    "a (version 1) / c",
+  ]);
+});
+
+test("a peer is compared only with the variant that had the same load", () => {
+  const run = (name: string, conns: number) => cluster(3, { name, options: { conns } });
+  assert.deepEqual(pairNamesOf([run("a", 1), run("b", 1), run("a", 50)]), ["a (--conns 1) / b"]);
+});
+
 test("further results do not change the pairs of a list and its peer", () => {
   const list = [1, 3].flatMap((members) =>
     ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
