@@ -1,7 +1,7 @@
 // Divides results into the sides of a comparison, and selects the sides to compare with each other.
 import type { Variant } from "./options.ts";
 import type { BenchResult } from "./result.ts";
-import { differencesOf, identityOf } from "./settings.ts";
+import { identityOf } from "./settings.ts";
 import { counted } from "./targets/setup.ts";
 
 export type Side = readonly BenchResult[];
@@ -40,26 +40,29 @@ function variesOnOneSide(pair: Pair): boolean {
   return ours.every((one) => theirs.includes(one)) || theirs.every((one) => ours.includes(one));
 }
 
-/** A side with a single value of a setting does not name it, so its name cannot show a mismatch. */
-const agreesInVariedSettings = (pair: Pair): boolean =>
-  differencesOf(...pair).every(({ name }) =>
-    pair.every(([run]) => !run?.varied?.settings.includes(name)),
-  );
+/** The pairs that one command measured. All results of a command have the same date. */
+function measuredPairsOf(results: Side): readonly Pair[] {
+  return groupsOf(results, ({ machine }) => machine.date).flatMap((runs) => {
+    const [ownSides = [], ...peers] = groupsOf(sidesOf(runs), serverOf);
+    const pairs = ownSides.flatMap((own) => peers.flat().map((peer): Pair => [own, peer]));
+    return pairs.filter(variesOnOneSide);
+  });
+}
 
-/** Each cluster with each of its peers. */
+/** Each cluster with the peers that ran beside it, and with the other sides of its variant. */
 export function peerPairsOf(results: Side): readonly Pair[] {
-  // If a setting varies only for the cluster, its peers form a variant without it.
-  const hasOnlyPeers = (sides: readonly Side[]): boolean =>
-    results[0]?.varied !== undefined && sides.every((side) => serverOf(side) !== serverOf(results));
-  const variants = variantsOf(results).flatMap((sides) =>
-    hasOnlyPeers(sides) ? sides.map((side) => [side]) : [sides],
+  const measured = measuredPairsOf(results);
+  const isSame = ([first]: Side, [second]: Side): boolean => first?.name === second?.name;
+  const isPeer = (side: Side): boolean => measured.some(([, peer]) => isSame(side, peer));
+  const ofVariants = variantsOf(results).flatMap(([own = [], ...others]) =>
+    isPeer(own) ? [] : others.map((other): Pair => [own, other]),
   );
-  const pairs = variants.flatMap(([own = [], ...peers]) => peers.map((peer): Pair => [own, peer]));
-  const unpaired = variants.filter((sides) => sides.length === 1).flat();
-  const [ownSides = [], ...peers] = groupsOf(unpaired, serverOf);
-  const candidates = ownSides.flatMap((own) => peers.flat().map((peer): Pair => [own, peer]));
-  const matching = candidates.filter(variesOnOneSide).filter(agreesInVariedSettings);
-  return [...pairs, ...matching].filter(sharesRow);
+  const wanted = [...measured, ...ofVariants];
+  const sides = sidesOf(results);
+  return sides
+    .flatMap((own) => sides.map((peer): Pair => [own, peer]))
+    .filter(([own, peer]) => wanted.some((pair) => isSame(own, pair[0]) && isSame(peer, pair[1])))
+    .filter(sharesRow);
 }
 
 /** Without peers, each further variant is compared with the first. */

@@ -19,6 +19,12 @@ const setupOf = (members: number, memory = false) =>
 const cluster = (members: number, changes: Partial<BenchResult> = {}): BenchResult =>
   resultOf({ setup: setupOf(members), options: { members }, perSec: 6_000 / members, ...changes });
 
+/** The results of several commands. */
+const ofCommands = (...commands: readonly (readonly BenchResult[])[]): readonly BenchResult[] =>
+  commands.flatMap((runs, at) =>
+    runs.map((run) => ({ ...run, machine: { ...run.machine, date: new Date(at).toISOString() } })),
+  );
+
 const textOf = (results: readonly BenchResult[]): string =>
   summaryTables(results).flatMap(textTable).join("\n");
 
@@ -114,9 +120,12 @@ test("two peers of several releases are not compared with each other", () => {
   ]);
 });
 
-test("a peer is compared only with the variant that had the same load", () => {
+test("a peer is compared only with the variant that ran beside it", () => {
   const run = (name: string, conns: number) => cluster(3, { name, options: { conns } });
-  assert.deepEqual(pairNamesOf([run("a", 1), run("b", 1), run("a", 50)]), ["a (--conns 1) / b"]);
+  const together = [run("a", 1), run("b", 1)];
+  assert.deepEqual(pairNamesOf(ofCommands(together, [run("a", 50)])), ["a (--conns 1) / b"]);
+  const list = [1, 3].map((members) => cluster(members, labelOf("c", { members })));
+  assert.deepEqual(pairNamesOf(ofCommands(list, together)), ["a / b"]);
 });
 
 test("further results do not change the pairs of a list and its peer", () => {
@@ -124,8 +133,8 @@ test("further results do not change the pairs of a list and its peer", () => {
     ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
   );
   const plain = ["a", "b"].map((name) => cluster(3, { name }));
-  assert.deepEqual(pairsOf([...plain, ...list]), [...pairsOf(plain), ...pairsOf(list)]);
-  assert.deepEqual(pairsOf([cluster(3, { name: "c" }), ...list]), pairsOf(list));
+  assert.deepEqual(pairNamesOf(ofCommands(plain, list)), ["a / b", ...pairNamesOf(list)]);
+  assert.deepEqual(pairNamesOf(ofCommands([cluster(3, { name: "c" })], list)), pairNamesOf(list));
 });
 
 test("a third side is not omitted", () => {
