@@ -8,9 +8,9 @@ import { HttpRequest } from "@smithy/core/protocols";
 import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { isUint8Array } from "../../base/builtins.ts";
+import { errorMessage, isUint8Array } from "../../base/builtins.ts";
+import { hostOf, proxyFor } from "../../protocol/net/proxyRules.ts";
 import { networkErrorOf, S3RequestError } from "./s3Errors.ts";
-import { hostOf, proxyFor } from "./s3Proxy.ts";
 import type { S3Settings } from "./s3Settings.ts";
 
 /** For responses other than an object. A page of 1,000 names has less than 2 MiB. */
@@ -98,7 +98,12 @@ export class S3Handler {
     const url = new URL(`${protocol}//${hostname}${port ? `:${port}` : ""}`);
     let route = this.#routes.get(url.origin);
     if (route === undefined) {
-      const proxy = proxyFor(url, this.#settings.proxy);
+      let proxy: URL | undefined;
+      try {
+        proxy = proxyFor(url, this.#settings.proxy);
+      } catch (error) {
+        throw new S3RequestError("configuration", "", errorMessage(error));
+      }
       const agent = agentFor(url, proxy, this.#settings.ca);
       route = {
         server: proxy ? `${url.origin} through the proxy ${proxy.origin}` : url.origin,

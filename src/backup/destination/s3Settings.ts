@@ -1,16 +1,10 @@
 // The settings of an S3 destination, from its URL and environment variables.
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import { type ProxyRules, proxyVariables } from "../../protocol/net/proxyRules.ts";
 import { DestinationError } from "./destination.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
-
-export interface ProxySettings {
-  readonly http: string | undefined;
-  readonly https: string | undefined;
-  /** The value of NO_PROXY. */
-  readonly exceptions: string;
-}
 
 export interface S3Keys {
   readonly accessKeyId: string;
@@ -34,7 +28,7 @@ export interface S3Settings {
   readonly encryption: (typeof encryptions)[number] | undefined;
   readonly kmsKeyId: string | undefined;
   readonly ca: string | undefined;
-  readonly proxy: ProxySettings;
+  readonly proxy: ProxyRules;
 }
 
 type Read = (name: string) => string | undefined;
@@ -75,11 +69,7 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
     encryption,
     kmsKeyId,
     ca: caFile && readCertificates(caFile),
-    proxy: {
-      http: read("http_proxy") ?? read("HTTP_PROXY"),
-      https: read("https_proxy") ?? read("HTTPS_PROXY"),
-      exceptions: read("no_proxy") ?? read("NO_PROXY") ?? "",
-    },
+    proxy: proxyVariables(environment),
   };
 }
 

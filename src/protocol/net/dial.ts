@@ -3,13 +3,24 @@
 // abandons each attempt but the last after 250 ms, so it cannot reach a distant host.
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { errorMessage } from "../../base/builtins.ts";
 import { validityDetail } from "./certificateDates.ts";
+import {
+  hostOf,
+  ignoredProxyNote,
+  type ProxyRules,
+  portOf,
+  proxyFor,
+  usesTls,
+} from "./proxyRules.ts";
 
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
 
 export const connectTimeoutMessage = "the connection attempt timed out";
+const tlsTimeoutMessage = "the connection opened, but the TLS handshake timed out";
 
 export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
@@ -22,8 +33,19 @@ export interface DialOptions {
   readonly refreshMs?: number;
   /** Cancels the attempt. It has no effect on an established connection. */
   readonly signal?: AbortSignal | undefined;
-  /** Limits each step: the lookup, the TCP handshake and the TLS handshake. Default: no limit. */
+  /** Limits each step: the lookup, TCP, the proxy's response and TLS. Default: no limit. */
   readonly timeoutMs?: number | undefined;
+  /** Called when a step begins, with the error to report if the caller's own timeout ends it. */
+  readonly onStep?: ((timeoutMessage: string) => void) | undefined;
+  /** Default: the rules of `setDefaultProxy`. */
+  readonly proxy?: ProxyRules | undefined;
+}
+
+let threadProxy: ProxyRules | undefined;
+
+/** Sets the default of `DialOptions.proxy` in this thread. */
+export function setDefaultProxy(rules: ProxyRules | undefined): void {
+  threadProxy = rules;
 }
 
 /**
@@ -31,20 +53,59 @@ export interface DialOptions {
  * @throws an AggregateError with the code of the first error if several addresses fail.
  */
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
-  const { socketPath, tls, resolve = resolveWithSystem, signal } = options;
-  signal?.throwIfAborted();
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const isSecure = url.protocol === "https:" || url.protocol === "wss:";
-  const port = Number(url.port || (isSecure ? 443 : 80));
-  const isName = isIP(host) === 0;
-  const lookUp = isName && !socketPath ? () => resolve(host).then(interleave) : undefined;
-  const addresses = lookUp ? await limit(lookUp(), options) : [host];
+  const socket = await openStream(url, options);
+  return usesTls(url) ? await startTls(socket, url, options) : socket;
+}
+
+/** Opens a byte stream to the URL's host and port, directly or through the outgoing proxy. */
+export async function openStream(url: URL, options: DialOptions = {}): Promise<Socket> {
+  options.signal?.throwIfAborted();
+  if (options.socketPath) return await connectDirectly(url, options, "");
+  const rules = options.proxy ?? threadProxy;
+  const proxy = rules && proxyFor(url, rules);
+  if (proxy !== undefined) return await connectThrough(proxy, url, options);
+  const note = ignoredProxyNote(url, rules);
+  return await connectDirectly(url, options, note).catch((error: Error) => {
+    if (error === options.signal?.reason || error.message.endsWith(note)) throw error;
+    // The resolver may pass the same error to several callers.
+    throw Object.assign(new Error(`${error.message}${note}`), error);
+  });
+}
+
+async function connectDirectly(url: URL, options: DialOptions, note: string): Promise<Socket> {
+  const { socketPath, resolve = resolveWithSystem } = options;
+  const host = hostOf(url);
+  const lookUp = isIP(host) || socketPath ? undefined : () => resolve(host).then(interleave);
+  const addresses = lookUp
+    ? await limit(lookUp(), `the lookup of ${host} timed out${note}`, options)
+    : [host];
   const targetOf = (host: string): NetConnectOpts =>
-    socketPath ? { path: socketPath } : { host, port };
-  const socket = await connectToFirst(addresses, targetOf, lookUp, options);
-  if (!isSecure) return socket;
+    socketPath ? { path: socketPath } : { host, port: portOf(url) };
+  return await connectToFirst(addresses, targetOf, lookUp, note, options);
+}
+
+/** The proxy resolves the name. Its errors have no code, since they say nothing about the server. */
+async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promise<Socket> {
+  const prefix = `through the proxy ${proxy.origin}: `;
+  const own = { ...options, tls: {}, onStep: (text: string) => options.onStep?.(prefix + text) };
+  let socket: Socket | undefined;
   try {
-    const secure = connectTls({ host, ...(isName && { servername: host }), ...tls, socket });
+    const { requestConnect } = await import("./proxyConnect.ts");
+    socket = await connectDirectly(proxy, own, "");
+    if (usesTls(proxy)) socket = await startTls(socket, proxy, own);
+    return await limit(requestConnect(socket, proxy, url), "the CONNECT request timed out", own);
+  } catch (error) {
+    socket?.destroy();
+    throw error === options.signal?.reason ? error : new Error(prefix + errorMessage(error));
+  }
+}
+
+/** Performs the TLS handshake with the URL's host on an open stream, and destroys it on failure. */
+export async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise<Socket> {
+  const { tls } = options;
+  const host = hostOf(url);
+  try {
+    const secure = connectTls({ host, ...(!isIP(host) && { servername: host }), ...tls, socket });
     const handshake = new Promise<Socket>((resolve, reject) => {
       let dates = "";
       // Node discards the certificate before it reports that verification failed.
@@ -59,7 +120,7 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
         reject(error);
       });
     });
-    return await limit(handshake, options);
+    return await limit(handshake, tlsTimeoutMessage, options);
   } catch (error) {
     socket.destroy();
     throw error;
@@ -85,6 +146,7 @@ async function connectToFirst(
   addresses: readonly string[],
   targetOf: (address: string) => NetConnectOpts,
   lookUpAgain: (() => Promise<readonly string[]>) | undefined,
+  note: string,
   options: DialOptions,
 ): Promise<Socket> {
   const queued = [...addresses];
@@ -126,7 +188,7 @@ async function connectToFirst(
   });
   let winner: Socket | undefined;
   try {
-    winner = await limit(connected, options);
+    winner = await limit(connected, connectTimeoutMessage + note, options);
     return winner;
   } finally {
     isOver = true;
@@ -141,7 +203,9 @@ function combine(errors: readonly NodeJS.ErrnoException[]): Error {
 }
 
 /** Rejects if the signal is aborted or the timeout expires before the step completes. */
-function limit<T>(step: Promise<T>, { signal, timeoutMs }: DialOptions): Promise<T> {
+function limit<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
+  const { signal, timeoutMs, onStep } = options;
+  onStep?.(timeoutMessage);
   let timer: NodeJS.Timeout | undefined;
   let onAbort: () => void;
   return new Promise<T>((resolve, reject) => {
@@ -149,7 +213,7 @@ function limit<T>(step: Promise<T>, { signal, timeoutMs }: DialOptions): Promise
     onAbort = () => reject(signal?.reason);
     if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
-    if (timeoutMs) timer = setTimeout(() => reject(new Error(connectTimeoutMessage)), timeoutMs);
+    if (timeoutMs) timer = setTimeout(() => reject(new Error(timeoutMessage)), timeoutMs);
   }).finally(() => {
     clearTimeout(timer);
     signal?.removeEventListener("abort", onAbort);
