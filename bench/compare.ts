@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { namingFile } from "../src/base/fileError.ts";
+import { decodeText } from "../src/base/text/text.ts";
 import type { BenchResult } from "./result.ts";
 import { separateBySettings, sidesOf } from "./sides.ts";
-import { decodeText } from "./workloads/file.ts";
 
 /**
  * The results of two files as the two sides of a comparison. The first file is the baseline, so it
@@ -31,16 +31,25 @@ export function sidesOfFiles(first: string, second: string): readonly BenchResul
   return [...named(b, two), ...named(a, one)];
 }
 
-/** @throws with file and line if a line is not a result. */
+/** An indented object or array, as jq prints it, or else a line. */
+const valuePattern = /^\uFEFF?[{[]\r?\n(?:[ \t].*\r?\n)+[}\]]|^.+/gm;
+
+/**
+ * Ignores lines of plain text, such as npm's banner or the messages that `2>&1` adds.
+ * @throws with file and line if other JSON, or a part of it, is not a result.
+ */
 export function readResults(file: string): readonly BenchResult[] {
-  const lines = decodeText(namingFile("read", file, () => readFileSync(file))).split("\n");
-  if (lines.every((line) => line.trim() === "")) throw new Error(`${file} contains no result`);
-  return lines.flatMap((line, i) => {
-    if (line.trim() === "") return [];
-    const result = parsed(line);
-    if (!isResult(result)) throw new Error(`${file}:${i + 1} is not a result written by --json`);
-    return [result];
+  const bytes = namingFile("read", file, () => readFileSync(file));
+  const text = decodeText(bytes, "latin1");
+  const results = [...text.matchAll(valuePattern)].flatMap(({ 0: json, index }) => {
+    if (!/^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json)) return [];
+    const values = [parsed(json)].flat();
+    if (values.every(isResult)) return values;
+    const line = text.slice(0, index).split("\n").length;
+    throw new Error(`${file}:${line} is not a result written by --json`);
   });
+  if (results.length > 0) return results;
+  throw new Error(`${file} contains no result written by --json or --out`);
 }
 
 function parsed(line: string): unknown {

@@ -68,6 +68,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     load: {
       cpuUs: sum(({ load, done }) => load.cpuUs * done) / Math.max(1, latencies.count),
       busy: maxOf(results.map(({ load }) => load.busy)),
+      waiting: maxOf(results.map(({ load }) => load.waiting ?? 0)),
     },
     options: { ...first.options, clients, conns, ...shares },
   };

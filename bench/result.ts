@@ -119,6 +119,8 @@ interface LoadFigures {
   readonly cpuUs: number;
   /** Of the busiest generator: 1 is a thread that never waits. */
   readonly busy: number;
+  /** The highest share of the time in which a generator waited for a processor. Only on Linux. */
+  readonly waiting?: number;
   readonly gcMs?: number;
   readonly loopDelayP99Ms?: number;
   /** Open loop: the delay in sending a request for which a client was idle. */

@@ -95,10 +95,13 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
     ...(verb !== "run" && flags("reads txnOps compare watchers streams totalStreams")),
     "workload definition":
-      workload && digest([workload.keys, workload.operations, workload.compactEvery]),
+      workload && digest([...workload.keys, ...workload.operations, workload.compactEvery]),
     "most popular key": isZipfian ? (setup ? "3.8%" : "about 10% (release 0.3)") : undefined,
   };
 }
 
-const digest = (value: unknown): string =>
-  createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 8);
+/** Independent of the order of the parts and of their fields, which editors and `jq -S` change. */
+function digest(parts: readonly unknown[]): string {
+  const texts = parts.map((part) => JSON.stringify(part, Object.keys(part ?? {}).sort()));
+  return createHash("sha256").update(texts.sort().join()).digest("hex").slice(0, 8);
+}

@@ -102,6 +102,7 @@ export function summarize(
     load: {
       cpuUs: done === 0 ? 0 : (loadCpuMs * 1000) / done,
       busy: max(({ usage, elapsedMs }) => usage.cpuMs / elapsedMs),
+      waiting: max(({ usage, elapsedMs }) => usage.runQueueMs / elapsedMs),
       gcMs: sum(({ usage }) => usage.gcMs),
       loopDelayP99Ms: max(({ usage }) => usage.loopDelayP99Ms),
       lateMsMax: sendDelay.max,

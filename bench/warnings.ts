@@ -11,6 +11,7 @@ import { type BenchResult, generatorBusyMax, operationsPerClientMin } from "./re
 const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
+const waitingShareMax = 0.25;
 const rateShareMin = 0.95;
 const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
@@ -70,7 +71,9 @@ export function warningsOf(
   const { elapsedSec, load, server, done } = result;
   const { rate, isColdStart, startAt = Infinity } = requested;
   const lateMs = Date.parse(result.startedAt ?? "") - startAt;
-  const { lateP99Ms = 0 } = load;
+  const { lateP99Ms = 0, waiting = 0 } = load;
+  // A new cluster is expected to share the processors with the generator.
+  const isExisting = result.setup?.clusterId !== undefined;
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
   const rows: readonly (readonly [boolean, string])[] = [
     [lateMs > startLateMsMax, `the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`],
@@ -86,6 +89,10 @@ export function warningsOf(
     [
       load.busy > generatorBusyMax,
       `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,
+    ],
+    [
+      isExisting && waiting > waitingShareMax,
+      `a generator waited for a processor ${percent(waiting)} of the time, which counts as latency; run it on an idle machine`,
     ],
     [
       rate > 0 && result.perSec < rateShareMin * rate,

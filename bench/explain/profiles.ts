@@ -1,5 +1,5 @@
 // Saves the profiles of a run, and sums them for its result.
-import { mkdtempSync } from "node:fs";
+import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { OutputOptions } from "../options.ts";
@@ -19,8 +19,6 @@ export const samplingIntervalUs = (durationMs = 0): number =>
   Math.max(intervalUsMin, Math.ceil((1000 * durationMs) / samplesPerThreadMax));
 
 const sources = new SourceFiles();
-/** The number of runs that this command has saved under each name. */
-const savedRuns = new Map<string, number>();
 let defaultFolder: string | undefined;
 
 /** The files go beside the other output, or else into a temporary directory that is kept. */
@@ -37,10 +35,11 @@ export function saveProfiles(
     .replace(/[^a-z\d]+/gi, "-")
     .replace(/^-|-$/g, "")
     .slice(0, 100);
-  const run = (savedRuns.get(stem) ?? 0) + 1;
-  savedRuns.set(stem, run);
+  let run = 1;
+  const fileOf = ({ name }: ThreadProfile) => join(folder, `${stem}-run${run}-${name}.cpuprofile`);
+  while (threads.map(fileOf).some(existsSync)) run++;
   const files = threads.map((thread) => {
-    const file = join(folder, `${stem}-run${run}-${thread.name}.cpuprofile`);
+    const file = fileOf(thread);
     writeOutput(file, JSON.stringify(thread.profile));
     return file;
   });

@@ -25,7 +25,7 @@ import { conclusionOfRuns } from "./runConclusion.ts";
 import { briefLines, detailLines } from "./runText.ts";
 import { setupTables, summaryTables } from "./summaryTables.ts";
 import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
-import { writeOutput } from "./writeOutput.ts";
+import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
 
 interface Invocation {
   /** Of the command, and of the files that --out writes. */
@@ -58,8 +58,7 @@ export class Output {
     this.#options = options;
     if (report !== undefined) checkWritable("--report", report);
     if (out !== undefined)
-      for (const type of ["jsonl", "md", "html", "svg"])
-        checkWritable("--out", join(out, `${name}.${type}`));
+      for (const type of outputTypes) checkWritable("--out", join(out, `${name}.${type}`));
     if (!json) console.log(machineLine(machine));
   }
 
@@ -72,6 +71,7 @@ export class Output {
     const { name, commandLine } = this.#invocation;
     if (!json && printed.length > 0)
       console.log([...printed.flatMap(textTable), ...conclusionLines(conclusions)].join("\n"));
+    if (out !== undefined) keepEarlierOutput(out, name);
     if (report !== undefined) writeOutput(report, html);
     if (out === undefined) return;
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;

@@ -2,15 +2,32 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { errorCode } from "../../src/base/builtins.ts";
 import type { Program } from "../harness/programs.ts";
 
 const output = (command: string, args: readonly string[], cwd = "."): string =>
   execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
 
+/** Undefined if git fails. */
+function attempt(args: readonly string[]): string | undefined {
+  try {
+    return output("git", args);
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") throw new Error("--peer commit requires git");
+    return undefined;
+  }
+}
+
 /** Builds the commit once, under `.build/commits` of the present checkout. */
 export function buildCommit(revision: string): Program {
-  const root = output("git", ["rev-parse", "--show-toplevel"]);
-  const name = output("git", ["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
+  const root = attempt(["rev-parse", "--show-toplevel"]);
+  // Another project's build scripts must not run.
+  if (!root || !/^ {2}"name": "quorlet"/m.test(attempt(["show", "HEAD:package.json"]) ?? ""))
+    throw new Error(
+      `--peer commit must run in a clone of Quorlet, and ${process.cwd()} is not in one; use --peer build=DIR for a build elsewhere`,
+    );
+  const name = attempt(["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
+  if (!name) throw new Error(`--peer commit must name a commit of ${root}; received "${revision}"`);
   const folder = join(root, ".build", "commits", name);
   const mark = join(folder, "built");
   if (!existsSync(mark)) {

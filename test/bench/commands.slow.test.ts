@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import type { BenchOptions } from "../../bench/options.ts";
+import { type BenchOptions, flagOf } from "../../bench/options.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
@@ -228,6 +228,26 @@ test("apply and pipeline run their rounds, and alternate with another build", as
     lines(output).map(({ name }) => name.split(" ")[0]),
     ["own", "own", "own", "build", "build", "own"],
   );
+});
+
+test("each build of a comparison records the options of the command", async () => {
+  const shared = { keySize: 9, valSize: 11, keySpace: 20, seed: 7, dataDir: tempDir(), total: 40 };
+  const cluster = { clients: 3, members: 1, transport: "ws", warmup: 2 };
+  const commands = {
+    apply: { ...shared, store: "lmdb", batch: 5, wanted: true },
+    pipeline: { ...shared, ...cluster },
+    put: { ...shared, ...cluster, conns: 2 },
+  };
+  for (const [command, given] of Object.entries(commands)) {
+    const flags = Object.entries(given).map(([name, value]) =>
+      value === true ? flagOf(name) : `${flagOf(name)}=${value}`,
+    );
+    const peer = `--peer=build=${projectRoot}`;
+    const sides = (await bench(command, ...flags, peer, "--rounds=1", "--json")).trim().split("\n");
+    assert.equal(sides.length, 2);
+    for (const { options } of sides.map((line): BenchResult => JSON.parse(line)))
+      assert.deepEqual({ ...options, ...given }, options, command);
+  }
 });
 
 test("layers measures five layers, and writes a table and a chart", async () => {
