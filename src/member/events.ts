@@ -29,6 +29,12 @@ export interface MemberTiming {
 /** etcd's defaults: a heartbeat every 100 ms, an election after 1 to 2 s of silence. */
 export const defaultTiming: MemberTiming = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
+/**
+ * Most repetitions of one request because a connection opened or closed, which happens up to three times
+ * in an interruption. Later ones wait for a timer: the request itself may make a proxy close the connection.
+ */
+export const linkRepeatsMax = 9;
+
 /** Every component gets a tick at least this often, and at least once per election timeout. */
 export const fullTickIntervalMsMax = 1_000;
 

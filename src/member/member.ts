@@ -85,10 +85,12 @@ export class Member {
         return;
       case "peerConnected":
         histories.onConnected(event.peer);
+        this.#repeatForwarded(event.peer);
         break;
       case "peerDisconnected":
         histories.onDisconnected(event.peer);
         raft.reportUnreachable(event.peer);
+        this.#repeatForwarded(event.peer);
         break;
       case "peerExited":
         raft.reportExited(event.peer);
@@ -278,6 +280,20 @@ export class Member {
       pump.drain();
     }
     ports.onLeader?.(this.service.status());
+  }
+
+  /**
+   * Repeats the requests that may have been lost on the way to the leader, before newer ones can overtake
+   * them. A closed connection counts too, since the other one to the same peer then carries its frames.
+   */
+  #repeatForwarded(peer: MemberId): void {
+    const { ports, raft, pending, reads, leases } = this.#components;
+    const { leader } = raft;
+    if (leader === this.id || !ports.link.connected(leader)) return;
+    if (peer !== leader && ports.link.route?.(leader).state !== "relayed") return;
+    pending.onLinkChange();
+    reads.onLinkChange();
+    leases.onLinkChange();
   }
 
   /** Reports a changed list of members to the owner, which connects to them. */

@@ -29,7 +29,6 @@ export class Ticks {
   #isMonitorActive = false;
   #areWritesActive = false;
   #activeOthers: readonly Tick[] = [];
-  #isLeaderRelayed = false;
   /** For how long this member has led with a full disk. */
   #fullLeaderTicks = 0;
 
@@ -41,7 +40,6 @@ export class Ticks {
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
     this.#writeTicks = [
       { name: "rounds", run: () => rounds.isWaiting },
-      { name: "relay", run: () => this.#checkRelay(), polls: true },
       { name: "pending", run: () => this.#tickWrites() },
       { name: "disk space", run: () => this.#checkDiskSpace(), polls: true },
       { name: "admission", run: () => admission.tick() },
@@ -129,18 +127,6 @@ export class Ticks {
     reads.tick();
     counters.onReadsTick(reads.slowCount, rateLimitedLog);
     return true;
-  }
-
-  /** When another member begins to relay to the leader, repeats the requests lost on the direct link. */
-  #checkRelay(): boolean {
-    const { ports, raft, pending, reads } = this.#components;
-    const wasRelayed = this.#isLeaderRelayed;
-    this.#isLeaderRelayed = ports.link.route?.(raft.leader).state === "relayed";
-    if (this.#isLeaderRelayed && !wasRelayed) {
-      pending.resend();
-      reads.resend();
-    }
-    return this.#isLeaderRelayed || reads.count > 0;
   }
 
   #checkDiskSpace(): boolean {

@@ -31,6 +31,9 @@ export interface NetworkParts {
 /** One direction between two members. */
 interface Link {
   isPartitioned: boolean;
+  /** Counts the closed connections. A frame arrives only on the one that it was sent on. */
+  connection: number;
+  isClosed: boolean;
   /** Every frame takes so much longer; still in order. */
   extraDelayUs: number;
   /** Larger frames are lost. */
@@ -41,6 +44,8 @@ interface Link {
 
 const newLink = (): Link => ({
   isPartitioned: false,
+  connection: 0,
+  isClosed: false,
   extraDelayUs: 0,
   frameBytesMax: Infinity,
   inFlight: 0,
@@ -85,7 +90,10 @@ export class Network {
         return true;
       },
       onFrame: undefined,
-      connected: (to) => this.#links.get(from)?.get(to)?.isPartitioned === false,
+      connected: (to) => {
+        const link = this.#links.get(from)?.get(to);
+        return link !== undefined && !link.isPartitioned && !link.isClosed;
+      },
       close: () => {},
     };
   }
@@ -93,6 +101,17 @@ export class Network {
   /** Frames from `from` to `to` are lost from now on, also those in flight. */
   partition(from: MemberId, to: MemberId): void {
     this.#link(from, to).isPartitioned = true;
+  }
+
+  /** The frames in flight are lost, and later ones too until `reopen`, unless another connection remains. */
+  close(from: MemberId, to: MemberId, { isLast }: { readonly isLast: boolean }): void {
+    const link = this.#link(from, to);
+    link.connection++;
+    link.isClosed ||= isLast;
+  }
+
+  reopen(from: MemberId, to: MemberId): void {
+    this.#link(from, to).isClosed = false;
   }
 
   /** Frames from `from` to `to` stay in flight for `us` more, as on a connection that stalls. */
@@ -146,6 +165,7 @@ export class Network {
     if (link === undefined || link.inFlight >= inFlightMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);
     if (link.isPartitioned) sites.count("network.partitioned");
+    else if (link.isClosed) sites.count("network.closed");
     else if (bytes.length > link.frameBytesMax) sites.count("network.tooLarge");
     else if (random.oneIn(this.#config.loss)) sites.count("network.loss");
     else {
@@ -187,9 +207,11 @@ export class Network {
       link.lastArrivalUs = atUs;
     }
     link.inFlight++;
+    const { connection } = link;
     queue.after(atUs - queue.nowUs, () => {
       link.inFlight--;
       if (link.isPartitioned) sites.count("network.partitioned");
+      else if (link.connection !== connection) sites.count("network.closed");
       else {
         if (trace.on) trace.line(`m${to} receives ${describeFrame(from, to, bytes)}`);
         deliver(from, to, bytes);

@@ -131,6 +131,7 @@ const weightDraws = {
   slowLeaderDisk: zeroOrOne,
   hangDisk: zeroOrOne,
   rollBack: sometimes,
+  reconnect: sometimes,
 };
 export type FaultKind = keyof typeof weightDraws;
 export const faultKinds = Object.keys(weightDraws) as readonly FaultKind[];

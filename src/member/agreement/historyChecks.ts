@@ -160,7 +160,8 @@ export class HistoryChecks {
     peer.leaderTerm = 0;
     this.#agreedMembership = undefined;
     this.#renewRequest(peer);
-    this.#request(peer);
+    // Even for the second connection in one tick, since the peer's frames wait for the response.
+    this.#request(peer, 0);
   }
 
   /**

@@ -39,13 +39,27 @@ export class LeaseForwards {
     return this.#waiting.size;
   }
 
-  /** Sends queries to `leader`, each with a new id even if it is repeated. */
+  /** Sends queries to `leader`, each with a new id. */
   request(leader: MemberId, queries: readonly LocalQuery[], nowMs: number): void {
     const records = queries.map((query) => {
       this.#lastRequest++;
       this.#waiting.set(this.#lastRequest, { query, sentMs: nowMs });
       return { request: this.#lastRequest, requestType: query.requestType, id: query.id };
     });
+    this.#sendQueries(leader, records);
+  }
+
+  /** Sends the waiting queries again. They keep their ids and times, so either reply is accepted. */
+  repeat(leader: MemberId): void {
+    const records = [...this.#waiting].map(([request, { query }]) => ({
+      request,
+      requestType: query.requestType,
+      id: query.id,
+    }));
+    this.#sendQueries(leader, records);
+  }
+
+  #sendQueries(leader: MemberId, records: Parameters<typeof encodeLeaseQueries>[0]): void {
     for (let from = 0; from < records.length; from += leaseRecordsMax) {
       const group = records.slice(from, from + leaseRecordsMax);
       this.#send(leader, encodeLeaseQueries(group));

@@ -189,6 +189,11 @@ export class Leases implements LeaseRequests {
     this.#forwards.flush();
   }
 
+  /** Repeats the forwarded queries, since the route to the leader has changed. */
+  onLinkChange(): void {
+    if (this.#leader === this.#context.raft.leader) this.#forwards.repeat(this.#leader);
+  }
+
   /** @returns false for an invalid frame. */
   onFrame(from: MemberId, bytes: Uint8Array): boolean {
     const frame = decodeLeaseFrame(bytes);

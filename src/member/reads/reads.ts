@@ -17,6 +17,7 @@ import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
+import { linkRepeatsMax } from "../events.ts";
 import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, isShortWrite, LongReads } from "./longReads.ts";
@@ -45,6 +46,7 @@ interface Round {
   readonly completions: readonly ReadCompletion[];
   readonly createdTick: number;
   requestedTick: number;
+  linkRepeats: number;
 }
 
 interface Confirmed {
@@ -164,7 +166,8 @@ export class Reads {
     if (this.#queuedReads.length === 0) return;
     const completions = this.#queuedReads;
     this.#queuedReads = [];
-    this.#sendRequest({ completions, createdTick: this.#queuedTick, requestedTick: this.#tick });
+    const createdTick = this.#queuedTick;
+    this.#sendRequest({ completions, createdTick, requestedTick: this.#tick, linkRepeats: 0 });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
@@ -218,11 +221,20 @@ export class Reads {
     }
   }
 
-  /** Repeats all unanswered rounds, after the leader or the route to it has changed. */
+  /** Repeats all unanswered rounds, after the leader has changed. */
   resend(): void {
     const rounds = [...this.#rounds.values()];
     this.#rounds.clear();
     for (const round of rounds) this.#sendRequest(round);
+  }
+
+  /** The same when the route to the leader has changed. */
+  onLinkChange(): void {
+    for (const [id, round] of [...this.#rounds]) {
+      if (round.linkRepeats++ >= linkRepeatsMax) continue;
+      this.#rounds.delete(id);
+      this.#sendRequest(round);
+    }
   }
 
   /**

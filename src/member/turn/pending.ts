@@ -1,6 +1,7 @@
 // Proposals that wait for their outcome, in one batch per turn. A batch keeps its bytes until it is
-// applied, so that it can be proposed again after a change of leader. The applier ignores repeated
-// batches. The batches in progress fill the write window, and writeQueue.ts admits commands to it.
+// applied, so that it can be proposed again after a change of leader or connection. The applier
+// ignores repeated batches. The batches in progress fill the write window, and writeQueue.ts admits
+// commands to it.
 
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
@@ -21,6 +22,7 @@ import {
 } from "../../state/apply/command.ts";
 import { isNewer } from "../../state/apply/origins.ts";
 import { type Outcome, releaseRows } from "../../state/apply/outcome.ts";
+import { linkRepeatsMax } from "../events.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import {
@@ -65,6 +67,7 @@ interface Batch {
   readonly createdMs: number;
   sentTick: number;
   resendTicks: number;
+  linkRepeats: number;
   /**
    * Whether the log of this member, as leader, contains the batch. It is then committed, or lost
    * when this member no longer leads.
@@ -265,12 +268,13 @@ export class Pending {
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
   onLeader(): void {
     this.#electionTick = this.tickCount;
-    this.resend();
+    this.#propose([...this.#waiting.values()]);
   }
 
-  /** Proposes all batches again. Only a timeout makes the next attempt wait longer. */
-  resend(): void {
-    this.#propose([...this.#waiting.values()]);
+  /** Proposes the batches again, oldest first. Only a timeout makes the next attempt wait longer. */
+  onLinkChange(): void {
+    const batches = [...this.#waiting.values()];
+    this.#propose(batches.filter((batch) => batch.linkRepeats++ < linkRepeatsMax));
   }
 
   /** Rejects commands after their timeout, and repeats unanswered batches, oldest first. */
@@ -315,6 +319,7 @@ export class Pending {
       createdMs: this.#options.times?.nowMs() ?? 0,
       sentTick: 0,
       resendTicks: 0,
+      linkRepeats: 0,
       isInLeaderLog: false,
     };
   }

@@ -79,6 +79,8 @@ export class Faults {
     },
     hangDisk: ({ disk }) => disk.hang(this.#upTo(this.#world.config.faults.pauseUsMax)),
     rollBack: (member) => this.#rollBack(member),
+    reconnect: (member) =>
+      this.partial.reconnect(this.#world.random.oneIn(2) ? (this.#leader() ?? member) : member),
   };
   #running = true;
   #hasLeader = false;

@@ -8,6 +8,7 @@ const flapUs = 500_000;
 const stepUsMax = 2_500_000;
 /** From the exit of a process until a peer has evidence of it. */
 const evidenceUsMax = 100_000;
+const redialUsMax = 100_000;
 
 export class PartialFaults {
   readonly #world: World;
@@ -74,6 +75,23 @@ export class PartialFaults {
       }
       return 2 * flapUs;
     });
+  }
+
+  /** A proxy closes one or all of the member's connections to each peer, and they soon open again. */
+  reconnect(member: SimMember): void {
+    const { queue, random } = this.#world;
+    for (const peer of this.#peersOf(member)) {
+      const isLast = random.oneIn(2);
+      const downUs = random.integer(redialUsMax);
+      for (const [from, to] of [[member, peer] as const, [peer, member] as const]) {
+        this.#network.close(from.id, to.id, { isLast });
+        from.later(0, () => from.handle({ kind: "peerDisconnected", peer: to.id }));
+        queue.after(downUs, () => {
+          this.#network.reopen(from.id, to.id);
+          if (to.isUp) from.later(0, () => from.handle({ kind: "peerConnected", peer: to.id }));
+        });
+      }
+    }
   }
 
   /** The member's event loop runs only briefly between long pauses. */
