@@ -1,13 +1,43 @@
 // Warns a container that was configured for Bitnami's etcd image about what that image's scripts
-// did and this server does not.
+// did and this server does not, and rejects an import whose data would be lost with the container.
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { isImage } from "../image/container.ts";
-import { dataDirOf } from "./serve.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
+import { type Container, isImage, mountOf } from "../image/container.ts";
+import { ConfigError } from "./configError.ts";
+import { dataDirOf, type ServeConfig } from "./serve.ts";
 import type { Settings } from "./settings.ts";
 
 const volume = "/bitnami/etcd";
 const configFile = "/opt/bitnami/etcd/conf/etcd.yaml";
+
+const missesVolume = (dataDir: string, exists: (path: string) => boolean): boolean =>
+  exists("/bitnami") && !dataDir.startsWith("/bitnami/");
+
+interface ImportPlace {
+  readonly settings: Pick<Settings, "isSet">;
+  /** Undefined outside the image. */
+  readonly container: Container | undefined;
+  readonly exists?: (path: string) => boolean;
+}
+
+/**
+ * The next container would import etcd's old data again, so nobody would notice the loss at once.
+ * @throws {ConfigError} for a new import that is neither in Bitnami's volume nor in another lasting place.
+ */
+export function checkBitnamiImport(
+  config: Pick<ServeConfig, "dataDir" | "fromEtcd" | "isInPlace">,
+  { settings, container, exists = existsSync }: ImportPlace,
+): void {
+  if (config.fromEtcd === undefined || config.isInPlace) return;
+  const dataDir = resolve(config.dataDir);
+  if (!missesVolume(dataDir, exists) || isInUse(dataDir)) return;
+  if (container ? mountOf(container, dataDir)?.isAnonymous === false : settings.isSet("data-dir"))
+    return;
+  throw new ConfigError(
+    `--from-etcd would import into ${dataDir}, which is not in the volume ${volume}, so later writes would be lost with the container: set ETCD_DATA_DIR=${volume}/data, or name a directory on another volume`,
+  );
+}
 
 export function* bitnamiWarnings(
   settings: Settings,
@@ -26,7 +56,7 @@ export function* bitnamiWarnings(
   if (!settings.isSet("listen-client-urls") && !isImage(environment))
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
   const dataDir = resolve(dataDirOf(settings));
-  if (hasVolume && !dataDir.startsWith("/bitnami/"))
+  if (missesVolume(dataDir, exists))
     yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/data, and convert existing data with ETCD_FROM_ETCD=${volume}/data`;
   if (exists(configFile) && !settings.isSet("config-file"))
     yield `${configFile} is not read, ${unlike}: name it in ETCD_CONFIG_FILE`;

@@ -31,7 +31,7 @@ import { release } from "../release.ts";
 import type { SetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
-import { bitnamiWarnings } from "./bitnami.ts";
+import { bitnamiWarnings, checkBitnamiImport } from "./bitnami.ts";
 import { bootstrap, type Server } from "./bootstrap.ts";
 import {
   requestsHelp,
@@ -98,9 +98,11 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
   const environment = withoutImageDefault(command.environment);
   const sources = { ...command, environment, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
-  if (isImage(environment)) await chooseDirectories(settings, thisContainer());
+  const container = isImage(environment) ? thisContainer() : undefined;
+  if (container) await chooseDirectories(settings, container);
   const secured = await openSecured(settings);
   const config = serveConfig(sources, settings);
+  checkBitnamiImport(config, { settings, container });
   if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
   for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);

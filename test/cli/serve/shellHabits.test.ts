@@ -1,11 +1,11 @@
 // What shells and scripts expect of a process: nohup, its name, its exit status and its files.
 import assert from "node:assert/strict";
-import { readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { bitnamiWarnings } from "../../../src/cli/serve/bitnami.ts";
+import { bitnamiWarnings, checkBitnamiImport } from "../../../src/cli/serve/bitnami.ts";
 import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { gatherSettings } from "../../../src/cli/serve/settings.ts";
 import { serverEntry } from "../../support/paths.ts";
@@ -114,4 +114,34 @@ test("each difference from Bitnami's image is reported only if it applies", () =
     assert.match(text, expected);
     assert.doesNotMatch(text, /secret/);
   }
+});
+
+test("a new import beside Bitnami's volume is rejected unless its data would last", () => {
+  const mounts = [
+    { path: "/bitnami/etcd", isWritable: true, isAnonymous: false },
+    { path: "/named", isWritable: true, isAnonymous: false },
+    { path: "/anonymous", isWritable: true, isAnonymous: true },
+  ];
+  const place = {
+    settings: { isSet: () => true },
+    container: { root: "/", workingDirectory: "/", mounts },
+    exists: (path: string) => path === "/bitnami",
+  };
+  const check = (dataDir: string, config = {}, more = {}): void =>
+    checkBitnamiImport(
+      { dataDir, fromEtcd: "/bitnami/etcd/data", isInPlace: false, ...config },
+      { ...place, ...more },
+    );
+  const rejection = /set ETCD_DATA_DIR=\/bitnami\/etcd\/data/;
+  for (const lost of ["/anonymous/data", "/unmounted"]) assert.throws(() => check(lost), rejection);
+  for (const kept of ["/named/data", "/bitnami/etcd/new"]) check(kept);
+  check("/anonymous", { fromEtcd: undefined });
+  check("/anonymous", { isInPlace: true });
+  check("/anonymous", {}, { exists: () => false });
+  check("/unmounted", {}, { container: undefined });
+  const withoutFlag = { container: undefined, settings: { isSet: () => false } };
+  assert.throws(() => check("/unmounted", {}, withoutFlag), rejection);
+  const imported = tempDir();
+  writeFileSync(join(imported, "quorlet.json"), "{}");
+  check(imported);
 });
