@@ -11,9 +11,16 @@ import { readAuthenticated } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind, forEachCommand } from "../state/apply/command.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
+import { publicationIn } from "./etcdAttributes.ts";
 import { entryOf } from "./etcdCommands.ts";
 import { EtcdLog } from "./etcdLog.ts";
-import { EtcdMembers, readRaftSnapshot, snapshotsIn } from "./etcdMembers.ts";
+import {
+  EtcdMembers,
+  emptySnapshot,
+  type RaftSnapshot,
+  readRaftSnapshot,
+  snapshotsIn,
+} from "./etcdMembers.ts";
 import { integersIn } from "./etcdRecords.ts";
 import { type InPlaceOptions, replaceInPlace } from "./inPlace.ts";
 import { applyEtcdEntries } from "./replay.ts";
@@ -30,7 +37,7 @@ const rejoin = "remove this member from the cluster, empty its data directory, a
 
 const unknownOutcome = (what: string): SnapshotFileError =>
   new SnapshotFileError(
-    `its database lacks the outcome of ${what}: start etcd on it again, write any key, stop it with SIGTERM, and repeat the conversion. If the other members are converted already, ${rejoin}`,
+    `its database lacks the outcome of ${what}: start etcd on it again, write or delete any key, stop it with SIGTERM, and repeat the conversion. If the other members are converted already, ${rejoin}`,
   );
 
 export interface Conversion extends InPlaceOptions {
@@ -74,15 +81,15 @@ interface Target extends Conversion {
 async function build(database: EtcdDatabase, target: Target): Promise<void> {
   const { dataDir, walDir = path.join(dataDir, nestedName, "wal"), file, leaseTtlSecMin } = target;
   const stored = database.meta.lastEntry;
-  const start = readRaftSnapshot(
-    snapshotsIn(path.dirname(file)).findLast(({ index }) => index <= stored)?.file,
-  );
-  const log = readLog(walDir, { after: start.index, stored });
+  const { start, log } = readHistory({ snapDir: path.dirname(file), walDir }, stored);
   // etcd does not sync its commit index, so the database may be ahead of it.
   const commit = LogIndex(Math.max(log.committed, stored));
   const members = new EtcdMembers(database, start);
-  for (const { index, data } of log.memberChanges) {
-    if (index > commit || !members.apply(data, { isStored: index <= stored }))
+  for (const { index, request, memberChange } of log.entries()) {
+    const publication = index <= commit ? publicationIn(request) : undefined;
+    if (publication !== undefined) members.publish(publication);
+    if (memberChange === undefined) continue;
+    if (index > commit || !members.apply(memberChange, { isStored: index <= stored }))
       throw unknownOutcome("a change of members");
   }
   const [id = noMember] = integersIn(log.metadata, 1).map(MemberId);
@@ -113,11 +120,19 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       learners: [...learners],
       removed,
       applyCommitted: (engine) =>
-        applyEtcdEntries(engine, entries(start.index, commit), { onDenied, uncommitted }),
+        applyEtcdEntries(engine, entries(start.index, commit), {
+          onDenied,
+          onUncertain,
+          uncommitted,
+        }),
       uncommitted,
       hardState: { term: Term(log.term + termGap), vote: noMember, commit },
     },
   });
+}
+
+function onUncertain(request: string): never {
+  throw unknownOutcome(request);
 }
 
 /**
@@ -133,10 +148,25 @@ function onDenied(entry: Entry, error: EtcdError): void {
   });
 }
 
-function readLog(folder: string, { after, stored }: { after: number; stored: number }): EtcdLog {
-  if (!existsSync(folder))
-    throw new SnapshotFileError(`${folder} is missing: set --wal-dir as it was set for etcd`);
-  const log = new EtcdLog(folder, after, `run etcd on it once more, or ${rejoin}`);
+/** Like etcd, it replaces a damaged snapshot by an earlier one, if the log reaches back to that. */
+function readHistory(
+  { snapDir, walDir }: { readonly snapDir: string; readonly walDir: string },
+  stored: number,
+): { readonly start: RaftSnapshot; readonly log: EtcdLog } {
+  if (!existsSync(walDir))
+    throw new SnapshotFileError(`${walDir} is missing: set --wal-dir as it was set for etcd`);
+  const files = snapshotsIn(snapDir).filter(({ index }) => index <= stored);
+  let start: RaftSnapshot | undefined;
+  for (const { file } of files.toReversed()) start ??= readRaftSnapshot(file);
+  start ??= emptySnapshot;
+  const after = start.index;
+  const damaged = files.filter(({ index }) => index > after);
+  const damage = damaged.map(({ file }) => `${file} is damaged`).join(", ");
+  const remedy = damage ? `${damage}, so ${rejoin}` : `run etcd on it once more, or ${rejoin}`;
+  const log = new EtcdLog(walDir, after, remedy);
   log.require(stored);
-  return log;
+  // A snapshot from a leader may have replaced entries that are still in the log.
+  if (damaged.some(({ index, term }) => log.termAt(index) !== term))
+    throw new SnapshotFileError(remedy);
+  return { start, log };
 }

@@ -21,6 +21,8 @@ export interface EtcdEntry {
   readonly term: number;
   /** An etcdserverpb.InternalRaftRequest. Empty for a change of members, and for a leader's first entry. */
   readonly request: Uint8Array;
+  /** A raftpb.ConfChange. */
+  readonly memberChange?: Uint8Array | undefined;
 }
 
 /** Where the request of an entry is. Its bytes are not kept, since they may be gigabytes in all. */
@@ -29,7 +31,6 @@ interface Place {
   readonly file: string;
   readonly at: number;
   readonly length: number;
-  /** A raftpb.ConfChange. */
   readonly memberChange: Uint8Array | undefined;
 }
 
@@ -70,10 +71,9 @@ export class EtcdLog {
     return this.#after + this.#places.length;
   }
 
-  get memberChanges(): readonly { readonly index: number; readonly data: Uint8Array }[] {
-    return this.#places.flatMap(({ memberChange: data }, i) =>
-      data ? [{ index: this.#after + 1 + i, data }] : [],
-    );
+  /** @returns undefined unless the entry is among those that were read. */
+  termAt(index: number): number | undefined {
+    return this.#places[index - this.#after - 1]?.term;
   }
 
   /** @throws {SnapshotFileError} if the log ends before this index. */
@@ -85,9 +85,10 @@ export class EtcdLog {
   *entries(after = this.#after, last = this.lastIndex): Generator<EtcdEntry, void> {
     let open = { file: "", bytes: emptyBytes };
     const places = this.#places.slice(after - this.#after, last - this.#after);
-    for (const [i, { term, file, at, length }] of places.entries()) {
+    for (const [i, { term, file, at, length, memberChange }] of places.entries()) {
       if (file !== open.file) open = { file, bytes: readFileSync(file) };
-      yield { index: after + 1 + i, term, request: open.bytes.subarray(at, at + length) };
+      const request = open.bytes.subarray(at, at + length);
+      yield { index: after + 1 + i, term, request, memberChange };
     }
   }
 

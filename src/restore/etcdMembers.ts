@@ -1,9 +1,9 @@
 // The members of an etcd cluster, according to the data directory of one of them.
 //
-// The roles come from Raft's last snapshot and the changes in the log. The database supplies only names
-// and URLs, because many releases leave removed members in it, or omit the promotion of a learner.
+// They follow from Raft's last snapshot and the entries after it. The database is unreliable: etcd 3.5.1 to
+// 3.5.19 never update a member's row, and many releases keep the rows of removed members.
 //
-//   <term>-<index>.snap:  checksum 1, data 2 { metadata 2 { voters and learners 1, index 2, term 3 } }
+//   <term>-<index>.snap:  checksum 1, data 2 { v2 store 1, metadata 2 { voters and learners 1, index 2, term 3 } }
 //   change:               type 2, member ID 3, the member as JSON 4
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -13,37 +13,50 @@ import { crc32c } from "../base/crc.ts";
 import type { MemberAttributes } from "../state/apply/memberRecord.ts";
 import type { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import type { Applied } from "../state/mvcc/savedState.ts";
+import { etcdMemberOf, memberIdOf, membersInStore, type Publication } from "./etcdAttributes.ts";
 import { bytesIn, integersIn } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 const ChangeType = { addVoter: 0n, remove: 1n, update: 2n, addLearner: 3n } as const;
-const snapshotName = /^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/;
+const snapshotName = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 
 export interface RaftSnapshot extends Applied {
   readonly voters: readonly MemberId[];
   readonly learners: readonly MemberId[];
+  readonly members: readonly MemberAttributes[];
+}
+
+/** The state before the cluster's first entry. */
+export const emptySnapshot: RaftSnapshot = {
+  index: LogIndex(0),
+  term: Term(0),
+  voters: [],
+  learners: [],
+  members: [],
+};
+
+export interface RaftSnapshotFile {
+  readonly file: string;
+  readonly index: number;
+  readonly term: number;
 }
 
 /** The files of Raft's snapshots in member/snap, oldest first. */
-export function snapshotsIn(folder: string): readonly { file: string; index: number }[] {
+export function snapshotsIn(folder: string): readonly RaftSnapshotFile[] {
   return readdirSync(folder)
     .flatMap((name) => {
-      const index = Number.parseInt(snapshotName.exec(name)?.[1] ?? "", 16);
-      return Number.isNaN(index) ? [] : [{ file: path.join(folder, name), index }];
+      const [, term, index] = snapshotName.exec(name)?.map((hex) => Number.parseInt(hex, 16)) ?? [];
+      if (term === undefined || index === undefined) return [];
+      return { file: path.join(folder, name), index, term };
     })
     .sort((a, b) => a.index - b.index);
 }
 
-/**
- * @param file undefined if the log begins with the cluster's first entry.
- * @throws {SnapshotFileError}
- */
-export function readRaftSnapshot(file: string | undefined): RaftSnapshot {
-  if (file === undefined) return { index: LogIndex(0), term: Term(0), voters: [], learners: [] };
+/** @returns undefined if the file is damaged. */
+export function readRaftSnapshot(file: string): RaftSnapshot | undefined {
   const bytes = readFileSync(file);
   const data = bytesIn(bytes, 2);
-  if (data.length === 0 || Number(integersIn(bytes, 1)[0]) !== crc32c(data) >>> 0)
-    throw new SnapshotFileError(`${file} is damaged`);
+  if (data.length === 0 || Number(integersIn(bytes, 1)[0]) !== crc32c(data) >>> 0) return undefined;
   const metadata = bytesIn(data, 2);
   const idsIn = (field: number): MemberId[] =>
     integersIn(bytesIn(metadata, 1), field).map(MemberId);
@@ -52,29 +65,35 @@ export function readRaftSnapshot(file: string | undefined): RaftSnapshot {
     term: Term(Number(integersIn(metadata, 3)[0])),
     voters: idsIn(1),
     learners: idsIn(2),
+    members: membersInStore(bytesIn(data, 1)),
   };
 }
-
-/** @param json its ID is not read, because a JavaScript number would round it. */
-export function etcdMemberOf(id: MemberId, json: Uint8Array): MemberAttributes {
-  const { name, peerURLs, clientURLs } = JSON.parse(utf8Text(json));
-  return { id, logId: 0, name: name ?? "", peerUrls: peerURLs ?? [], clientUrls: clientURLs ?? [] };
-}
-
-const idOf = (key: Uint8Array): MemberId => MemberId(BigInt(`0x${utf8Text(key)}`));
 
 export class EtcdMembers {
   readonly learners: Set<MemberId>;
   readonly #ids: Set<MemberId>;
   readonly #removed = new Set<MemberId>();
   readonly #attributes = new Map<MemberId, MemberAttributes>();
+  /** The members that the database shows to have been added. */
+  readonly #added = new Set<MemberId>();
+  /** The members that the snapshot does not describe, so that their rows are used instead. */
+  readonly #fromDatabase = new Set<MemberId>();
 
-  constructor(database: Pick<EtcdDatabase, "rows">, { voters, learners }: RaftSnapshot) {
+  constructor(database: Pick<EtcdDatabase, "rows">, { voters, learners, members }: RaftSnapshot) {
     this.#ids = new Set([...voters, ...learners]);
     this.learners = new Set(learners);
-    for (const { key } of database.rows("members_removed")) this.#removed.add(idOf(key));
-    for (const { key, value } of database.rows("members"))
-      this.#attributes.set(idOf(key), etcdMemberOf(idOf(key), value));
+    for (const member of members) this.#attributes.set(member.id, member);
+    for (const { key } of database.rows("members_removed")) {
+      this.#removed.add(memberIdOf(utf8Text(key)));
+      this.#added.add(memberIdOf(utf8Text(key)));
+    }
+    for (const { key, value } of database.rows("members")) {
+      const id = memberIdOf(utf8Text(key));
+      this.#added.add(id);
+      if (!this.#ids.has(id) || this.#attributes.has(id)) continue;
+      this.#attributes.set(id, etcdMemberOf(id, value));
+      this.#fromDatabase.add(id);
+    }
   }
 
   /**
@@ -109,21 +128,35 @@ export class EtcdMembers {
       return true;
     }
     const member = etcdMemberOf(id, bytesIn(change, 4));
-    const known = this.#attributes.get(id);
-    const mayApply = !isStored && !this.#removed.has(id) && !this.#isUrlInUse(member);
     if (type === ChangeType.update) {
-      if (known && mayApply) this.#attributes.set(id, { ...known, peerUrls: member.peerUrls });
-    } else if (this.#ids.has(id)) {
-      if (type === ChangeType.addVoter) this.learners.delete(id);
-    } else if (member.peerUrls.length > 0 && (known || mayApply)) {
-      const isLearner = type === ChangeType.addLearner;
-      // Whether etcd accepts a second learner depends on its settings.
-      if (known === undefined && isLearner && this.learners.size > 0) return false;
-      this.#attributes.set(id, known ?? member);
-      this.#ids.add(id);
-      if (isLearner) this.learners.add(id);
+      const known = this.#attributes.get(id);
+      const isApplied = isStored && this.#fromDatabase.has(id);
+      if (known && this.#ids.has(id) && !isApplied && !this.#isUrlInUse(member))
+        this.#attributes.set(id, { ...known, peerUrls: member.peerUrls });
+      return true;
     }
+    if (this.#ids.has(id)) {
+      if (type === ChangeType.addVoter) this.learners.delete(id);
+      return true;
+    }
+    // A promotion has no URLs.
+    if (member.peerUrls.length === 0) return true;
+    const isLearner = type === ChangeType.addLearner;
+    if (!isStored && this.#removed.has(id)) return true;
+    if (!this.#added.has(id)) {
+      if (this.#isUrlInUse(member)) return true;
+      // Whether etcd accepts a second learner depends on its settings.
+      if (isLearner && this.learners.size > 0) return isStored;
+    }
+    this.#attributes.set(id, member);
+    this.#ids.add(id);
+    if (isLearner) this.learners.add(id);
     return true;
+  }
+
+  publish({ id, name, clientUrls }: Publication): void {
+    const known = this.#attributes.get(id);
+    if (known !== undefined) this.#attributes.set(id, { ...known, name, clientUrls });
   }
 
   #isUrlInUse({ id: own, peerUrls }: MemberAttributes): boolean {

@@ -61,7 +61,10 @@ export const integersIn = (message: Uint8Array, field: number): readonly bigint[
 
 /** The value of a field with bytes or a message; empty if it is missing. */
 export const bytesIn = (message: Uint8Array, field: number): Uint8Array =>
-  valuesIn(message, (field << 3) | 2, (reader) => reader.bytes())[0] ?? emptyBytes;
+  allBytesIn(message, field)[0] ?? emptyBytes;
+
+export const allBytesIn = (message: Uint8Array, field: number): readonly Uint8Array[] =>
+  valuesIn(message, (field << 3) | 2, (reader) => reader.bytes());
 
 function valuesIn<T>(message: Uint8Array, wanted: number, read: (reader: Reader) => T): T[] {
   const reader = new Reader(message);

@@ -13,15 +13,15 @@ import { etcdDatabaseIn, inspectDataDir, restoringName } from "../storage/direct
 import { lockDirectory, lockForReading, lockName } from "../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { EtcdLog } from "./etcdLog.ts";
-import { type RestoreOptions, restoreSnapshot } from "./restore.ts";
+import type { InPlaceOptions } from "./inPlace.ts";
+import { restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 const rowsPerTurn = 10_000;
 /** Within the data directory, the one place that surely is writable and large. */
 const replayingName = ".replaying";
 
-export interface EtcdImport
-  extends Pick<RestoreOptions, "dataDir" | "walDir" | "storeEngine" | "onProgress" | "onWarning"> {
+export interface EtcdImport extends InPlaceOptions {
   /** A snapshot, or the data directory of an etcd that does not run. */
   readonly source: string;
   readonly name: string;

@@ -18,7 +18,7 @@ import type { RestoreOptions } from "./restore.ts";
 
 export type InPlaceOptions = Pick<
   RestoreOptions,
-  "dataDir" | "walDir" | "storeEngine" | "onProgress" | "onWarning"
+  "dataDir" | "walDir" | "storeEngine" | "quotaBytes" | "onProgress" | "onWarning"
 >;
 
 /** Fills the data directory `staging`, which does not exist yet. */

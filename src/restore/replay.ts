@@ -28,6 +28,7 @@ import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import { entryOf } from "./etcdCommands.ts";
 import type { EtcdEntry } from "./etcdLog.ts";
+import { outcomeCheckOf } from "./uncertainReplays.ts";
 import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
 
 /** Signals must end the process between two steps. */
@@ -61,7 +62,16 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     await writeRows(engine, rows.rows(), { fileBytes: database.file.bytes, onProgress });
     let deniedCount = 0;
-    await applyEtcdEntries(engine, renumbered(entries), { onDenied: () => deniedCount++ });
+    const uncertain = new Set<string>();
+    await applyEtcdEntries(engine, renumbered(entries), {
+      onDenied: () => deniedCount++,
+      onUncertain: (request) => uncertain.add(request),
+    });
+    for (const request of uncertain) {
+      onStatus?.(
+        `the log has ${request}, which etcd may have applied differently: to be sure, restart etcd and import a snapshot instead`,
+      );
+    }
     if (deniedCount > 0) {
       onStatus?.(
         `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
@@ -81,9 +91,11 @@ function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
   for (const { request } of entries) yield entryOf({ index: ++index, term: 1, request });
 }
 
-interface DenialChecks {
+interface ReplayChecks {
   /** Called for each request whose caller lacks the permission. */
   readonly onDenied: (entry: Entry, error: EtcdError) => void;
+  /** Called with a description of each request that etcd may have applied differently. */
+  readonly onUncertain: (request: string) => void;
   /** Later entries, which are only checked. The engine does not receive their changes. */
   readonly uncommitted?: readonly Entry[];
 }
@@ -95,14 +107,17 @@ interface DenialChecks {
 export async function applyEtcdEntries(
   engine: Engine,
   entries: Iterable<Entry>,
-  { onDenied, uncommitted = [] }: DenialChecks,
+  { onDenied, onUncertain, uncommitted = [] }: ReplayChecks,
 ): Promise<Applied> {
   const applier = Applier.open(engine);
   const apply = (entry: Entry): void => {
+    const check = outcomeCheckOf(applier, entry);
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
       if (outcome.kind === "rejected" && denials.has(outcome.error)) onDenied(entry, outcome.error);
+      const uncertain = check(outcome);
       releaseRows(outcome);
+      if (uncertain !== undefined) onUncertain(uncertain);
     }
   };
   for (const entry of entries) {

@@ -55,7 +55,8 @@ import {
 import { FsLogDisk } from "../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../storage/wal/logFile.ts";
 import { openRaftLog } from "../storage/wal/raftLog.ts";
-import { SnapshotFile } from "./snapshotFile.ts";
+import { quotaShortageOf } from "./quotaCheck.ts";
+import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
 const corruptWarning =
@@ -106,6 +107,8 @@ export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly begunWith?: string;
   /** Default "auto". */
   readonly storeEngine?: StoreEngine;
+  /** The member's --quota-backend-bytes, if it is set; Infinity for no limit. */
+  readonly quotaBytes?: number | undefined;
   /** Called with the bytes of the file that are checked or restored. */
   readonly onProgress?: OnProgress;
   readonly onWarning?: (message: string) => void;
@@ -185,12 +188,21 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     };
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
-    const applied = await writeStore(rows.rows(), {
+    const { applied, usedBytes } = await writeStore(rows.rows(), {
       folders,
       owner,
       fileBytes: database.file.bytes,
       ...restoration,
     });
+    const shortage = quotaShortageOf({
+      usedBytes,
+      etcdBytes: database.file.bytes,
+      quotaBytes: restoration.quotaBytes,
+      config: rows.config,
+    });
+    // Only a conversion takes the place of an etcd that could continue to accept writes.
+    if (continuation && shortage?.isNew) throw new SnapshotFileError(shortage.message);
+    if (shortage) restoration.onWarning?.(shortage.message);
     const snapshot = {
       ...(applied ?? firstApplied(cluster)),
       membership: firstMembership(cluster),
@@ -223,7 +235,13 @@ interface Target {
   readonly continuation?: LogContinuation | undefined;
 }
 
-/** @returns the position that the store has reached, if it continues a log. */
+interface WrittenStore {
+  /** The position that it has reached, if it continues a log. */
+  readonly applied: Applied | undefined;
+  /** Includes the entries that it has yet to apply. */
+  readonly usedBytes: number;
+}
+
 async function writeStore(
   rows: Iterable<TableRow>,
   {
@@ -233,19 +251,21 @@ async function writeStore(
     fileBytes,
     onProgress,
   }: Target & Pick<RestoreOptions, "onProgress"> & { readonly fileBytes: number },
-): Promise<Applied | undefined> {
+): Promise<WrittenStore> {
   const { store: directory, engine: name } = folders;
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
   let applied: Applied | undefined;
+  let usedBytes = continuation?.uncommitted.reduce((sum, { data }) => sum + data.length, 0) ?? 0;
   try {
     await writeRows(engine, rows, { fileBytes, onProgress });
     applied = await continuation?.applyCommitted(engine);
+    usedBytes += engine.size().inUseBytes;
   } finally {
     await engine.close();
   }
   await syncFileAsync(path.join(directory, dataName));
   await syncDirectoryAsync(directory);
-  return applied;
+  return { applied, usedBytes };
 }
 
 /** A log that begins after the restored state. */

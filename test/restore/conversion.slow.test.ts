@@ -3,17 +3,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import { findEtcd, findOldEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import {
+  findDebianEtcd,
+  findEtcd,
+  findOldEtcd,
+  noDebianEtcdReason,
+  noEtcdReason,
+} from "../support/servers/etcd.ts";
 import { type Host, MixedCluster, RecordedLoad } from "./mixedCluster.ts";
 
 const [first = 1, last = first] = (process.env.QUORLET_CONVERSION_SEEDS ?? "1-4")
   .split("-")
   .map(Number);
 
+const releases = [
+  { etcd: findOldEtcd(), reason: "no etcd 3.4 in $QUORLET_ETCD_3_4" },
+  { etcd: findEtcd(), reason: noEtcdReason },
+  { etcd: findDebianEtcd(), reason: noDebianEtcdReason, changesMembers: true },
+];
+
 for (let seed = first; seed <= last; seed++) {
-  const isOld = seed % 3 === 0;
-  const etcd = isOld ? findOldEtcd() : findEtcd();
-  const skip = !etcd && (isOld ? "no etcd 3.4 in $QUORLET_ETCD_3_4" : noEtcdReason);
+  const { etcd, reason, changesMembers } = releases[seed % releases.length] ?? {};
+  const skip = !etcd && reason;
   test(`a conversion under load keeps every acknowledged write: seed ${seed}`, {
     skip,
   }, async (t) => {
@@ -32,11 +43,18 @@ for (let seed = first; seed <= last; seed++) {
       hasLearner: random.oneIn(3),
     };
     t.diagnostic(`etcd ${etcd.version} ${flags.join(" ")} ${JSON.stringify(layout)}`);
-    await using cluster = await MixedCluster.start({
-      ...layout,
-      etcd: etcd.path,
-      flags: () => flags,
-    });
+    const options = { ...layout, etcd: etcd.path, flags: () => flags };
+    const isChanged = changesMembers || random.oneIn(4);
+    await using cluster = await MixedCluster.start({ ...options, hasLearner: false });
+    if (isChanged) {
+      t.diagnostic("replace one voter, and move two");
+      const [removed, moved] = cluster.voters;
+      assert.ok(removed && moved);
+      const added = await cluster.add(options, { isLearner: false });
+      await cluster.remove(removed);
+      for (const host of [moved, added]) await cluster.move(host);
+    }
+    if (layout.hasLearner) await cluster.add(options, { isLearner: true });
     const identity = await identityAt(cluster.voters[0]);
     const load = new RecordedLoad(cluster.voters);
     try {
@@ -61,7 +79,9 @@ interface Run {
 async function convertAll(cluster: MixedCluster, { load, random, log }: Run): Promise<void> {
   await load.progress(60);
   for (;;) {
-    const pending = cluster.hosts.filter(({ program }) => program === "etcd");
+    const pending = cluster.hosts.filter(
+      ({ program, isRemoved }) => program === "etcd" && !isRemoved,
+    );
     const host = pending[random.integer(Math.max(1, pending.length))];
     if (host === undefined) return;
     if (!host.isRunning) {
@@ -90,7 +110,7 @@ async function identityAt(host: Host | undefined): Promise<readonly string[]> {
   await host.call("KV/Range", { key: Buffer.of(1) });
   const { header, members } = await host.call("Cluster/MemberList");
   const texts = rowsOf(members).map(
-    (one) => `${one.ID} ${one.name} ${one.peerURLs} ${one.isLearner}`,
+    (one) => `${one.ID} ${one.name} ${one.peerURLs} ${one.clientURLs} ${one.isLearner}`,
   );
   return [`${Object(header).cluster_id}`, ...texts.sort()];
 }
@@ -121,7 +141,7 @@ async function assertEqualData({ hosts, voters }: MixedCluster): Promise<void> {
     );
   }
   assert.equal(hashes.size, 1);
-  for (const host of hosts) {
+  for (const host of hosts.filter(({ isRemoved }) => !isRemoved)) {
     await host.call("KV/Range", { key: Buffer.of(1), revision, serializable: true });
     assert.doesNotMatch(host.child.output, /differs|inconsistency|contradict/);
   }

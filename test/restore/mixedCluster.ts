@@ -22,7 +22,7 @@ export class Host {
   readonly name: string;
   readonly dataDir: string;
   readonly endpoint: string;
-  readonly peerUrl: string;
+  peerUrl: string;
   /** In addition to those for its name, directory and addresses. */
   flags: readonly string[] = [];
   isLearner = false;
@@ -145,6 +145,25 @@ export class MixedCluster implements AsyncDisposable {
     await host.says(/ready to serve client requests|serving client traffic/);
     if (!isLearner) await via.call("Cluster/MemberPromote", { ID: await host.id() });
     return host;
+  }
+
+  /** Gives a member of etcd another peer URL, and restarts it. */
+  async move(host: Host): Promise<void> {
+    const ID = await host.id();
+    host.peerUrl = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    await host.call("Cluster/MemberUpdate", { ID, peerURLs: [host.peerUrl] });
+    await host.child.stop();
+    host.flags = [...host.flags, this.#initialCluster];
+    host.start("etcd");
+    await host.call("KV/Range", { key: Buffer.of(1) });
+  }
+
+  /** Removes a member, and stops it. */
+  async remove(host: Host): Promise<void> {
+    const ID = await host.id();
+    host.isRemoved = true;
+    await this.voters[0]?.call("Cluster/MemberRemove", { ID });
+    await host.child.kill9();
   }
 
   async #addHost(etcd: string): Promise<Host> {

@@ -63,11 +63,13 @@ async function takeOver(
     printInfo(awaited);
     manager?.starting(awaited);
   };
+  const { quota, turnedOff } = settings;
   const place = {
     name,
     dataDir,
     walDir,
     storeEngine,
+    quotaBytes: Number.isFinite(quota.bytes) || turnedOff.quota ? quota.bytes : undefined,
     onProgress,
     onStatus: printInfo,
     onWarning: printWarning,

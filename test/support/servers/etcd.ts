@@ -22,6 +22,14 @@ export function findOldEtcd(): EtcdProgram | undefined {
   return folder ? locateEtcd(folder) : undefined;
 }
 
+export const noDebianEtcdReason = "no etcd 3.5.16 in $QUORLET_ETCD_3_5_16";
+
+/** The etcd of Debian 13, which never updates the members in its database. */
+export function findDebianEtcd(): EtcdProgram | undefined {
+  const folder = process.env.QUORLET_ETCD_3_5_16;
+  return folder ? locateEtcd(folder) : undefined;
+}
+
 export const etcdutlOf = ({ path }: EtcdProgram): string => join(dirname(path), "etcdutl");
 
 interface EtcdOptions extends ProcessClusterOptions {
