@@ -13,6 +13,7 @@ interface Feature {
 
 export const features = {
   settings: { level: 1, release: "0.7.0", description: "replicated settings or quotas" },
+  tunnels: { level: 2, release: "0.11.0", description: "tunnels" },
 } as const satisfies Record<string, Feature>;
 
 export type FeatureName = keyof typeof features;

@@ -1,5 +1,6 @@
 // Connects programs that run on Node to members in other processes.
 
+import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import { Client } from "./client.ts";
 import { asUser } from "./connection/authChannel.ts";
 import { memberUrl, splitAddresses } from "./connection/memberUrl.ts";
@@ -47,7 +48,8 @@ const connectOptions: OptionsOf<ConnectOptions> = {
 /**
  * Connects to members of Quorlet or any etcd cluster. An address is `host:port` or a URL. With http
  * and https, the client uses a WebSocket if the server supports it, otherwise gRPC. With ws and
- * wss, it uses only a WebSocket. `addresses` can also be one comma-separated string.
+ * wss, it uses only a WebSocket. `addresses` can also be one comma-separated string. A member that
+ * runs with --tunnel is reached at that URL.
  *
  * The client connects in the background, and opens lost connections again. Close it with `close` or
  * a `using` declaration.
@@ -84,7 +86,7 @@ export function openChannel(
   warnUnknownOptions(method, options, connectOptions);
   const tls = options.tls && new TlsSource(options.tls);
   const urls = splitAddresses(addresses).map((text) =>
-    memberUrl(text, { isSecure: tls !== undefined }),
+    isTunnelUrl(text) ? text : memberUrl(text, { isSecure: tls !== undefined }),
   );
   const dial: Dial = (url, listener) => dialNode(tls?.current())(url, listener);
   const channel = new SocketChannel(urls, dial, options);

@@ -1,5 +1,6 @@
 // What the host, the metrics and the dashboard see of a member. Nothing here checks permissions.
 
+import type { MemberId } from "../base/brand.ts";
 import type { RaftStatus } from "../raft/ready.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
@@ -49,6 +50,11 @@ export class MemberInternals {
 
   get raftStatus(): RaftStatus {
     return this.#components.raft.status();
+  }
+
+  /** The highest feature level that a member supports; undefined if that is unknown. */
+  levelOf(id: MemberId): number | undefined {
+    return this.#components.membership.features.supportOf(id)?.level;
   }
 
   /** See raft/deferral.ts. */

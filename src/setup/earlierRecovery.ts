@@ -2,14 +2,17 @@
 // recovery, the other members of the recovered cluster still dial its peer address every second.
 
 import { createServer } from "node:https";
+import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Manifest } from "../backup/format.ts";
 import { originOf } from "../backup/lineage.ts";
 import { StartError } from "../base/startError.ts";
 import { listenOn } from "../protocol/net/listen.ts";
+import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import type { CertificatePair } from "../server/tls/certificateFiles.ts";
 import { issueCertificate } from "../server/tls/issue.ts";
 import { callerIn } from "../server/transport/handshake.ts";
+import { acceptTunnels } from "../server/transport/tunnelAcceptor.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 
 /** Above the longest pause between two attempts of a peer. */
@@ -35,8 +38,11 @@ export async function checkNotRecovered(
     validMs: certificateValidMs,
   });
   const callers = new Set<string>();
+  const sockets: Duplex[] = [];
   const servers = listenPeers.map((address) => {
     const server = createServer({ ...certificate, ca: authority.cert, requestCert: true });
+    if (peerUrls.some(isTunnelUrl)) acceptTunnels(server, { isAuthenticated: () => false });
+    server.on("connection", (socket) => sockets.push(socket));
     server.on("upgrade", ({ headers }, socket) => {
       const { clusterId, peerUrls: urls } = callerIn(headers);
       if (originOf(manifest, clusterId) !== undefined) for (const url of urls) callers.add(url);
@@ -50,7 +56,8 @@ export async function checkNotRecovered(
   });
   const listening = (await Promise.all(servers)).flatMap((server) => server ?? []);
   if (listening.length > 0) await sleep(listenMs);
-  for (const server of listening) server.close().closeAllConnections();
+  for (const server of listening) server.close();
+  for (const socket of sockets) socket.destroy();
   if (callers.size === 0) return;
   throw new StartError(
     `this backup has been restored before, and that cluster still expects a member at this address. It is running at ${[...callers].sort().join(", ")}, and may have newer data. To replace the lost member, use join --replace instead of --from-backup. To restore the backup again, stop that cluster first`,

@@ -18,10 +18,12 @@ import { isAggregateError } from "../base/builtins.ts";
 import { supportedLevel } from "../base/features.ts";
 import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
+import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
+  invalidPeerUrls,
   type Json,
   joinProtocol,
   listOf,
@@ -37,6 +39,7 @@ import type { LocalMember } from "./localMember.ts";
 import { RepeatedWarning } from "./repeatedWarning.ts";
 import type { Reporter } from "./reporter.ts";
 import { isFinal, send, type Target } from "./request.ts";
+import { tunnelsNeedUpgrade } from "./tunnelSupport.ts";
 
 const retryMs = 500;
 const verifyMsMax = 5_000;
@@ -144,7 +147,10 @@ async function joinThrough(
     replaces: replaces?.id,
     level: supportedLevel,
   };
-  const response = await send(target, "join", request);
+  const response = await send(target, "join", request).catch((error) => {
+    if (reasonOf(error) !== invalidPeerUrls || !peerUrls.some(isTunnelUrl)) throw error;
+    throw new EnrollmentError(Status.conflict, tunnelsNeedUpgrade(`the member at ${target.url}`));
+  });
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (self === undefined) throw new Error("the member list is incomplete");

@@ -2,8 +2,13 @@
 //
 // The first URL has the cluster's IDs in place of a user name, as in https://CLUSTER-HISTORY@host:2380.
 // Releases before 0.7.0 reject a token with more parts, but ignore a user name.
+//
+// A tunnel is written as https://host:443/path#tunnel+https. A release before 0.11.0 can then read the
+// token, and a member that it reaches directly asks it to upgrade.
+
 import { randomBytes } from "node:crypto";
 import { StartError } from "../base/startError.ts";
+import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import type { ClusterIds } from "./clusterIds.ts";
 
 export interface JoinToken {
@@ -22,7 +27,10 @@ export const newSecret = (): string => randomBytes(24).toString("base64url");
 
 export function formatToken({ urls, fingerprint, secret, cluster }: JoinToken): string {
   const ids = cluster ? `${[cluster.clusterId, cluster.historyId].filter(Boolean).join("-")}@` : "";
-  const list = urls.join().replace("://", `://${ids}`);
+  const list = urls
+    .map((url) => url.replace(/^(tunnel\+\w+)(:.*)/, "https$2#$1"))
+    .join()
+    .replace("://", `://${ids}`);
   return ["qjt1", Buffer.from(list).toString("base64url"), fingerprint, secret].join(".");
 }
 
@@ -34,7 +42,10 @@ export function parseToken(text: string): JoinToken {
     /^qjt1\.([\w-]+)\.([\w-]{43})\.([\w-]{32})$/.exec(text.replace(/\s/g, "")) ?? [];
   const decoded = Buffer.from(list, "base64url").toString();
   const [, clusterId, historyId] = idsPattern.exec(decoded) ?? [];
-  const urls = decoded.replace(idsPattern, "https://").split(",");
+  const urls = decoded
+    .replace(idsPattern, "https://")
+    .split(",")
+    .map((url) => url.replace(/^https(:.*)#(tunnel\+\w+)$/, "$2$1"));
   if (fingerprint && secret && urls.every(isHttpsUrl)) {
     const cluster = clusterId === undefined ? undefined : { clusterId, historyId };
     return { urls, fingerprint, secret, cluster };
@@ -44,4 +55,6 @@ export function parseToken(text: string): JoinToken {
   );
 }
 
-export const isHttpsUrl = (url: string): boolean => url.startsWith("https://") && URL.canParse(url);
+/** Includes tunnels, which carry https. */
+export const isHttpsUrl = (url: string): boolean =>
+  (url.startsWith("https://") && URL.canParse(url)) || isTunnelUrl(url);

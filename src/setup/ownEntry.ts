@@ -32,7 +32,7 @@ export async function checkStoppedAt(local: LocalMember, urls: readonly string[]
 }
 
 /** @returns the member list of whichever member responds at the URL; undefined if none does. */
-function probe(local: LocalMember, url: string): Promise<Json | undefined> {
+export function probe(local: LocalMember, url: string): Promise<Json | undefined> {
   const query = async () => send({ ...local.target(url), timeoutMs: probeMsMax }, "members");
   return query().catch(() => undefined);
 }
@@ -100,9 +100,12 @@ async function move(local: LocalMember, urls: readonly string[]): Promise<Obstac
   const name = holder.name || holder.id.toString(16);
   const response = await probe(local, holder.peerUrls.find(isWanted) ?? "");
   if (response !== undefined && response.memberId !== own.id.toString(16)) {
-    return { reason: "another member is running there: check --advertise", isReachable: false };
+    return {
+      reason: "another member is running there: check --advertise or --tunnel",
+      isReachable: false,
+    };
   }
-  const interim = urls.map((url) => url.replace(/^https:/, "wss:"));
+  const interim = urls.map((url) => url.replace(/^(tunnel\+)?http/, "$1ws"));
   if (own.peerUrls.join() !== interim.join()) await local.request("move", { peerUrls: interim });
   return {
     reason: `member ${name} is still listed with it: move that member too, or remove it if it is lost`,

@@ -1,10 +1,12 @@
 // `init` and `join`: bring a data directory to a phase in which the server starts. After an
 // interruption at any point, repeating the call completes it.
+
 import { randomUUID } from "node:crypto";
 import { StartError } from "../base/startError.ts";
 import { seedMembers } from "../cluster/identity.ts";
 import { isSecured } from "../cluster/securedDirectory.ts";
 import { exitOnSignal } from "../cluster/shutdownSignals.ts";
+import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import type { Json } from "../server/enrollment/protocol.ts";
 import type { DataDirState } from "../storage/directory/dataDir.ts";
 import type { Action } from "./actions.ts";
@@ -15,6 +17,7 @@ import { checkStoppedAt } from "./ownEntry.ts";
 import type { Reporter } from "./reporter.ts";
 import type { MemberConfig, MemberUrls } from "./setupRecord.ts";
 import { checkTokenCluster } from "./tokenCluster.ts";
+import { checkTunnelSupport } from "./tunnelSupport.ts";
 
 /** The member that the flags of a command describe. */
 export interface ConfiguredMember {
@@ -119,6 +122,8 @@ async function begin<Command extends "init" | "join">(
   const { peerUrls: stored = urls.peerUrls, config: previous } = await local.record();
   const isMoving = found.kind !== "empty" && stored.join() !== urls.peerUrls.join();
   if (isMoving) await checkStoppedAt(local, stored);
+  if (isMoving && found.kind === "ours" && urls.peerUrls.some(isTunnelUrl))
+    await checkTunnelSupport(local, found.marker);
   const finish = async (firstStart: Json | undefined): Promise<void> => {
     const dropped = Object.keys(previous?.flags ?? {}).filter((flag) => !(flag in config.flags));
     if (previous?.tlsSans.length && config.tlsSans.length === 0) dropped.push("tls-san");

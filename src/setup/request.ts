@@ -1,7 +1,9 @@
 // Sends one enrollment request to a member's peer port.
+
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
 import { httpRequest } from "../protocol/net/httpRequest.ts";
+import { innerUrl, tunnelTo } from "../protocol/net/tunnelUrl.ts";
 import {
   EnrollmentError,
   enrollmentMsMax,
@@ -28,7 +30,7 @@ export async function send(
   body: Json = {},
 ): Promise<Json> {
   const signal = AbortSignal.timeout(timeoutMs);
-  const target = new URL(`${url.replace(/\/$/, "")}${enrollmentPath}${operation}`);
+  const target = new URL(`${innerUrl(url).replace(/\/$/, "")}${enrollmentPath}${operation}`);
   if (target.protocol !== "https:") throw new Error(`the URL must start with https, got ${url}`);
   const tls: ConnectionOptions = {
     // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
@@ -38,7 +40,7 @@ export async function send(
     ...credentials,
   };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    httpRequest(target, { method: "POST", tls, signal })
+    httpRequest(target, { method: "POST", tls, signal, tunnel: tunnelTo("peer", url) })
       .on("response", resolve)
       .on("error", (error) => reject(signal.aborted ? new Error("the request timed out") : error))
       .end(JSON.stringify(body));

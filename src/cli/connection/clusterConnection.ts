@@ -150,10 +150,8 @@ export class ClusterConnection {
   }
 
   #isNamed(url: string): boolean {
-    const { origin, socketPath } = parseEndpoint(url, this.#settings.isSecure) ?? {};
-    return [...this.#named.#parsed.values()].some(
-      (one) => one?.origin === origin && one?.socketPath === socketPath,
-    );
+    const wanted = placeOf(parseEndpoint(url, this.#settings.isSecure));
+    return [...this.#named.#parsed.values()].some((one) => placeOf(one) === wanted);
   }
 
   #leavesTls(url: string): boolean {
@@ -303,11 +301,12 @@ export class ClusterConnection {
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
     const filter = finalUntilMemberResponds();
     const open = async (text: string, listener: TransportListener): Promise<void> => {
-      const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
+      const { origin, socketPath, tunnel } =
+        this.#parsed.get(text) ?? unreachable("not an endpoint");
       if (this.#needsConfirmation) await this.#confirm(text, listener.signal);
       const tls = await this.#certificates.current();
       if (!listener.signal.aborted)
-        dialGrpc(origin, listener, { socketPath, tls, timeoutMs, filter });
+        dialGrpc(origin, listener, { socketPath, tunnel, tls, timeoutMs, filter });
     };
     const dial: Dial = (text, listener) =>
       void open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
@@ -346,6 +345,14 @@ export class ClusterConnection {
     return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
   }
 }
+
+/** The tunnels of several members may differ only in their paths. */
+const placeOf = (endpoint: Endpoint | undefined): string =>
+  [
+    endpoint?.origin,
+    endpoint?.socketPath,
+    endpoint?.tunnel?.isFallback === false ? endpoint.tunnel.url : "",
+  ].join();
 
 const isLate = (error: unknown): boolean =>
   error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;

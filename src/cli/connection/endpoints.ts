@@ -1,9 +1,11 @@
 // Converts the endpoints from the command line to URLs.
+
 import { createSecureContext } from "node:tls";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import { innerUrl, isTunnelUrl, type TunnelRoute, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import { badArguments, Failure } from "../failure.ts";
 
 export interface TlsFlags {
@@ -64,7 +66,7 @@ export async function withIssuers(
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<TlsOptions> {
   if (tls.ca !== undefined || tls.rejectUnauthorized === false) return tls;
-  const { issuersOfSystem } = await import("../../server/tls/issuers.ts");
+  const { issuersOfSystem } = await import("../../protocol/net/systemIssuers.ts");
   const issuers = issuersOfSystem(environment).map(String);
   return issuers.length === 0 ? tls : { ...tls, ca: issuers };
 }
@@ -74,6 +76,7 @@ export interface Endpoint {
   readonly isSecure: boolean;
   /** A unix socket to dial. The origin then only names the server. */
   readonly socketPath?: string;
+  readonly tunnel?: TunnelRoute | undefined;
 }
 
 /**
@@ -86,12 +89,18 @@ export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | und
     const path = endpoint.replace(/^unixs?:(\/\/)?/, "");
     return socketEndpoint(path, hasTls || endpoint.startsWith("unixs:"));
   }
+  if (isTunnelUrl(endpoint)) {
+    const { origin } = new URL(innerUrl(endpoint));
+    return { origin, isSecure: true, tunnel: tunnelTo("client", endpoint) };
+  }
   const scheme = ["http://", "https://"].find((start) => endpoint.toLowerCase().startsWith(start));
   const rest = endpoint.slice(scheme?.length);
   const isSecure = scheme === undefined ? hasTls : scheme === "https://";
   const url = `${isSecure ? "https" : "http"}://${rest.startsWith(":") && rest !== ":" ? "127.0.0.1" : ""}${rest}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
-  return { origin: new URL(url).origin, isSecure };
+  const { origin } = new URL(url);
+  // The URL of a tunnel has a scheme.
+  return { origin, isSecure, ...(scheme && isSecure && { tunnel: tunnelTo("client", url) }) };
 }
 
 /** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */

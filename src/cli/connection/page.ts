@@ -29,14 +29,14 @@ export interface PageLimits {
 
 /** @returns a failure instead of throwing it, since the caller's other results are still useful. */
 export function readPage(
-  { origin, socketPath }: Endpoint,
+  { origin, socketPath, tunnel }: Endpoint,
   path: string,
   { tls, timeoutMs, connectMs }: PageLimits & { readonly tls: TlsOptions },
 ): Promise<Page | Failure> {
   return new Promise((resolve) => {
     const sentMs = Date.now();
     const ended = new AbortController();
-    const options = { tls, socketPath, timeoutMs: connectMs, signal: ended.signal };
+    const options = { tls, socketPath, tunnel, timeoutMs: connectMs, signal: ended.signal };
     const request = httpRequest(new URL(path, origin), options);
     const late = setTimeout(() => fail("the request timed out"), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {

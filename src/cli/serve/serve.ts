@@ -3,6 +3,7 @@
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { type AccessLogSettings, serverSettings } from "../../server/host/settings.ts";
 import type { LogOutputs } from "../../server/logging/outputs.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
@@ -108,6 +109,14 @@ function urls(settings: Settings, flag: string): readonly ServerUrl[] {
 function advertisedPeers(settings: Settings): readonly ServerUrl[] {
   const flag = "initial-advertise-peer-urls";
   const found = urls(settings, flag);
+  // Only their directories guarantee mutual TLS on both ports.
+  if (
+    texts(found).some(isTunnelUrl) &&
+    !settings.sourceOf("peer-cert-file").endsWith("member.json")
+  )
+    throw new ConfigError(
+      `--${flag}: only a member of init or join can have a tunnel: use their flag --tunnel`,
+    );
   warnOfWildcards(settings, flag, texts(found));
   return found;
 }

@@ -1,6 +1,7 @@
 // URLs in etcd's flags: a scheme and host:port. Advertised peer URLs may also have a path.
 
-import { withoutPath } from "../../server/api/peerUrls.ts";
+import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { isPublishedTunnel, withoutPath } from "../../server/api/peerUrls.ts";
 import { type Address, parseAddress } from "../../server/host/listeners/address.ts";
 import { parseUnixUrl } from "../../server/transport/unixSocket.ts";
 import { ConfigError } from "./configError.ts";
@@ -16,6 +17,7 @@ export interface ServerUrl {
 
 /** Flags with the URLs that peers dial, which may lead through a proxy. */
 const flagsWithPaths = ["initial-advertise-peer-urls", "initial-cluster"];
+const flagsWithTunnels = [...flagsWithPaths, "advertise-client-urls"];
 
 /** @throws {ConfigError} with the name of the flag. */
 export function parseServerUrl(flag: string, text: string): ServerUrl {
@@ -23,6 +25,10 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
   if (socket !== undefined) {
     const { host, path, isTls } = socket;
     return { text, address: { host, port: 0, path }, isTls };
+  }
+  if (flagsWithTunnels.includes(flag) && isPublishedTunnel(text)) {
+    const { address } = parseServerUrl("initial-cluster", text.slice(tunnelPrefix.length));
+    return { text, address, isTls: true };
   }
   const origin = flagsWithPaths.includes(flag) ? withoutPath(text) : text;
   const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(origin) ?? [];

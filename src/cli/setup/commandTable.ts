@@ -28,6 +28,12 @@ const member = {
   "cert-ttl": flag("2160h", "lifetime of the member's certificates, renewed after half of it"),
 };
 
+const ownHost = {
+  ...member,
+  advertise: flag("", "host name or IP address of this host (required without --tunnel)"),
+  tunnel: flag("", "URL that an HTTP proxy forwards to the peer port, with WebSockets"),
+};
+
 export const setupCommands = {
   init: {
     syntax: "server",
@@ -36,7 +42,7 @@ export const setupCommands = {
     topic: "Start",
     baseFlags: "server",
     flags: {
-      ...member,
+      ...ownHost,
       "token-ttl": flag(
         "24h",
         "lifetime of the join token that the first start prints; 0 for none",
@@ -53,11 +59,11 @@ export const setupCommands = {
     topic: "Start",
     baseFlags: "server",
     flags: {
-      ...member,
+      ...ownHost,
       "token-file": flag("", "read TOKEN from this file; QUORLET_JOIN_TOKEN can also hold it"),
       replace: flag("", "name or ID of a lost member to remove"),
       server: repeatableList(
-        "HOST:PORT of members' peer ports, instead of the addresses in the token",
+        "HOST:PORT of members' peer ports or their tunnels' URLs, instead of the addresses in the token",
       ),
       "join-timeout": flag("1m", "how long to retry while the cluster is unavailable"),
     },

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
@@ -93,9 +94,16 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
   if (!text)
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
   const token = parseToken(text);
-  const urls = settings.list("server").map((one) => (parseAddress(one) ? `https://${one}` : one));
-  if (!urls.every(isHttpsUrl)) throw settings.invalid("server", "a list of HOST:PORT");
+  const urls = settings.list("server").flatMap(serverUrls);
+  if (!urls.every(isHttpsUrl))
+    throw settings.invalid("server", "a list of HOST:PORT or of tunnels' URLs");
   return urls.length > 0 ? { ...token, urls } : token;
+}
+
+/** An https URL may be that of a peer port or of a tunnel, so both are tried. */
+function serverUrls(text: string): readonly string[] {
+  if (parseAddress(text)) return [`https://${text}`];
+  return !text.startsWith("https://") ? [text] : [text, `${tunnelPrefix}${text}`];
 }
 
 /** Windows PowerShell redirects output as UTF-16. */
@@ -142,8 +150,10 @@ async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: numb
       printInfo("To add a member, run this on another host. Keep the token secret.");
       // Without --data-dir, the other hosts also run their members as a service.
       const place = line.settings.isSet("data-dir") ? directory : "";
-      const shared = sharedFlags((await local.record()).config?.flags ?? {});
-      printInfo([`  ${quorlet} join ${token}${place}`, ...shared, "--advertise HOST"].join(" "));
+      const { config, peerUrls } = await local.record();
+      const shared = sharedFlags(config?.flags ?? {});
+      const address = peerUrls?.some(isTunnelUrl) ? "--tunnel URL" : "--advertise HOST";
+      printInfo([`  ${quorlet} join ${token}${place}`, ...shared, address].join(" "));
     } else printInfo(`To add a member, create a token:\n  ${quorlet} token create${own}`);
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);

@@ -1,5 +1,7 @@
 // Derives the configuration to store from the flags of `init` and `join`.
+
 import { resolve } from "node:path";
+import { parseAddress } from "../../server/host/listeners/address.ts";
 import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
 import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
 import { usageError } from "../flags/serverSyntax.ts";
@@ -8,12 +10,16 @@ import { serverFlags } from "../serve/flags.ts";
 import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
+import { tunnelOf } from "./tunnelFlag.ts";
 
 /** Flags that would replace the generated certificates or membership. */
 const conflicting =
   /^(config-file|initial-cluster.*|discovery.*|from-etcd|(peer-)?(auto-tls|client-cert-auth|(cert|key|trusted-ca)-file)|peer-client-(cert|key)-file)$/;
 /** These apply to one start. The data directory itself records the location of the log. */
 const transient = new Set(["data-dir", "wal-dir", "force-new-cluster"]);
+
+const otherPorts =
+  "(use --peer-port PORT to listen on another port, --tunnel https://HOST behind an HTTP proxy, or --initial-advertise-peer-urls https://HOST:PORT behind a TCP proxy)";
 
 interface MemberFlags {
   /** The server's command line for this start. */
@@ -63,7 +69,11 @@ function withAbsolutePaths(flag: string, text: string): string {
 
 /** The URLs shadow ETCD_ variables, which a container image may set to http:// URLs. */
 function defaults(settings: Settings): Flags {
-  const host = checkHost(settings, "advertise", required(settings, "advertise"));
+  const tunnel = tunnelOf(settings);
+  const isDirect = tunnel === undefined || settings.isSet("advertise");
+  const host = isDirect
+    ? checkHost(settings, "advertise", required(settings, "advertise"))
+    : tunnel.host;
   const [client, peer] = [settings.integer("client-port"), settings.integer("peer-port")];
   if (client === peer) throw settings.invalid("peer-port", "different from --client-port");
   const name = settings.isChanged("peer-port") ? `${host}-${peer}` : host;
@@ -71,13 +81,18 @@ function defaults(settings: Settings): Flags {
     ...(!settings.isSet("name") && { name }),
     "listen-client-urls": httpsUrl(listenHost(host), client),
     "listen-peer-urls": httpsUrl(listenHost(host), peer),
-    "advertise-client-urls": httpsUrl(host, client),
-    "initial-advertise-peer-urls": httpsUrl(host, peer),
+    "advertise-client-urls": [tunnel?.url, isDirect && httpsUrl(host, client)]
+      .filter(Boolean)
+      .join(),
+    "initial-advertise-peer-urls": tunnel?.url ?? httpsUrl(host, peer),
   };
 }
 
 function checkHost(settings: Settings, flag: string, text: string): string {
   const host = parseHost(text);
   if (host !== undefined) return host;
-  throw settings.invalid(flag, "a host name or a specific IP address, without a scheme or port");
+  const requirement = "a host name or a specific IP address, without a scheme or port";
+  const hasMore =
+    flag === "advertise" && (text.includes("://") || parseAddress(text) !== undefined);
+  throw settings.invalid(flag, hasMore ? `${requirement} ${otherPorts}` : requirement);
 }

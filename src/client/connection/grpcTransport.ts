@@ -49,6 +49,7 @@ export function dialGrpc(
   listener: TransportListener,
   {
     socketPath,
+    tunnel,
     tls,
     timeoutMs = handshakeMsDefault,
     filter = (outcome) => outcome,
@@ -66,7 +67,7 @@ export function dialGrpc(
   };
   const onHttp1 = (status: string): void =>
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
-  dial(origin, { socketPath, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
+  dial(origin, { socketPath, tunnel, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
     (socket) =>
       new GrpcTransport(
         socket,

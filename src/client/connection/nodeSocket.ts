@@ -2,6 +2,7 @@
 // embedded cluster start without them.
 
 import { errorMessage } from "../../base/builtins.ts";
+import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
 import type { Dial } from "./transport.ts";
@@ -12,11 +13,15 @@ import type { Dial } from "./transport.ts";
  */
 export const dialNode =
   (tls: TlsOptions | undefined): Dial =>
-  async (url, listener) => {
+  async (address, listener) => {
     try {
+      const [url, tunnel] = [innerUrl(address), tunnelTo("client", address)];
       const isWebSocketOnly = url.startsWith("ws");
       const { openWebSocket } = await import("./nodeWebSocket.ts");
-      const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, tls);
+      const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, {
+        tls,
+        tunnel,
+      });
       if (error === undefined) return;
       if (isWebSocketOnly) {
         if (!("code" in error) || error.code !== "ECONNRESET") throw error;
@@ -26,7 +31,7 @@ export const dialNode =
       }
       const { dialGrpc } = await import("./grpcTransport.ts");
       const status = /^Unexpected server response: (\d+)/.exec(error.message)?.[1];
-      dialGrpc(url, listener, { tls }, status === undefined ? undefined : Number(status));
+      dialGrpc(url, listener, { tls, tunnel }, status === undefined ? undefined : Number(status));
     } catch (error) {
       listener.onClose(errorMessage(error));
     }

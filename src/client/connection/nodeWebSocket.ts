@@ -1,8 +1,11 @@
 // The WebSocket transport on Node.
+
 import { WebSocket } from "ws";
-import { connectTimeoutMessage, dial } from "../../protocol/net/dial.ts";
+import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
+import { tunnelBelow } from "../../protocol/net/tunnelStream.ts";
+import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
 import { quietTimer } from "../platform.ts";
-import type { TlsOptions } from "./tlsOptions.ts";
+import { webSocketUrl } from "./memberUrl.ts";
 import {
   BatchTransport,
   handshakeMsDefault,
@@ -20,12 +23,16 @@ const frameBytesMax = 512 << 20;
 export async function openWebSocket(
   url: string,
   listener: TransportListener,
-  tls: TlsOptions | undefined,
+  options: DialOptions,
 ): Promise<Error | undefined> {
   const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), handshakeMsDefault);
-  const socket = await dial(new URL(url), { tls, signal: listener.signal }).finally(timer.stop);
+  const socket = await dial(new URL(url), { ...options, signal: listener.signal }).finally(
+    timer.stop,
+  );
   whenClosed(listener, () => socket.destroy());
-  const webSocket = new WebSocket(url, {
+  // The path of a tunnel's URL is meant for the proxy.
+  const target = tunnelBelow(socket) ? webSocketUrl(new URL(url).origin) : url;
+  const webSocket = new WebSocket(target, {
     createConnection: () => socket,
     perMessageDeflate: false,
     handshakeTimeout: handshakeMsDefault,
@@ -37,6 +44,9 @@ export async function openWebSocket(
       let reason = "the connection was lost";
       webSocket.on("error", (error) => {
         reason = error.message;
+      });
+      socket.on("error", (error) => {
+        if (error instanceof TunnelError) reason = error.message;
       });
       webSocket.on("close", (code) => listener.onClose(reason, code));
       webSocket.on("message", (data, isBinary) => listener.onBatch(isBinary ? data : undefined));

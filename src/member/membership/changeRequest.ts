@@ -77,7 +77,7 @@ export function shapeRejection(
   return fitsRecord(attributesOf(request)) ? undefined : errMemberBadUrls;
 }
 
-export const isTlsUrl = (url: string): boolean => /^(https|wss|unixs):\/\//.test(url);
+export const isTlsUrl = (url: string): boolean => /^(https|wss|unixs|tunnel\+\w+):\/\//.test(url);
 
 function lacksTls(request: ChangeRequest, { requiresTls }: ChangePolicy): boolean {
   if (requiresTls !== true || !("peerUrls" in request)) return false;

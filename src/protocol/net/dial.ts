@@ -5,7 +5,7 @@ import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { errorMessage } from "../../base/builtins.ts";
+import { errorCode, errorMessage, isError } from "../../base/builtins.ts";
 import { validityDetail } from "./certificateDates.ts";
 import {
   hostOf,
@@ -15,12 +15,16 @@ import {
   proxyFor,
   usesTls,
 } from "./proxyRules.ts";
+import type { TunnelStream } from "./tunnelStream.ts";
+import { TunnelError, type TunnelRoute } from "./tunnelUrl.ts";
 
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
 
 export const connectTimeoutMessage = "the connection attempt timed out";
 const tlsTimeoutMessage = "the connection opened, but the TLS handshake timed out";
+const untrustedProxy =
+  ": the proxy's certificate must be from one of the system's CAs or of NODE_EXTRA_CA_CERTS";
 
 export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
@@ -39,6 +43,8 @@ export interface DialOptions {
   readonly onStep?: ((timeoutMessage: string) => void) | undefined;
   /** Default: the rules of `setDefaultProxy`. */
   readonly proxy?: ProxyRules | undefined;
+  /** Reach the URL through this WebSocket. `tls` then applies inside it. */
+  readonly tunnel?: TunnelRoute | undefined;
 }
 
 let threadProxy: ProxyRules | undefined;
@@ -53,8 +59,56 @@ export function setDefaultProxy(rules: ProxyRules | undefined): void {
  * @throws an AggregateError with the code of the first error if several addresses fail.
  */
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
+  const { tunnel } = options;
+  if (tunnel?.isFallback === false) return await dialTunnel(url, tunnel, options);
   const socket = await openStream(url, options);
-  return usesTls(url) ? await startTls(socket, url, options) : socket;
+  if (!usesTls(url)) return socket;
+  return await startTls(socket, url, options).catch(async (direct: Error) => {
+    // A proxy without HTTP/2 ends the handshake before it presents its certificate.
+    const lacksHttp2 = errorCode(direct) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
+    if (tunnel === undefined || !(lacksHttp2 || hasUnknownIssuer(direct))) throw direct;
+    return await dialTunnel(url, tunnel, options).catch((error: Error) => {
+      // A URL without a path more likely leads to a member with another CA.
+      if (!(error instanceof TunnelError)) throw error;
+      if (tunnel.url.pathname !== "/" || !error.message.endsWith(untrustedProxy))
+        direct.message += `; ${error.message}`;
+      throw direct;
+    });
+  });
+}
+
+const hasUnknownIssuer = ({ code = "" }: NodeJS.ErrnoException): boolean =>
+  /^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code);
+
+async function dialTunnel(url: URL, route: TunnelRoute, options: DialOptions): Promise<Socket> {
+  const stream = await openTunnel(route, options);
+  const secure = await startTls(stream, url, options);
+  // Only the outer socket can keep the process running.
+  const hold = (how: "ref" | "unref") => (): Socket => stream.outer[how]() && secure;
+  return Object.assign(secure, { ref: hold("ref"), unref: hold("unref") });
+}
+
+/** @throws {TunnelError} */
+async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<TunnelStream> {
+  const { outerTls, requestTunnel } = await import("./tunnelRequest.ts");
+  const { url } = route;
+  const onStep = (text: string): void => options.onStep?.(new TunnelError(url.href, text).message);
+  const own = { ...options, tunnel: undefined, tls: usesTls(url) ? outerTls() : {}, onStep };
+  try {
+    return await requestTunnel(route, async (upgrade) => {
+      const outer = await dial(url, own);
+      return await limit(upgrade(outer), "the WebSocket handshake timed out", own).catch(
+        (error) => {
+          outer.destroy();
+          throw error;
+        },
+      );
+    });
+  } catch (cause) {
+    if (cause === options.signal?.reason) throw cause;
+    const hint = isError(cause) && hasUnknownIssuer(cause) ? untrustedProxy : "";
+    throw new TunnelError(url.href, errorMessage(cause) + hint);
+  }
 }
 
 /** Opens a byte stream to the URL's host and port, directly or through the outgoing proxy. */

@@ -1,4 +1,5 @@
 // Checks the peer URLs of a new member with etcd's rules, and accepts two schemes of our own.
+import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 
 const schemes = /^(https?|wss?):$/;
 const sockets = /^unixs?:$/;
@@ -19,6 +20,10 @@ export function checkPeerUrls(texts: readonly string[]): readonly string[] | und
 /** Removes a path that needs neither escaping nor normalization. */
 export const withoutPath = (url: string): string =>
   url.replace(/(?<=:\d{1,5})(\/[\w~-][\w.~-]*)+\/?$/, "");
+
+/** Whether this is the address of a tunnel in the form that members publish. */
+export const isPublishedTunnel = (url: string): boolean =>
+  isTunnelUrl(url) && isPeerUrl(withoutPath(url.slice(tunnelPrefix.length)));
 
 function isPeerUrl(url: string): boolean {
   const text = /^wss?:/.test(url) ? withoutPath(url) : url;

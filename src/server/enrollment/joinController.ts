@@ -1,9 +1,11 @@
 // The membership changes of joining, replacing and leaving. Each can be repeated safely.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberId } from "../../base/brand.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Member } from "../../member/member.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { EnrollmentError, reasonOf, Status } from "./protocol.ts";
 import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
 
@@ -68,8 +70,23 @@ export class JoinController {
     }
   }
 
+  /** If a member has or will have a tunnel, ensures that all present and future members can dial it. */
+  async allowTunnels(newUrls: readonly string[]): Promise<void> {
+    const { service } = this.#member;
+    const urls = [...newUrls, ...service.members().flatMap(({ peerUrls }) => peerUrls)];
+    if (!urls.some(isTunnelUrl)) return;
+    await new Promise<void>((onResult, onRejected) =>
+      service.useFeature("tunnels", { onResult, onRejected }),
+    ).catch((error) => {
+      const isTooOld = error instanceof EtcdError && error.code === StatusCode.failedPrecondition;
+      // The release of a member that is joining at the same time is not known yet.
+      throw isTooOld && !service.members().some(isUnstarted) ? conflict(error.message) : error;
+    });
+  }
+
   /** Changes this member's own peer URLs. */
   async move(peerUrls: readonly string[]): Promise<void> {
+    if (peerUrls.some(isTunnelUrl)) await this.allowTunnels(peerUrls);
     await this.#change({ kind: "update", id: this.#member.id, peerUrls });
   }
 

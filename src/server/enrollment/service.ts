@@ -11,7 +11,7 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
-import { checkPeerUrls } from "../api/peerUrls.ts";
+import { checkPeerUrls, isPublishedTunnel } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 import { AttemptLimiter } from "./attemptLimiter.ts";
@@ -22,6 +22,7 @@ import { PkiDirectory } from "./pkiDirectory.ts";
 import {
   EnrollmentError,
   enrollmentPath,
+  invalidPeerUrls,
   type Json,
   listOf,
   readBody,
@@ -188,10 +189,13 @@ export class EnrollmentService {
     if (operation === "resolve") return { id: this.#joinController.resolve(name).toString(16) };
     const id = idField(body, "id");
     const replaces = body.replaces === undefined ? undefined : idField(body, "replaces");
-    const peerUrls = checkPeerUrls(listOf(body.peerUrls).map(String));
-    if (!peerUrls?.every((url) => url.startsWith("https://"))) {
-      throw new EnrollmentError(Status.invalid, "peer URLs must have the form https://host:port");
-    }
+    const given = listOf(body.peerUrls).map((url) => `${url}`.trim());
+    const isValid = (url: string): boolean =>
+      isPublishedTunnel(url) || (url.startsWith("https://") && checkPeerUrls([url]) !== undefined);
+    if (given.length === 0 || !given.every(isValid))
+      throw new EnrollmentError(Status.invalid, invalidPeerUrls);
+    const peerUrls = given.sort();
+    await this.#joinController.allowTunnels(peerUrls);
     const { featureLevel } = this.#member.internals.applier.store;
     const tooOld = levelRejection(featureLevel, Number(body.level) || 0);
     if (tooOld !== undefined) throw new EnrollmentError(Status.conflict, tooOld);
@@ -347,7 +351,8 @@ export class EnrollmentService {
     const members = this.#member.service
       .members()
       .map(({ id, name, peerUrls, clientUrls, isLearner }) => {
-        return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
+        const level = this.#member.internals.levelOf(id);
+        return { id: id.toString(16), name, peerUrls, clientUrls, isLearner, level };
       });
     const clusterId = this.#member.service.clusterId.toString(16);
     const { historyId } = this.#member.service.status();

@@ -18,6 +18,7 @@ import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink, type RelayOptions } from "../../member/peer/relay.ts";
 import { ipv6First } from "../../protocol/net/listen.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
@@ -27,6 +28,7 @@ import { fetchMembers } from "../transport/fetchMembers.ts";
 import { type PeerIdentity, type PeerStatusOf, senderIn } from "../transport/handshake.ts";
 import { PeerInstances } from "../transport/instances.ts";
 import {
+  type ClientPort,
   listenForPeers,
   type PeerAcceptor,
   type PeerListener,
@@ -120,6 +122,7 @@ export class PeerNetwork {
   async listen(
     { listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint,
     connections?: OpenConnections,
+    clientPort?: ClientPort,
   ): Promise<void> {
     this.#requiresTls = enrollment !== undefined;
     const rejections = new RejectionLog(this.#log, undefined, this.#requiresTls);
@@ -152,6 +155,7 @@ export class PeerNetwork {
       const rules = {
         reusePort,
         limit: this.#limit,
+        tunnels: this.#requiresTls && urls.some(isTunnelUrl) ? clientPort : undefined,
         ...(isTls && this.#tls !== undefined && { tls: this.#tls }),
       };
       const bound = await bindEvery(address, (at) => listenForPeers(acceptor, { ...at, ...rules }));
@@ -212,7 +216,9 @@ export class PeerNetwork {
     const urls = new Map<MemberId, readonly string[]>();
     for (const { id, peerUrls } of members) {
       this.#unlistedPeers.delete(id);
-      const own = peerUrls.filter((one) => /^(https?|wss?|unixs?):/.test(one)).map(linkUrl);
+      const own = peerUrls
+        .filter((one) => /^(tunnel\+)?(https?|wss?|unixs?):/.test(one))
+        .map(linkUrl);
       if (id !== this.#self && own.length > 0) urls.set(id, own);
     }
     for (const [id, own] of this.#unlistedPeers) urls.set(id, own);

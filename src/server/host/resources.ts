@@ -141,7 +141,7 @@ export class HostResources {
   async bind(): Promise<number> {
     const { listen, mesh, listeners } = this.data;
     const port = await bindClientListeners(this.listener, listen, listeners);
-    if (mesh !== undefined) await this.peers.listen(mesh, this.trust?.peers);
+    if (mesh !== undefined) await this.peers.listen(mesh, this.trust?.peers, this.listener);
     return port;
   }
 

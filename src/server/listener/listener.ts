@@ -2,6 +2,7 @@
 // connection determine its protocol.
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import { SharedBudget } from "../../base/memory/sharedBudget.ts";
@@ -16,6 +17,7 @@ import { Http2Server } from "../../protocol/http2/server.ts";
 import type { RequestHandler } from "../../protocol/http2/stream.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
+import { type TunnelStream, tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { kernelUnsentBytesMax, limitUnsentBytes } from "../../protocol/net/unsentBytes.ts";
 import type { MethodTable } from "../api/call.ts";
 import { certificateUsers, hasRemoteCertificate } from "../gateway/clientCertificate.ts";
@@ -115,6 +117,9 @@ export class Listener {
   /** All sockets that are not closed. */
   readonly #sockets = new Set<Socket>();
   readonly #tlsSockets = new Set<Socket>();
+  readonly #tunnels = new WeakMap<TunnelStream, () => void>();
+  /** That of the first address with TLS for clients. */
+  #tunnelTls: ClientTlsServer | undefined;
   #http2: Http2Server | undefined;
   #http1: Http1Server | undefined;
 
@@ -165,12 +170,22 @@ export class Listener {
         log: this.#log,
         clock: this.#timers,
         onSecure: (socket, callerName) => {
+          const tunnel = tunnelBelow(socket);
+          if (tunnel !== undefined) {
+            this.#tunnels.get(tunnel)?.();
+            if (!this.#track(tunnel.outer, "all")) return void socket.destroy();
+          }
           socket.allowHalfOpen = true;
           this.#tlsSockets.add(socket);
           socket.once("close", () => this.#tlsSockets.delete(socket));
-          this.#register(socket, { serves, secure: undefined, callerName });
+          this.#register(socket, {
+            serves: tunnel ? "all" : serves,
+            secure: undefined,
+            callerName,
+          });
         },
       });
+    if (serves !== "metrics") this.#tunnelTls ??= secure;
     // Delayed packets (Nagle's algorithm) would slow down a server that writes once per turn.
     // Half-open connections are allowed because a client that has sent everything may still wait
     // for its response.
@@ -182,6 +197,13 @@ export class Listener {
     server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
     this.#servers.push(server);
     return server;
+  }
+
+  /** A tunnel counts as a client only after its TLS handshake, and then calls `onSecure`. */
+  acceptTunnel(stream: TunnelStream, onSecure: () => void): void {
+    this.#tunnels.set(stream, onSecure);
+    if (this.#tunnelTls === undefined) stream.destroy();
+    else this.#tunnelTls.accept(stream as Duplex as Socket);
   }
 
   /**
@@ -223,6 +245,7 @@ export class Listener {
    * everything. Resolves when nothing is open any more.
    */
   async close(options: { readonly graceMs: number }): Promise<void> {
+    this.#tunnelTls = undefined;
     const stopped = Promise.all(
       this.#servers.map((server) => new Promise<void>((resolve) => server.close(() => resolve()))),
     );
@@ -251,16 +274,22 @@ export class Listener {
   }
 
   #onConnection(socket: Socket, setup: ConnectionSetup): void {
-    if (setup.serves === "metrics") this.#metricsLimit.add(socket);
+    if (this.#track(socket, setup.serves)) this.#register(socket, setup);
+  }
+
+  /** @returns false if the socket is closed, as at a limit. */
+  #track(socket: Socket, serves: Serves): boolean {
+    if (socket.destroyed) return false;
+    if (serves === "metrics") this.#metricsLimit.add(socket);
     else if (!this.#admitClient(socket)) socket.destroy();
-    if (socket.destroyed) return;
+    if (socket.destroyed) return false;
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
     // For errors before the protocol is known; later owners add their own listeners.
     socket.on("error", () => socket.destroy());
     socket.setKeepAlive(true, keepAliveAfterMs);
     this.#limitKernelBuffer(socket);
-    this.#register(socket, setup);
+    return true;
   }
 
   // The first few sockets keep the default, since they cannot fill the memory and need no native code then.

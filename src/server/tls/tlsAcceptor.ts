@@ -7,6 +7,7 @@ import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { incomingHint } from "../transport/setupHints.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import {
@@ -105,6 +106,7 @@ export class TlsAcceptor {
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
+      copyTunnelAddress(socket);
       const rules = isExempt?.(socket) ? undefined : this.#rules;
       const fault =
         rules && (certificateError(socket, this.#files, rules) ?? this.#connections?.admit(socket));
@@ -138,6 +140,14 @@ export class TlsAcceptor {
     this.warn(socket, error);
     socket.destroy();
   }
+}
+
+/** TLS inside a tunnel has no address of its own. Logs and limits use the proxy's. */
+function copyTunnelAddress(socket: TLSSocket): void {
+  const outer = tunnelBelow(socket)?.outer;
+  if (outer === undefined) return;
+  for (const name of ["remoteAddress", "remotePort", "localAddress", "localPort"] as const)
+    Object.defineProperty(socket, name, { value: outer[name] });
 }
 
 /** After a failed handshake only the TCP socket has the address, and no public API leads to it. */

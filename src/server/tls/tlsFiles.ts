@@ -4,9 +4,10 @@ import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
+import { issuersOfSystem } from "../../protocol/net/systemIssuers.ts";
 import { CertificateFileError, type CertificatePair, readPair } from "./certificateFiles.ts";
 import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
-import { asAnchors, issuersOfFile, issuersOfSystem } from "./issuers.ts";
+import { asAnchors, issuersOfFile } from "./issuers.ts";
 import { RevocationLists } from "./revocation.ts";
 
 export interface TlsSource extends TlsLimits {

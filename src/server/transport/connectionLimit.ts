@@ -33,6 +33,10 @@ export class ConnectionLimit {
     this.#onFull(this.#connectionsMax);
   }
 
+  remove(socket: Socket): void {
+    this.#open.delete(socket);
+  }
+
   /** A busy connection is replaced after the idle ones of its address, and a trusted one never. */
   mark(socket: Socket, state: "busy" | "trusted"): void {
     const entry = this.#open.get(socket);

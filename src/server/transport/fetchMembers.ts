@@ -2,6 +2,7 @@
 
 import { supportedLevel } from "../../base/features.ts";
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
+import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { levelHeader, membersPath, protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
@@ -20,10 +21,11 @@ export function fetchMembers(
   timeoutMs = responseMsMax,
 ): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
-  const url = `${unix?.origin ?? peerUrl.replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
+  const url = `${unix?.origin ?? innerUrl(peerUrl).replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
   return new Promise((resolve, reject) => {
     const request = httpRequest(new URL(url), {
       socketPath: unix?.path,
+      tunnel: tunnelTo("peer", peerUrl),
       tls: tls?.callOptions(),
       resolve: peerNames.resolve,
       signal: AbortSignal.timeout(timeoutMs),

@@ -7,6 +7,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { isAggregateError } from "../../base/builtins.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../protocol/net/httpRequest.ts";
+import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkResponse,
@@ -86,7 +87,7 @@ export class PeerDialler {
     const { self, peer, addresses, tls, peerStatus } = this.#target;
     const address = addresses[this.#addressIndex % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
-    const url = new URL(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`);
+    const url = new URL(`${(unix?.origin ?? innerUrl(address)).replace(/^http/, "ws")}${peerPath}`);
     // Share the time among the addresses: one that never responds must not delay the next.
     const timeoutMs = Math.ceil(this.#limits.handshakeMsMax / addresses.length);
     this.#attempt = new AbortController();
@@ -99,6 +100,7 @@ export class PeerDialler {
       generateMask: zeroMask,
       ...viaDial(url, {
         socketPath: unix?.path,
+        tunnel: tunnelTo("peer", address),
         tls: tls?.callOptions(),
         resolve: peerNames.resolve,
         refreshMs: nameRefreshMs,

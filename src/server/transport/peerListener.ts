@@ -16,12 +16,14 @@ import { remoteHostOf } from "../../base/addressOf.ts";
 import { levelRejection } from "../../base/features.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
+import { type TunnelStream, tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
 import { levelIn, membersPath, protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Rejected } from "./rejectionLog.ts";
 import { reject } from "./socket.ts";
+import { acceptTunnels } from "./tunnelAcceptor.ts";
 
 /** Most connections at once, including those that have not identified themselves. */
 export const peerConnectionsMax = 256;
@@ -47,6 +49,13 @@ export interface PeerListenerOptions {
   /** Shared by the addresses of a member. */
   readonly limit?: ConnectionLimit;
   readonly timers?: Timers;
+  /** Also accept tunnels, if there is `tls`. */
+  readonly tunnels?: ClientPort | undefined;
+}
+
+export interface ClientPort {
+  /** @param onAuthenticated called when the client has presented a valid certificate. */
+  acceptTunnel(stream: TunnelStream, onAuthenticated: () => void): void;
 }
 
 /** Accepts upgrade requests: a SocketLink. */
@@ -73,7 +82,7 @@ export async function listenForPeers(
   link: PeerAcceptor,
   options: PeerListenerOptions,
 ): Promise<PeerListener> {
-  const { tls, host, path, port: wantedPort, reusePort = false } = options;
+  const { tls, host, path, port: wantedPort, reusePort = false, tunnels } = options;
   // The remote end of a Unix socket has no address to compare with its certificate.
   const tcpTls = path === undefined ? tls : undefined;
   const handshakes = new HandshakeLimits(options);
@@ -95,6 +104,13 @@ export async function listenForPeers(
     else
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });
+  if (tls !== undefined && tunnels !== undefined) {
+    acceptTunnels(server, {
+      toClientPort: (stream) =>
+        tunnels.acceptTunnel(stream, () => handshakes.onClient(stream.outer)),
+      isAuthenticated: (outer) => handshakes.isOver(outer),
+    });
+  }
   server.on("connection", (socket) => handshakes.onConnection(socket));
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
@@ -141,19 +157,36 @@ class HandshakeLimits {
     deadline.hasRequest = true;
     deadline.cancel();
     deadline.cancel = this.#timers.after(enrollmentMsMax, () => socket.destroy());
-    this.#limit.mark(socket, "busy");
+    // All tunnels come from one address, so anonymous requests would displace every new connection.
+    if (!(joiners.has(request.socket) && tunnelBelow(request.socket)))
+      this.#limit.mark(socket, "busy");
   }
 
   onAccepted(request: IncomingMessage): void {
     const socket = acceptedSocket(request.socket);
-    this.#deadlines.get(socket)?.cancel();
+    this.#end(socket);
     this.#limit.mark(socket, "trusted");
+  }
+
+  /** From now on, the limits of the client port apply. */
+  onClient(socket: Socket): void {
+    this.#end(socket);
+    this.#limit.remove(socket);
+  }
+
+  isOver(socket: Socket): boolean {
+    return !this.#deadlines.has(socket);
+  }
+
+  #end(socket: Socket): void {
+    this.#deadlines.get(socket)?.cancel();
+    this.#deadlines.delete(socket);
   }
 }
 
-/** The socket below a TLS socket. No public API leads to it. */
+/** The TCP socket below a TLS socket. No public API leads to it. */
 const acceptedSocket = (socket: Socket & { readonly _parent?: Socket | null }): Socket =>
-  socket._parent ?? socket;
+  socket._parent ?? tunnelBelow(socket)?.outer ?? socket;
 
 /** A proxy that serves this member under a path need not remove that path. */
 function removePathPrefix(request: IncomingMessage): void {

@@ -1,4 +1,5 @@
 // Likely causes of connection errors, for the `hint` field of log lines. The first match applies.
+import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 
 type Hints = readonly (readonly [error: RegExp, hint: string])[];
 
@@ -93,7 +94,7 @@ const joining: Hints = [
   [/HTTP status 503/, "the member is still starting, or a proxy cannot reach it"],
   [
     /no application protocol|certificate required|wrong version number|packet length too long|HTTP status/,
-    "the address must be the peer port of a member that init or join started, and any proxy must pass TLS through",
+    "the address must be the peer port of a member that init or join started, and a proxy must pass TLS through unless that member has --tunnel",
   ],
   ...outgoing,
 ];
@@ -101,6 +102,8 @@ const joining: Hints = [
 type Hint = { readonly hint?: string };
 
 function find(hints: Hints, error: string, isEnrolled = false): Hint {
+  // These errors state their own cause, which is neither the peer nor its certificate.
+  if (error.includes(tunnelErrorText)) return {};
   const all = [...(isEnrolled ? enrolled : []), ...atBothEnds, ...hints];
   const hint = all.find(([pattern]) => pattern.test(error))?.[1];
   return hint === undefined ? {} : { hint };

@@ -8,11 +8,13 @@
 //
 // A connection is closed after three ping intervals without a byte from the peer. A member tries a
 // peer's URLs in turn, and backs off from 25 ms to 1 s.
+
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
 import { type FrameConnection, receiveFrames, sendPing } from "./directFrames.ts";
 import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
@@ -185,6 +187,10 @@ export class SocketPeer {
       connection.hasSent = true;
     });
     socket.on("error", (error) => this.#events.onError(error));
+    // ws does not pass on the errors of its stream.
+    connection.stream.on("error", (error) => {
+      if (error instanceof TunnelError) this.#events.onError(error);
+    });
     socket.on("close", () => {
       if (slot.retired === socket) slot.retired = undefined;
       if (slot.connection !== connection) return;

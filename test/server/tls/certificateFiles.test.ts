@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
+import { issuersOfSystem } from "../../../src/protocol/net/systemIssuers.ts";
 import { readCertificates, readPair } from "../../../src/server/tls/certificateFiles.ts";
-import { issuersOfSystem } from "../../../src/server/tls/issuers.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 

@@ -1,0 +1,34 @@
+// Converts the value of --tunnel to the URL that the member publishes.
+import { hostOf, portOf, usesTls } from "../../protocol/net/proxyRules.ts";
+import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { isPublishedTunnel } from "../../server/api/peerUrls.ts";
+import { addressText } from "../../server/host/listeners/address.ts";
+import { parseHost } from "../../setup/hostName.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import type { Settings } from "../serve/settings.ts";
+
+interface Tunnel {
+  readonly host: string;
+  /** With a port and without a final slash, so that each address has one spelling. */
+  readonly url: string;
+}
+
+/** @returns undefined without the flag. */
+export function tunnelOf(settings: Settings): Tunnel | undefined {
+  if (!settings.isSet("tunnel")) return undefined;
+  const text = settings.text("tunnel").replace(/^tunnel\+/, "");
+  if (/^[^/]*\/\/[^/]*@/.test(text))
+    throw usageError("--tunnel must not contain a user name or password: the URL is published");
+  const given = /^(http|ws)s?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
+  const host = given && parseHost(hostOf(given));
+  if (given !== undefined && host !== undefined && given.search + given.hash === "") {
+    const address = addressText({ host, port: portOf(given) });
+    const path = given.pathname.replace(/\/$/, "");
+    const url = `${tunnelPrefix}${usesTls(given) ? "https" : "http"}://${address}${path}`;
+    if (isPublishedTunnel(url) && portOf(given) !== 0) return { host, url };
+  }
+  throw settings.invalid(
+    "tunnel",
+    "a URL such as https://HOST/PATH, without a query, and with only letters, digits and ._~- in its path",
+  );
+}

@@ -1,0 +1,70 @@
+// The system's trusted issuers of certificates, found as Go finds them.
+import { X509Certificate } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** Where distributions keep their lists; only the first existing one is read. */
+const systemFiles = [
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+  "/etc/ssl/ca-bundle.pem",
+  "/etc/pki/tls/cacert.pem",
+  "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+  "/etc/ssl/cert.pem",
+];
+/** All files in all of these folders are read, too. */
+const systemFolders = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * The system's trusted issuers. SSL_CERT_FILE and SSL_CERT_DIR replace the usual places;
+ * NODE_EXTRA_CA_CERTS adds a file. Unreadable files are skipped.
+ * @returns an empty list on systems that keep theirs elsewhere.
+ */
+export function issuersOfSystem(environment: Environment): readonly X509Certificate[] {
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders, NODE_EXTRA_CA_CERTS: extra } = environment;
+  const found = new Map<string, X509Certificate>();
+  const add = (path: string): boolean => {
+    const ders = certificatesAt(path);
+    for (const der of ders ?? []) {
+      const id = der.toString("latin1");
+      const certificate = found.has(id) ? undefined : parsed(der);
+      if (certificate !== undefined) found.set(id, certificate);
+    }
+    return ders !== undefined;
+  };
+  (file ? [file] : systemFiles).some(add);
+  for (const folder of folders ? folders.split(":") : systemFolders) {
+    for (const name of namesIn(folder)) add(join(folder, name));
+  }
+  if (extra) add(extra);
+  return [...found.values()];
+}
+
+function certificatesAt(path: string): readonly Buffer[] | undefined {
+  try {
+    const blocks = readFileSync(path, "latin1").matchAll(
+      /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g,
+    );
+    return [...blocks].map(([, base64 = ""]) => Buffer.from(base64, "base64"));
+  } catch {
+    return undefined;
+  }
+}
+
+function namesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder);
+  } catch {
+    return [];
+  }
+}
+
+function parsed(der: Buffer): X509Certificate | undefined {
+  try {
+    return new X509Certificate(der);
+  } catch {
+    return undefined;
+  }
+}

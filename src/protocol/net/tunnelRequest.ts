@@ -1,0 +1,83 @@
+// The WebSocket handshake that opens a tunnel, and what its failures mean.
+import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import { type ConnectionOptions, createSecureContext, rootCertificates } from "node:tls";
+import { WebSocket } from "ws";
+import { issuersOfSystem } from "./systemIssuers.ts";
+import { TunnelStream, tunnelSocketOptions } from "./tunnelStream.ts";
+import { type TunnelRoute, tunnelProtocols } from "./tunnelUrl.ts";
+
+let outerOptions: ConnectionOptions | undefined;
+
+/** Verifies a proxy with the system's CAs and NODE_EXTRA_CA_CERTS, which are read once. */
+export function outerTls(): ConnectionOptions {
+  if (outerOptions !== undefined) return outerOptions;
+  const ca = issuersOfSystem(process.env).map(String);
+  // Windows keeps its CAs in no file.
+  if (process.platform === "win32" && !process.env.SSL_CERT_FILE) ca.push(...rootCertificates);
+  // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+  outerOptions = { secureContext: createSecureContext({ ca }), rejectUnauthorized: true };
+  return outerOptions;
+}
+
+/** The proxy has responded, but not with a WebSocket. */
+class UpgradeError extends Error {
+  readonly status: number;
+
+  constructor(response: IncomingMessage) {
+    super(describe(response));
+    this.status = response.statusCode ?? 0;
+  }
+}
+
+type Upgrade = (outer: Socket) => Promise<TunnelStream>;
+
+/**
+ * Routes such as nginx's `location /path/` and Caddy's `/path/*` do not match /path itself, so a
+ * response that may mean this is followed by a request with the slash.
+ *
+ * @param onNewConnection runs the handshake on a new connection to the proxy, and closes that if it fails.
+ */
+export async function requestTunnel(
+  route: TunnelRoute,
+  onNewConnection: (upgrade: Upgrade) => Promise<TunnelStream>,
+): Promise<TunnelStream> {
+  const { url } = route;
+  const hasStatus = (error: unknown, ...statuses: readonly number[]): boolean =>
+    error instanceof UpgradeError && statuses.includes(error.status);
+  return await onNewConnection(upgradeAt(url, route)).catch(async (first) => {
+    if (url.pathname.endsWith("/") || !hasStatus(first, 200, 301, 308, 404)) throw first;
+    const withSlash = Object.assign(new URL(url), { pathname: `${url.pathname}/` });
+    return await onNewConnection(upgradeAt(withSlash, route)).catch((second) => {
+      throw hasStatus(second, 404) ? first : second;
+    });
+  });
+}
+
+const upgradeAt =
+  (url: URL, route: TunnelRoute): Upgrade =>
+  (outer) =>
+    new Promise((resolve, reject) => {
+      const options = { ...tunnelSocketOptions, createConnection: () => outer };
+      const webSocket = new WebSocket(url, tunnelProtocols[route.port], options);
+      webSocket.on("error", reject);
+      webSocket.on("unexpected-response", (_, response) => reject(new UpgradeError(response)));
+      webSocket.on("open", () => resolve(new TunnelStream(webSocket, outer, route.url.href)));
+    });
+
+function describe({ statusCode: status = 0, headers }: IncomingMessage): string {
+  const text = `HTTP status ${status}`;
+  const isPage = headers["content-type"]?.includes("html") === true;
+  if (status >= 300 && status < 400 && headers.location !== undefined) {
+    // The query of a login page can be long, and may identify a session.
+    const target = headers.location.replace(/[?#].*/, "").replace(/[^ -~]/g, "?");
+    return `${text}, a redirect to ${target.slice(0, 200)}: use the final URL, and exempt it from any login`;
+  }
+  if (status === 401 || status === 403 || status === 511 || (status < 300 && isPage))
+    return `${text}, a login page or another web page instead of a WebSocket: the proxy must forward this URL to the member without a login`;
+  if (status === 426)
+    return `${text}: the proxy must use HTTP/1.1 and forward the Upgrade, Connection and Sec-WebSocket headers`;
+  if (status >= 502 && status <= 530)
+    return `${text}: the proxy cannot reach the member, which must run with --tunnel and receive plain HTTP on its peer port`;
+  return `${text} instead of a WebSocket: the proxy must forward this URL to the member's peer port`;
+}

@@ -1,0 +1,78 @@
+// A byte stream in the binary messages of a WebSocket, on which both ends of a tunnel run TLS.
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import type { WebSocket } from "ws";
+import { TunnelError } from "./tunnelUrl.ts";
+
+/** Hosted proxies limit the size of messages. A larger one would not be faster. */
+export const sentBytesMax = 32 << 10;
+
+/** For both ends. TLS records cannot be compressed. */
+export const tunnelSocketOptions = { maxPayload: 256 << 10, perMessageDeflate: false } as const;
+
+/** RFC 6455, section 7.4.1. */
+const CloseCode = { normal: 1000, tooLarge: 1009 } as const;
+
+export class TunnelStream extends Duplex {
+  /** The connection with the proxy. */
+  readonly outer: Socket;
+  readonly #webSocket: WebSocket;
+
+  /** @param remote names the other end in errors. */
+  constructor(webSocket: WebSocket, outer: Socket, remote: string) {
+    super();
+    this.outer = outer;
+    this.#webSocket = webSocket;
+    const fail = (reason: string): void => void this.destroy(new TunnelError(remote, reason));
+    // TLS reports the error once it has taken over the stream.
+    this.on("error", () => {});
+    webSocket.on("error", ({ message }) => fail(message));
+    webSocket.on("message", (bytes: Buffer, isBinary) => {
+      if (!isBinary) fail("received a text message");
+      else if (!this.destroyed && !this.push(bytes)) webSocket.pause();
+    });
+    webSocket.on("close", (code) => {
+      if (code === CloseCode.normal) this.push(null);
+      else if (code !== CloseCode.tooLarge) this.destroy();
+      else
+        fail(
+          `the proxy closed the connection for the size of a message (status 1009): it must accept ${sentBytesMax >> 10} KiB`,
+        );
+    });
+  }
+
+  override _read(): void {
+    if (this.#webSocket.isPaused) this.#webSocket.resume();
+  }
+
+  /** Completes when the outer socket has passed on all bytes, so the writer sees its backpressure. */
+  override _writev(chunks: readonly { chunk: Buffer }[], done: () => void): void {
+    const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+    let at = 0;
+    for (; bytes.length - at > sentBytesMax; at += sentBytesMax)
+      this.#webSocket.send(bytes.subarray(at, at + sentBytesMax));
+    this.#webSocket.send(bytes.subarray(at), (error) => {
+      if (!error) return done();
+      // Wait for the status with which the WebSocket is closing.
+      if (this.#webSocket.readyState === this.#webSocket.CLOSED) this.destroy();
+      else this.#webSocket.once("close", () => this.destroy()).terminate();
+    });
+  }
+
+  /** TLS signals the end of its data itself, so the WebSocket stays open until both directions end. */
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    if (this.writableEnded) {
+      this.#webSocket.resume();
+      this.#webSocket.close(CloseCode.normal);
+      this.outer.unref();
+    } else this.#webSocket.terminate();
+    done(error);
+  }
+}
+
+/** The tunnel below an open TLS socket. No public API leads to it. */
+export function tunnelBelow(socket: Duplex): TunnelStream | undefined {
+  const { _handle } = socket as { _handle?: { _parentWrap?: { stream?: unknown } } | null };
+  const stream = _handle?._parentWrap?.stream;
+  return stream instanceof TunnelStream ? stream : undefined;
+}

@@ -1,0 +1,302 @@
+// Tunnels in one process: what a proxy sees, backpressure, failures, and anonymous callers.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { after, type TestContext, test } from "node:test";
+import { WebSocket } from "ws";
+import { MemberId } from "../../../src/base/brand.ts";
+import { type Log, silentLog } from "../../../src/base/ports.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { systemTimers } from "../../../src/protocol/http2/timers.ts";
+import { dial } from "../../../src/protocol/net/dial.ts";
+import { sentBytesMax } from "../../../src/protocol/net/tunnelStream.ts";
+import { innerUrl, tunnelProtocols, tunnelTo } from "../../../src/protocol/net/tunnelUrl.ts";
+import { enrollmentPath, joinProtocol } from "../../../src/server/enrollment/protocol.ts";
+import { PeerTls } from "../../../src/server/tls/peerTls.ts";
+import { ConnectionLimit } from "../../../src/server/transport/connectionLimit.ts";
+import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
+import {
+  helloMsMax,
+  listenForPeers,
+  type PeerAcceptor,
+  type PeerListenerOptions,
+} from "../../../src/server/transport/peerListener.ts";
+import { outgoingHint } from "../../../src/server/transport/setupHints.ts";
+import { SocketLink } from "../../../src/server/transport/socket.ts";
+import {
+  anonymousBytesMax,
+  anonymousMessagesMax,
+} from "../../../src/server/transport/tunnelAcceptor.ts";
+import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
+import { skipFileFor } from "../../support/needs.ts";
+import { retryTransient } from "../../support/turns.ts";
+import { WebSocketProxy } from "../../support/webSocketProxy.ts";
+
+await skipFileFor(!hasOpenssl() && noOpensslReason);
+
+const [cluster, web] = [new CertificateFolder(), new CertificateFolder()];
+after(() => {
+  for (const folder of [cluster, web]) folder[Symbol.dispose]();
+});
+process.env.NODE_EXTRA_CA_CERTS = web.ca.cert;
+const [own, site] = [cluster.issue("member"), web.issue("proxy")];
+const tls = new PeerTls(
+  {
+    certFile: own.cert,
+    keyFile: own.key,
+    trustedCaFile: cluster.ca.cert,
+    clientCertAuth: true,
+    skipAddressCheck: true,
+  },
+  silentLog,
+);
+const [one, two] = [MemberId(1n), MemberId(2n)];
+const idle: PeerAcceptor = { accept: (_, stream) => stream.destroy(), members: () => "[]" };
+
+/** @returns HOST:PORT. */
+async function listen(
+  t: TestContext,
+  acceptor: PeerAcceptor,
+  options: Partial<PeerListenerOptions> = {},
+): Promise<string> {
+  const tunnels = { acceptTunnel: (stream: Duplex) => stream.destroy() };
+  const host = "127.0.0.1";
+  const listener = await listenForPeers(acceptor, { host, port: 0, tls, tunnels, ...options });
+  t.after(() => void listener.close());
+  return `${host}:${listener.port}`;
+}
+
+function linkOf(t: TestContext, id: MemberId, log: Log = silentLog): SocketLink {
+  const link = new SocketLink({ self: { clusterId: 1n, id }, random: new Prng(1), log, tls });
+  t.after(() => link.close());
+  return link;
+}
+
+/** Member 1 dials member 2 at the URL. */
+async function connectLinks(from: SocketLink, to: SocketLink, url: string): Promise<void> {
+  to.setPeer(one);
+  from.setPeer(two, `tunnel+${url}`);
+  await retryTransient(
+    () => assert.ok(from.bulkConnection(two) > 0 && to.bulkConnection(one) > 0),
+    "both lanes open",
+  );
+}
+
+const nextFrame = (link: SocketLink): Promise<Buffer> =>
+  new Promise((resolve) => {
+    link.onFrame = (_, frame) => resolve(Buffer.from(frame));
+  });
+
+const dialTunnel = (address: string, options = tls.callOptions()): Promise<Socket> =>
+  dial(new URL(innerUrl(address)), { tunnel: tunnelTo("peer", address), tls: options });
+
+async function serve(t: TestContext, onRequest: RequestListener): Promise<string> {
+  const server = createServer(onRequest).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function openAnonymous(address: string): Promise<WebSocket> {
+  const socket = new WebSocket(`ws://${address}/`, tunnelProtocols.peer);
+  await once(socket, "open");
+  return socket.on("error", () => {});
+}
+
+test("large frames pass in both directions, in small messages that the proxy cannot read", async (t) => {
+  const [first, second] = [linkOf(t, one), linkOf(t, two)];
+  using proxy = await WebSocketProxy.start({ upstream: await listen(t, second), tls: site });
+  await connectLinks(first, second, proxy.url);
+  const frame = Buffer.alloc(3 << 20, "a secret value ");
+  const received = Promise.all([nextFrame(first), nextFrame(second)]);
+  assert.ok(
+    first.send(two, Buffer.from(frame), true) && second.send(one, Buffer.from(frame), true),
+  );
+  for (const copy of await received) assert.ok(copy.equals(frame));
+  assert.equal(Math.max(...proxy.seen.map(({ length }) => length)), sentBytesMax);
+  assert.doesNotMatch(Buffer.concat(proxy.seen).toString("latin1"), /secret|x-quorlet/);
+});
+
+test("each frame from the caller has its own mask", async (t) => {
+  const [host, port] = (await listen(t, idle)).split(":");
+  const chunks: Buffer[] = [];
+  const tap = createTcpServer((socket) => {
+    const back = connect({ host, port: Number(port) }).on("error", () => {});
+    socket.on("data", (chunk) => chunks.push(chunk)).on("error", () => {});
+    socket.pipe(back).pipe(socket);
+  }).listen(0, "127.0.0.1");
+  t.after(() => tap.close());
+  await once(tap, "listening");
+  await fetchMembers(`tunnel+http://127.0.0.1:${(tap.address() as AddressInfo).port}`, tls);
+  const bytes = Buffer.concat(chunks);
+  const masks: number[] = [];
+  for (let at = bytes.indexOf("\r\n\r\n") + 4; at < bytes.length; ) {
+    const short = bytes.readUInt8(at + 1) - 0x80;
+    const [length, head] = short === 126 ? [bytes.readUInt16BE(at + 2), 4] : [short, 2];
+    masks.push(bytes.readUInt32BE(at + head));
+    at += head + 4 + length;
+  }
+  assert.ok(masks.length >= 2);
+  assert.equal(new Set([0, ...masks]).size, masks.length + 1);
+});
+
+test("a writer waits while the other end does not read, and nothing is lost", async (t) => {
+  const acceptor = { ...idle };
+  const accepted = new Promise<Duplex>((resolve) => {
+    acceptor.accept = (_, stream) => resolve(stream);
+  });
+  const writer = await dialTunnel(`tunnel+http://${await listen(t, acceptor)}`);
+  writer.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: raw\r\n\r\n");
+  const reader = await accepted;
+  // The kernel's buffers hold a few megabytes.
+  const [chunk, countMax] = [randomBytes(1 << 20), 64];
+  let count = 0;
+  const writing = (async () => {
+    for (; count < countMax; count++) if (!writer.write(chunk)) await once(writer, "drain");
+    writer.end();
+  })();
+  for (let [turns, last] = [0, 0]; turns < 500; last = count) {
+    await new Promise(setImmediate);
+    turns = count === last ? turns + 1 : 0;
+  }
+  assert.ok(count < countMax / 2, `${count} MiB were accepted`);
+  let bytes = 0;
+  for await (const part of reader) bytes += part.length;
+  await writing;
+  assert.equal(bytes, countMax * chunk.length);
+  writer.destroy();
+});
+
+test("the proxy's certificate is verified, and so is the member's", async (t) => {
+  const upstream = await listen(t, idle);
+  using unknown = await WebSocketProxy.start({ upstream, tls: own });
+  await assert.rejects(fetchMembers(`tunnel+${unknown.url}`, tls), ({ message }: Error) => {
+    assert.match(message, /^the tunnel to https:.* unable to verify.*NODE_EXTRA_CA_CERTS$/);
+    // The hint for a peer with another CA would advise emptying a data directory.
+    assert.deepEqual(outgoingHint(unknown.url, message, true), {});
+    return true;
+  });
+  using trusted = await WebSocketProxy.start({ upstream, tls: site });
+  const stranger = new PeerTls({ trustedCaFile: web.ca.cert }, silentLog);
+  await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, stranger), /^Error: (self|unable)/);
+  const anonymous = new PeerTls({ trustedCaFile: cluster.ca.cert }, silentLog);
+  await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, anonymous), /provide a certificate/);
+});
+
+test("a port without the option accepts no tunnel, and one with it still accepts TLS", async (t) => {
+  using proxy = await WebSocketProxy.start({
+    upstream: await listen(t, idle, { tunnels: undefined }),
+  });
+  await assert.rejects(fetchMembers(`tunnel+${proxy.url}`, tls), /status 502.*with --tunnel/);
+  const address = await listen(t, idle);
+  assert.equal(await fetchMembers(`https://${address}`, tls), "[]");
+  assert.equal((await fetch(`http://${address}/quorlet/members`)).status, 426);
+  const page = new WebSocket(`ws://${address}`, tunnelProtocols.peer, { origin: "http://a.test" });
+  assert.match(`${await once(page, "error")}`, /426/);
+});
+
+test("an error names what the proxy responded with", async (t) => {
+  const rows = [
+    [
+      302,
+      { location: "https://login.test/in?s=1" },
+      /302, a redirect to https:\/\/login.test\/in: /,
+    ],
+    [301, { location: "https://a.test/q" }, /301, a redirect to https:\/\/a.test\/q: /],
+    [200, { "content-type": "text/html" }, /200, a login page/],
+    [401, {}, /401, a login page/],
+    [404, {}, /404 instead of a WebSocket/],
+    [426, {}, /426: the proxy must use HTTP\/1.1/],
+    [502, {}, /502: the proxy cannot reach the member/],
+  ] as const;
+  for (const [status, headers, message] of rows) {
+    const url = await serve(t, (_, response) => response.writeHead(status, headers).end());
+    await assert.rejects(dialTunnel(`tunnel+${url}/q`), message);
+  }
+});
+
+test("a refusal by the proxy's host does not count as the member's", async () => {
+  await assert.rejects(dialTunnel("tunnel+http://127.0.0.1:1"), (error: NodeJS.ErrnoException) => {
+    assert.match(error.message, /^the tunnel to .*ECONNREFUSED/);
+    return error.code === undefined;
+  });
+});
+
+test("a member logs that a proxy closed a connection for the size of a message", async (t) => {
+  const log = { ...silentLog };
+  const warned = new Promise<unknown>((resolve) => {
+    log.warn = (_, fields) => resolve(fields?.why);
+  });
+  const [first, second] = [linkOf(t, one, log), linkOf(t, two)];
+  using proxy = await WebSocketProxy.start({
+    upstream: await listen(t, second),
+    maxPayload: 8_192,
+  });
+  await connectLinks(first, second, proxy.url);
+  first.send(two, new Uint8Array(1 << 20), true);
+  assert.match(`${await warned}`, /for the size of a message \(status 1009\).*32 KiB/);
+});
+
+test("an anonymous tunnel is closed after its time, its bytes or its messages", async (t) => {
+  const timers: (() => void)[] = [];
+  const after = (ms: number, run: () => void): (() => void) => {
+    assert.equal(ms, helloMsMax);
+    timers.push(run);
+    return () => {};
+  };
+  const address = await listen(t, idle, { timers: { ...systemTimers, after } });
+  const abuses: readonly ((socket: WebSocket) => void)[] = [
+    () => timers.at(-1)?.(),
+    (socket) => socket.send(Buffer.alloc(anonymousBytesMax), { fin: false }),
+    (socket) => {
+      for (let i = 0; i <= anonymousMessagesMax; i++) socket.ping();
+    },
+    (socket) => socket.send("text"),
+  ];
+  for (const abuse of abuses) {
+    const socket = await openAnonymous(address);
+    abuse(socket);
+    await new Promise((resolve) => socket.on("close", resolve));
+  }
+});
+
+test("anonymous callers at one address displace neither a link nor a new connection", async (t) => {
+  const [first, second] = [linkOf(t, one), linkOf(t, two)];
+  let onRequest = (): void => {};
+  const acceptor = {
+    accept: second.accept.bind(second),
+    members: () => "[]",
+    enroll: () => onRequest(),
+  };
+  const address = await listen(t, acceptor, { limit: new ConnectionLimit(8) });
+  await connectLinks(first, second, `http://${address}`);
+  const lane = first.bulkConnection(two);
+  const flood: Socket[] = [];
+  t.after(() => flood.map((socket) => socket.destroy()));
+  for (let i = 0; i < 20; i++) {
+    const options = { rejectUnauthorized: false, ALPNProtocols: [joinProtocol] };
+    const socket = await dialTunnel(`tunnel+http://${address}`, options);
+    flood.push(socket.resume());
+    socket.write(`POST ${enrollmentPath}join HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n`);
+    await new Promise<void>((resolve) => {
+      onRequest = resolve;
+    });
+  }
+  const newest = await openAnonymous(address);
+  const later = await openAnonymous(address);
+  newest.ping();
+  await once(newest, "pong");
+  await retryTransient(
+    () => assert.equal(flood.filter(({ destroyed }) => !destroyed).length, 4),
+    "the oldest callers are closed",
+  );
+  assert.equal(await fetchMembers(`tunnel+http://${address}`, tls), "[]");
+  const received = nextFrame(second);
+  first.send(two, Uint8Array.of(7), true);
+  assert.deepEqual([...(await received)], [7]);
+  assert.equal(first.bulkConnection(two), lane);
+  for (const socket of [newest, later]) socket.terminate();
+});
