@@ -12,7 +12,7 @@
 //   different  -> unverified  the peer returns with an empty log, or with a release that cannot compare
 
 import { assert } from "../../base/assert.ts";
-import type { MemberId } from "../../base/brand.ts";
+import { type MemberId, noMember } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { everyMember } from "../../raft/membership.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";
@@ -187,12 +187,14 @@ export class HistoryChecks {
   /**
    * Repeats the comparisons that were lost. While a history differs it repeats all, because the other
    * peers may follow either history.
-   * @returns whether one differs.
+   * @returns whether one differs, or this member stands by.
    */
   tick(): boolean {
     const { identity, settings, ports, raft, state } = this.#context;
     const { differences } = this.#divergence;
-    if (differences.size === 0 && this.#agreedMembership === raft.latestMembership) return false;
+    if (differences.size > 0 || this.#divergence.isStandingBy) this.#divergence.update();
+    if (differences.size === 0 && this.#agreedMembership === raft.latestMembership)
+      return this.#divergence.isStandingBy;
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
@@ -210,8 +212,7 @@ export class HistoryChecks {
       (peer) => peer.state === "agreed" && members.includes(peer.id),
     );
     this.#agreedMembership = isAgreed ? raft.latestMembership : undefined;
-    if (differences.size > 0) this.#divergence.update();
-    return differences.size > 0;
+    return differences.size > 0 || this.#divergence.isStandingBy;
   }
 
   #onResponse(peer: Peer, own: History, frame: HistoryFrame): void {
@@ -234,6 +235,9 @@ export class HistoryChecks {
     if (entry !== undefined && entry.index <= state.current.applied)
       state.current.terms.keepChecksum(entry);
     this.#onDifference(peer, { index, isLeader: frame.leaderTerm > 0 });
+    // Hosts that have returned to an earlier membership can have a quorum of their own.
+    if (raft.leader !== noMember && frame.membershipIndex > this.#membershipIndex)
+      this.#divergence.standBy(peer.id);
   }
 
   /** An announcement may be outdated, and was not selected for this member, so it decides only clear cases. */
@@ -315,6 +319,7 @@ export class HistoryChecks {
       request,
       response: to?.request ?? 0,
       leaderTerm: raft.role === "leader" ? raft.term : 0,
+      membershipIndex: raft.leader === noMember ? 0 : this.#membershipIndex,
       lostIndex: to ? this.#lostIndex(own, to) : 0,
     });
     ports.link.send(id, frame);
@@ -324,6 +329,10 @@ export class HistoryChecks {
   #lostIndex({ last }: History, peer: HistoryFrame): number {
     const { role, term } = this.#context.raft;
     return role === "leader" && isAheadOfLeader(peer, { term, last }) ? last + 1 : 0;
+  }
+
+  get #membershipIndex(): number {
+    return this.#context.state.current.members.configurations.at(-1)?.index ?? 0;
   }
 
   #history(): History {

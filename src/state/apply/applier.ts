@@ -62,6 +62,7 @@ import { Alarms } from "./alarms.ts";
 import { AppliedTerms } from "./appliedTerms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
 import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
+import { ClientWrites } from "./clientWrites.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
@@ -81,6 +82,7 @@ import { PermissionGate } from "./permissionGate.ts";
 import {
   checkRestore,
   decodeRestoreCompletion,
+  isConverted,
   loadRestoredState,
   type RestoreCompletion,
   type RestoredState,
@@ -126,6 +128,7 @@ export class Applier {
   /** The state to which the cluster was restored, if it was. */
   readonly restored: RestoredState | undefined;
   #historyIds: readonly string[];
+  readonly #clientWrites: ClientWrites;
   readonly #permission: PermissionGate;
   readonly #downgrade: Downgrade;
   readonly #origins: Origins;
@@ -159,6 +162,7 @@ export class Applier {
     this.revisionTimes = new RevisionTimes(engine, this.store);
     this.terms = new AppliedTerms(engine, this.store.savedApplied);
     this.restored = loadRestoredState(engine);
+    this.#clientWrites = new ClientWrites(engine, this.restored, this.#stageRow);
     this.#downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
     this.#historyIds = historyIdsAmong(this.#origins.all());
@@ -212,6 +216,13 @@ export class Applier {
   get recoveryMethod(): RecoveryMethod | undefined {
     if ([...this.#origins.all()].some(isRenewedHistoryId)) return "force-new-cluster";
     return this.restored && "restore";
+  }
+
+  /** Whether clients have written since the cluster was created, imported, restored or converted. */
+  get hasClientWrites(): boolean {
+    // The revision of a converted member rises with etcd's entries, which precede the history ID.
+    if (isConverted(this.restored) && this.historyId === undefined) return false;
+    return this.#clientWrites.existAt(this.revision);
   }
 
   get revision(): Revision {
@@ -273,7 +284,6 @@ export class Applier {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
     const origin = batchOrigin(entry.data);
     if (!this.#origins.advance(origin)) return undefined;
-    if (isHistoryId(origin)) this.#historyIds = historyIdsAmong(this.#origins.all());
     const outcomes: Outcome[] = [];
     const { data } = entry;
     if (needsOutcome) this.#readBudget.beginBatch();
@@ -284,7 +294,14 @@ export class Applier {
           : this.#run(kind, data, from, to, needsOutcome);
       if (outcome !== undefined && needsOutcome) outcomes.push(outcome);
     });
+    if (isHistoryId(origin)) this.#onHistoryId();
     return needsOutcome ? outcomes : undefined;
+  }
+
+  #onHistoryId(): void {
+    if (this.historyId === undefined && isConverted(this.restored))
+      this.#clientWrites.onOpened(this.revision);
+    this.#historyIds = historyIdsAmong(this.#origins.all());
   }
 
   #runAuthenticated(
@@ -417,9 +434,9 @@ export class Applier {
         this.store.raiseFeatureLevel(body[0] ?? 0);
         return this.#done(undefined);
       case CommandKind.setting:
-        return this.#done(this.#permission.access.root() ?? this.config.changeSetting(body));
+        return this.#configured(this.#permission.access.root() ?? this.config.changeSetting(body));
       case CommandKind.quota:
-        return this.#done(this.#permission.access.root() ?? this.config.changeQuota(body));
+        return this.#configured(this.#permission.access.root() ?? this.config.changeQuota(body));
       case CommandKind.quotaCounts:
         return this.#done(this.config.applyCounts(body));
       default:
@@ -429,6 +446,11 @@ export class Applier {
 
   #done(error: EtcdError | undefined): Outcome {
     return error === undefined ? { kind: "done", revision: this.revision } : rejected(error);
+  }
+
+  #configured(error: EtcdError | undefined): Outcome {
+    if (error === undefined) this.#clientWrites.onChangeWithoutRevision();
+    return this.#done(error);
   }
 
   #rejection(command: Command): EtcdError | undefined {
@@ -484,6 +506,7 @@ export class Applier {
     const error = this.#rejection({ kind: "leaseGrant", request }) ?? grantRejection(this, request);
     if (error !== undefined) return rejected(error);
     const outcome = grant(this, request);
+    this.#clientWrites.onChangeWithoutRevision();
     this.lessor.setOwner(request.id, this.#permission.access.userName);
     return outcome;
   }
@@ -506,7 +529,10 @@ export class Applier {
     if (expiry === undefined) return rejected(errMalformed("not an expiry of leases"));
     // The leader repeats the command, so these leases expire once the alarm is removed.
     if (this.alarms.isCorrupt) return rejected(errCorrupt);
-    return expire(this, expiry);
+    const before = this.revision;
+    const outcome = expire(this, expiry);
+    this.#clientWrites.onLeasesExpired({ before, after: this.revision });
+    return outcome;
   }
 
   #publish(body: Uint8Array): Outcome {
@@ -548,6 +574,7 @@ export class Applier {
       (isOfToken ? undefined : this.#permission.access.root()) ??
       this.auth.apply(change, this.#stageRow);
     if (error !== undefined) return rejected(error);
+    if (!isOfToken) this.#clientWrites.onChangeWithoutRevision();
     this.#renewGates();
     return { kind: "auth", revision: this.revision, index: this.#applied };
   }
@@ -559,6 +586,7 @@ export class Applier {
     if (this.restored !== undefined) checkRestore(this.restored, completion);
     if (this.revision !== from || to <= from) return undefined;
     this.store.raiseRevision(to);
+    this.#clientWrites.onOpened(to);
     this.revisionTimes.onCompacted();
     return undefined;
   }

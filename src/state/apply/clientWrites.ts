@@ -1,0 +1,55 @@
+// Whether clients have changed the state since the cluster was created, imported, restored or converted.
+// Members of different histories use it to decide which one continues (member/agreement/verdict.ts).
+//
+//   Table.meta  "baseline"  →  | revision f64 BE |
+//
+// The baseline is the revision that a restored cluster has reached without clients, through its opening
+// entry and expired leases. It is 0 after a client's change that has no revision. Releases before 0.11.0
+// do not maintain the row; then every change of the revision counts as a client's.
+import { asBuffer } from "../../base/bytes.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+import type { StageRow } from "./members.ts";
+import type { RestoredState } from "./restoredState.ts";
+
+const rowKey = Buffer.from("baseline");
+const emptyRevision = 1;
+
+export class ClientWrites {
+  readonly #isRestored: boolean;
+  readonly #stage: StageRow;
+  #baseline: number;
+
+  constructor(engine: Engine, restored: RestoredState | undefined, stage: StageRow) {
+    const row = engine.get(Table.meta, rowKey);
+    this.#isRestored = restored !== undefined;
+    this.#stage = stage;
+    this.#baseline = row ? asBuffer(row).readDoubleBE(0) : (restored?.revision ?? emptyRevision);
+  }
+
+  /** @param revision the current one. */
+  existAt(revision: number): boolean {
+    return revision > this.#baseline;
+  }
+
+  /** The opening entry has completed a conversion, or raised the revision of a restore. */
+  onOpened(revision: number): void {
+    this.#setBaseline(revision);
+  }
+
+  onLeasesExpired({ before, after }: { readonly before: number; readonly after: number }): void {
+    if (!this.existAt(before)) this.#setBaseline(after);
+  }
+
+  /** A client has changed users, settings or leases. */
+  onChangeWithoutRevision(): void {
+    this.#setBaseline(0);
+  }
+
+  #setBaseline(revision: number): void {
+    if (!this.#isRestored || revision === this.#baseline) return;
+    this.#baseline = revision;
+    const value = Buffer.alloc(8);
+    value.writeDoubleBE(revision);
+    this.#stage(Table.meta, rowKey, value);
+  }
+}
