@@ -30,8 +30,17 @@ export function lostLogText(peer: string, hasHadQuorum: boolean): string {
   return `${text}. The present directory has served clients too, so first save it with ${saveCommand}. If you meant to replace the data of ${peer}, stop ${peer} instead, and start this member again`;
 }
 
-export const otherClusterText = (peer: string): string =>
-  `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data and keys. Each side may have the only copy of some writes, so save the one that you give up with ${saveCommand}. If the force was a mistake, stop ${peer}, start this member again, and replace ${peer}. Otherwise, do not start this member again, but replace it`;
+export const lostEtcdLogText = (peer: string): string =>
+  `member ${peer} was converted from etcd and knows this member with etcd's data, which this directory lacks. If that data still exists, start with it and --from-etcd. Otherwise, first convert the other members, which may have the only copy of some writes. Then remove this member from the cluster and add it again`;
+
+/** @param file prevents the next start. */
+export const otherClusterText = (peer: string, file?: string): string =>
+  `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data and keys. Each side may have the only copy of some writes, so save the one that you give up with ${saveCommand}. If the force was a mistake, stop ${peer}, ${file === undefined ? "" : `delete the file ${file}, `}start this member again, and replace ${peer}. Otherwise, do not start this member again, but replace it`;
+
+export const standByText = "is standing by, because another history of this cluster has a leader";
+
+export const standByRemedy =
+  "To continue with the data of this member, stop the members of the other history. Otherwise, stop this member and replace it. It keeps its data meanwhile";
 
 /** Has the index from which the histories differ, or a part of the state that differs. */
 export type PeerDifference = {

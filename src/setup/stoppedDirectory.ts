@@ -12,6 +12,7 @@ import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { isLocked } from "../storage/directory/dataDirLock.ts";
 import { readIdentity } from "../storage/directory/identityFile.ts";
 import type { DataMember } from "../storage/directory/markerFile.ts";
+import { supersededBy, supersededFileIn } from "../storage/directory/supersededFile.ts";
 import type { Engine } from "../storage/engine.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { currentStoreFile, storeFileIn } from "../storage/lmdb/lmdbBoot.ts";
@@ -42,6 +43,8 @@ export type StoppedMember = {
   /** Without the entries that only the log holds. */
   readonly storeRevision?: number | undefined;
   readonly historyId?: string | undefined;
+  /** Set if the member has given way to another history. The file prevents its start. */
+  readonly superseded?: { readonly peer: string; readonly file: string } | undefined;
   readonly faults: readonly Fault[];
 };
 
@@ -107,7 +110,9 @@ async function readMember(
   const recorded = identity.log && path.resolve(root, identity.log);
   const logDirectory = path.resolve(walDir ?? recorded ?? path.join(directory, "log"));
   const faults: Fault[] = [];
-  const known = { name, id: id.toString(16), logDirectory, faults };
+  const peer = supersededBy(directory);
+  const superseded = peer === undefined ? undefined : { peer, file: supersededFileIn(directory) };
+  const known = { name, id: id.toString(16), logDirectory, superseded, faults };
   if (!identity.started) return known;
 
   const attempt = <T>(part: Fault["part"], read: () => T): T | undefined => {

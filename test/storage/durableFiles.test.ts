@@ -24,6 +24,7 @@ import { discardUnfinishedRestore } from "../../src/setup/unfinishedRestore.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { recordForced } from "../../src/storage/directory/forcedFile.ts";
 import { LogIdsFile } from "../../src/storage/directory/logIdsFile.ts";
+import { recordSuperseded } from "../../src/storage/directory/supersededFile.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { syncDirectory, syncFile } from "../../src/storage/syncDirectory.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
@@ -177,6 +178,7 @@ const autoTls = { clients: { listeners: {} }, listenPeers: [], peerTls: { auto: 
 const writers: Readonly<Record<string, readonly ((directory: string) => unknown)[]>> = {
   "the log IDs of peers": [1, 2].map((n) => (at) => new LogIdsFile(at).set(id, n)),
   "the record of a forced start": [(at) => recordForced(at, true)],
+  "the record that a member has given way": [(at) => recordSuperseded(at, "m2")],
   "the trust state and its journal": [
     (at) => writeTrust(join(at, "trust.json"), emptyTrust),
     (at) => appendRenewals(join(at, "trust.json"), [renewal]),

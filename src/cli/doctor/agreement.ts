@@ -4,6 +4,8 @@ import {
   differenceSentences,
   type PeerDifference,
   runbookText,
+  standByRemedy,
+  standByText,
   uncomparedReasons,
 } from "../../protocol/agreementText.ts";
 import type { CommandText } from "../output/printedCommand.ts";
@@ -40,10 +42,16 @@ export function hasOtherHistory({ id, status }: MemberState, members: Members): 
 
 export function agreementProblems(members: Members): readonly Problem[] {
   const reports = members.map(({ id, name, status }) => ({ id, name, ...status?.agreement }));
-  return differenceSentences(reports).map((problem) => ({
+  const differences = differenceSentences(reports).map((problem) => ({
     problem,
     remedy: `Save a snapshot of each side before you replace a member, because either may have the only copy of some writes. Follow ${runbookText}.`,
   }));
+  const errors = members.flatMap(({ status }) => status?.errors ?? []);
+  const standBys = errors.filter((text) => text.includes(standByText));
+  return [
+    ...standBys.map((text) => ({ problem: `${text}.`, remedy: `${standByRemedy}.` })),
+    ...differences,
+  ];
 }
 
 /** Whether members that have a leader are still comparing their states. */

@@ -3,6 +3,7 @@
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { otherClusterText } from "../../protocol/agreementText.ts";
 import { type Phase, phaseDescriptions } from "../../setup/phase.ts";
 import {
   readStoppedDirectory,
@@ -52,8 +53,12 @@ export async function diagnoseStopped(
   if (directory === undefined) return undefined;
   const command = `quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
   const save = `Before you erase this directory, save its data with "${command}", because it may have the only copy of some writes.`;
+  const superseded = directory.members[0]?.superseded;
+  const remedy = superseded
+    ? `It refuses to start, because ${otherClusterText(superseded.peer, superseded.file)}.`
+    : remedies(save)[directory.phase];
   const problems = [
-    { problem: `No member is running in ${dataDir}.`, remedy: remedies(save)[directory.phase] },
+    { problem: `No member is running in ${dataDir}.`, remedy },
     ...directory.members.flatMap(faultProblems),
   ];
   const notes = directory.members.some(({ lastEntry }) => lastEntry) ? [comparisonNote] : [];

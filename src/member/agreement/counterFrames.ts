@@ -53,6 +53,11 @@ class CounterReader {
     return list;
   }
 
+  /** A counter that earlier releases omit at the end of the frame; then it is 0. */
+  optional(): number {
+    return this.#counters[this.#position++] ?? 0;
+  }
+
   #next(): number {
     return this.#counters[this.#position++] ?? rejectFrame("the frame is truncated");
   }

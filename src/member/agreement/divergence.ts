@@ -1,8 +1,13 @@
 // The peers whose history differs from this member's, and whether this member is on the side that has
-// no quorum. Such a member is isolated: it serves no data, and keeps its own unchanged.
+// no quorum or has given way. Such a member is isolated: it serves no data, and keeps its own unchanged.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
-import { positionText, runbookText } from "../../protocol/agreementText.ts";
+import {
+  positionText,
+  runbookText,
+  standByRemedy,
+  standByText,
+} from "../../protocol/agreementText.ts";
 import { everyVoter } from "../../raft/membership.ts";
 import { jointVote } from "../../raft/quorum.ts";
 import { isConverted, RestoreMismatchError } from "../../state/apply/restoredState.ts";
@@ -21,6 +26,10 @@ export interface HistoryDifference {
 const leaderlessTimeoutsMax = 3;
 /** Peers of release 0.9 must find the difference too, or they reject the member after a second restore. */
 const stopDelayTimeouts = 2;
+/** A member stands by for so long after the other history last had a leader. It outlasts an election. */
+const standByTimeouts = 3;
+/** Added to that time, since a rejected member dials only about once per second. */
+const standByMs = 2_000;
 
 const remedy = `save its data, and replace it: see ${runbookText}`;
 const restoreRemedy =
@@ -33,6 +42,8 @@ export class Divergence {
   isIsolated = false;
   readonly #context: MemberContext;
   readonly #listeners: (() => void)[] = [];
+  /** The peers to which this member gives way, each with the tick at which that ends. */
+  readonly #standByTicks = new Map<MemberId, number>();
   #isolatedSinceTick = 0;
   #leaderlessSinceTick: number | undefined;
 
@@ -43,10 +54,31 @@ export class Divergence {
   /** Why this member is isolated; undefined if it is not. */
   get reason(): string | undefined {
     if (!this.isIsolated) return undefined;
-    const peers = [...this.differences.keys()].map((id) => this.#nameOf(id)).sort();
-    const index = Math.min(...[...this.differences.values()].map((one) => one.index));
     const self = this.#nameOf(this.#context.identity.id);
-    return `the history of ${self} differs from that of ${peers.join(", ")} ${positionText(index)}`;
+    const namesOf = (ids: Iterable<MemberId>): string =>
+      [...ids]
+        .map((id) => this.#nameOf(id))
+        .sort()
+        .join(", ");
+    if (this.#onlyStandsBy)
+      return `${self} ${standByText} at ${namesOf(this.#standByTicks.keys())}`;
+    const index = Math.min(...[...this.differences.values()].map((one) => one.index));
+    return `the history of ${self} differs from that of ${namesOf(this.differences.keys())} ${positionText(index)}`;
+  }
+
+  get isStandingBy(): boolean {
+    return this.#standByTicks.size > 0;
+  }
+
+  /** Isolates this member for a while. Call it whenever the peer reports a leader to which it must give way. */
+  standBy(peer: MemberId): void {
+    const { settings, ports, turns } = this.#context;
+    if (settings.historyCheck !== "enforce") return;
+    const { electionTicks, tickMs } = settings.timing;
+    const ticks = standByTimeouts * electionTicks + standByMs / tickMs;
+    this.#standByTicks.set(peer, turns.tickCount + ticks);
+    this.update();
+    ports.requestTurn();
   }
 
   /** Whether the frames of the peer are dropped. */
@@ -72,15 +104,18 @@ export class Divergence {
     this.update();
   }
 
-  /** Call it in each tick while there are differences. */
+  /** Call it in each tick while there are differences, or while this member stands by. */
   update(): void {
     const { settings, ports, raft, turns } = this.#context;
+    for (const [peer, lastTick] of this.#standByTicks)
+      if (turns.tickCount > lastTick) this.#standByTicks.delete(peer);
     const hasLeader = raft.leader !== noMember && !this.differences.has(raft.leader);
     if (hasLeader || this.differences.size === 0) this.#leaderlessSinceTick = undefined;
     else this.#leaderlessSinceTick ??= turns.tickCount;
     const isIsolated =
-      settings.historyCheck === "enforce" && (this.#isQuorumImpossible || this.#isLeaderDifferent);
-    if (isIsolated && this.isIsolated) this.#stopIfJustRestored();
+      settings.historyCheck === "enforce" &&
+      (this.isStandingBy || this.#isQuorumImpossible || this.#isLeaderDifferent);
+    if (isIsolated && this.isIsolated && !this.#onlyStandsBy) this.#stopIfJustRestored();
     if (isIsolated === this.isIsolated) return;
     this.isIsolated = isIsolated;
     if (!isIsolated) {
@@ -89,7 +124,10 @@ export class Divergence {
     }
     this.#isolatedSinceTick = turns.tickCount;
     for (const listener of this.#listeners) listener();
-    ports.log.error("this member serves no data", { reason: this.reason ?? "", remedy });
+    ports.log.error("this member serves no data", {
+      reason: this.reason ?? "",
+      remedy: this.#onlyStandsBy ? standByRemedy : remedy,
+    });
   }
 
   /** A restored member that has never had a leader can stop, because the source of its data still exists. */
@@ -100,6 +138,11 @@ export class Divergence {
     if (ticks < stopDelayTimeouts * settings.timing.electionTicks) return;
     const steps = isConverted(state.current.restored) ? conversionRemedy : restoreRemedy;
     ports.fail(new RestoreMismatchError(`${this.reason}; ${steps}`));
+  }
+
+  /** Whether this member's side could serve if the other one stopped. */
+  get #onlyStandsBy(): boolean {
+    return this.isStandingBy && !this.#isQuorumImpossible;
   }
 
   get #isQuorumImpossible(): boolean {

@@ -1,7 +1,8 @@
 // Collects the facts for the verdict on a peer's handshake (verdict.ts), and carries it out.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
-import { lostLogText, otherClusterText } from "../../protocol/agreementText.ts";
+import { lostEtcdLogText, lostLogText, otherClusterText } from "../../protocol/agreementText.ts";
+import { isConverted } from "../../state/apply/restoredState.ts";
 import type { MemberContext } from "../context.ts";
 import type { MemberDirectory } from "../membership/memberDirectory.ts";
 import type { PeerStatus } from "../peer/link.ts";
@@ -9,6 +10,7 @@ import type { Divergence } from "./divergence.ts";
 import type { HistoryChecks } from "./historyChecks.ts";
 import {
   type Listing,
+  type Origin,
   type Party,
   type Peer,
   type Self,
@@ -20,6 +22,8 @@ import {
 export interface Statement extends Omit<Party, "listing"> {
   /** The ID of the log with which it knows that peer; 0 for none. */
   readonly knownLogId: number;
+  /** Whether it knows that peer only with the log of an etcd, and needs that log. */
+  readonly knowsEtcdLog: boolean;
 }
 
 /** What a peer's request or response contains. */
@@ -36,9 +40,12 @@ export interface Greeting {
 export class ExcludedError extends Error {
   override readonly name = "ExcludedError";
   readonly reason: "lostLog" | "otherCluster";
+  /** The name of that peer. */
+  readonly peer: string;
 
-  constructor(reason: ExcludedError["reason"], message: string) {
+  constructor(reason: ExcludedError["reason"], peer: string, message: string) {
     super(message);
+    this.peer = peer;
     this.reason = reason;
   }
 }
@@ -68,30 +75,36 @@ export class Handshakes {
 
   statementFor(peer: MemberId): Statement {
     const { identity, raft, state } = this.#context;
-    const { directory } = this.#parts;
-    const origin = state.current.restored === undefined ? "empty" : "restore";
+    const { directory, divergence } = this.#parts;
+    const { hasClientWrites, recoveryMethod, historyIds } = state.current;
+    const origin = this.#origin;
     const standing = standingOf({
-      origin: identity.isImported ? "import" : origin,
+      origin,
       isLogCommitted: directory.get(identity.id)?.logId === this.#logId,
       includesPeer: directory.isRemoved(peer) || Boolean(directory.get(peer)?.logId),
       hasWrites: this.#hasWrites,
     });
     return {
       standing,
-      hasLeader: raft.leader !== noMember,
-      historyIds: state.current.historyIds.slice(0, historyIdsMax),
+      origin,
+      isUnused: !hasClientWrites && recoveryMethod !== "force-new-cluster",
+      hasLeader: raft.leader !== noMember && !divergence.isStandingBy,
+      historyIds: historyIds.slice(0, historyIdsMax),
       knownLogId: directory.logIdOf(peer),
+      // A member without a name was added, but is not known to have started.
+      knowsEtcdLog: this.#needsEtcdLogOf(peer) && directory.get(peer)?.name !== "",
     };
   }
 
   /** Call it for each request and each response of a peer of this cluster. It may stop the member. */
   onGreeting(id: MemberId, greeting: Greeting): PeerStatus {
     const { ports } = this.#context;
-    const { directory, histories } = this.#parts;
+    const { directory, divergence, histories } = this.#parts;
     const { logId, statement } = greeting;
-    const self = {
+    const lacksEtcdLog = this.#needsEtcdLogOf(id) && !mayBeConverted(statement);
+    const self: Self = {
       ...this.statementFor(id),
-      listing: directory.listingOf(id, logId),
+      listing: lacksEtcdLog ? "otherLog" : directory.listingOf(id, logId),
       hasWrites: this.#hasWrites,
       isConnected: ports.link.connected(id),
       keptLeader: this.#keptLeader(id, greeting),
@@ -116,13 +129,21 @@ export class Handshakes {
         const mayStop = self.listing === "otherLog" || self.standing === "established";
         return mayStop ? "logReplaced" : "undecided";
       }
+      case "standBy":
+        divergence.standBy(id);
+        if (self.listing !== "unknown" && self.listing !== "removed")
+          histories.onSeparated(id, { logId, isLeader: true });
+        return "undecided";
       case "stopForLostLog": {
         const hasHadQuorum = self.historyIds.length > 0;
-        ports.fail(new ExcludedError("lostLog", lostLogText(name, hasHadQuorum)));
+        const text = statement?.knowsEtcdLog
+          ? lostEtcdLogText(name)
+          : lostLogText(name, hasHadQuorum);
+        ports.fail(new ExcludedError("lostLog", name, text));
         return "undecided";
       }
       case "stopForOtherCluster":
-        ports.fail(new ExcludedError("otherCluster", otherClusterText(name)));
+        ports.fail(new ExcludedError("otherCluster", name, otherClusterText(name)));
         return "undecided";
       case "leave":
         ports.onRemoved?.();
@@ -134,6 +155,7 @@ export class Handshakes {
   acceptsRelayed(id: MemberId, logId: number): boolean {
     const listing = this.#parts.directory.listingOf(id, logId);
     if (listing !== "unseen" && listing !== "sameLog") return false;
+    if (this.#needsEtcdLogOf(id)) return false;
     this.#parts.histories.onAccepted(id, logId);
     return true;
   }
@@ -142,6 +164,7 @@ export class Handshakes {
   #listingAt(id: MemberId, { logId, statement, rejection }: Greeting, own: Listing): Listing {
     if (rejection === "removed") return "removed";
     if (statement !== undefined) {
+      if (statement.knowsEtcdLog && this.#origin !== "conversion") return "otherLog";
       if (statement.knownLogId === 0) return "unseen";
       return statement.knownLogId === this.#logId ? "sameLog" : "otherLog";
     }
@@ -162,7 +185,34 @@ export class Handshakes {
     return timeouts > keptLeaderTimeouts.long ? "long" : "briefly";
   }
 
+  /**
+   * The logs of etcd have no IDs. Until a converted majority has committed the opening entry, a voter with
+   * any other log could elect a member that lacks acknowledged writes:
+   * 1. A is converted. B and C still run etcd, and acknowledge a write.
+   * 2. B loses its disk, and starts empty. Its vote would elect A.
+   * Of two voters, each has every acknowledged write.
+   */
+  #needsEtcdLogOf(peer: MemberId): boolean {
+    const { raft, state } = this.#context;
+    if (!isConverted(state.current.restored) || state.current.historyId !== undefined) return false;
+    const { voters } = raft.latestMembership;
+    return voters.length > 2 && voters.includes(peer) && this.#parts.directory.logIdOf(peer) === 0;
+  }
+
+  get #origin(): Origin {
+    const { restored } = this.#context.state.current;
+    if (this.#context.identity.isImported) return "import";
+    if (restored === undefined) return "empty";
+    return isConverted(restored) ? "conversion" : "restore";
+  }
+
   get #hasWrites(): boolean {
     return this.#context.state.current.revision > 1;
   }
+}
+
+/** Release 0.10 states no origin, but its converted members are never provisional. */
+function mayBeConverted(statement: Statement | undefined): boolean {
+  if (statement?.origin !== undefined) return statement.origin === "conversion";
+  return statement?.standing !== "provisional";
 }

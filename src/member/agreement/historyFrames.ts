@@ -20,6 +20,8 @@ export interface HistoryFrame extends HistorySummary {
   readonly leaderTerm: number;
   /** The first entry of that term which the receiver has reported, and the sender lacks. */
   readonly lostIndex: number;
+  /** Of the sender's last applied change of members, if it has a leader. Releases before 0.11.0 omit it. */
+  readonly membershipIndex: number;
 }
 
 /** The three frames of a comparison, in their order, and the frame of a new leader. */
@@ -45,6 +47,7 @@ export const encodeHistoryFrame = (frame: HistoryFrame): Uint8Array =>
     .record(headFields, frame)
     .list(spanFields, frame.spans)
     .list(checksumFields, frame.checksums)
+    .record(["membershipIndex"], frame)
     .finish(FrameKind.history);
 
 /** @returns undefined for an invalid frame. */
@@ -53,4 +56,5 @@ export const decodeHistoryFrame = (bytes: Uint8Array): HistoryFrame | undefined 
     ...reader.record(headFields),
     spans: reader.list(spanFields),
     checksums: reader.list(checksumFields),
+    membershipIndex: reader.optional(),
   }));

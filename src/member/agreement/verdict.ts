@@ -23,8 +23,12 @@ export const standings = [
 ] as const;
 export type Standing = (typeof standings)[number];
 
+/** Where a member's data began. An import is a --from-etcd into another directory. */
+export const origins = ["empty", "import", "restore", "conversion"] as const;
+export type Origin = (typeof origins)[number];
+
 export interface StandingFacts {
-  readonly origin: "empty" | "import" | "restore";
+  readonly origin: Origin;
   /** Whether the ID of this member's log is committed. */
   readonly isLogCommitted: boolean;
   /** Whether this history has committed the ID of a log of the peer, or has removed the peer. */
@@ -40,7 +44,8 @@ export interface StandingFacts {
  */
 export function standingOf(facts: StandingFacts): Standing {
   const { origin, isLogCommitted, includesPeer, hasWrites } = facts;
-  if (origin === "restore") return isLogCommitted ? "established" : "restored";
+  if (origin === "restore" || origin === "conversion")
+    return isLogCommitted ? "established" : "restored";
   const isInUse = includesPeer || (origin === "empty" && hasWrites);
   return isLogCommitted && isInUse ? "established" : "provisional";
 }
@@ -49,6 +54,11 @@ export interface Party {
   /** How this party lists the other one. */
   readonly listing: Listing;
   readonly standing: Standing;
+  /** Releases before 0.11.0 state none. */
+  readonly origin: Origin | undefined;
+  /** Whether nobody has forced it, and no client has written since its origin. */
+  readonly isUnused: boolean;
+  /** False while it stands by. */
   readonly hasLeader: boolean;
   /** The ID in force, followed by those that --force-new-cluster has replaced. */
   readonly historyIds: readonly string[];
@@ -79,25 +89,55 @@ export type Verdict =
   | "rejectLog"
   /** Reject the peer, and count it as a member with another history. */
   | "separate"
+  /** The same, and serve no data while the peer has a leader. */
+  | "standBy"
   /** Stop with an error, and keep everything: this member's own history is in its previous log. */
   | "stopForLostLog"
-  /** Stop with an error, and keep everything: another history has removed this member. */
+  /** Stop with an error, and keep everything: another history continues without this member. */
   | "stopForOtherCluster"
   /** Stop for good: this member's own history has removed it. No other verdict is irreversible. */
   | "leave";
 
 export function verdictOn(self: Self, peer: Peer): Verdict {
+  const verdict = verdictOnListings(self, peer);
+  const bothContinue = verdict === "separate" || verdict === "wait" || verdict === "rejectRemoved";
+  if (!bothContinue || peer.standing === undefined || !givesWay(self, peer)) return verdict;
+  return self.isUnused ? "standBy" : "stopForOtherCluster";
+}
+
+/** Two histories whose memberships differ can both have a leader. Then exactly one of them gives way. */
+function givesWay(self: Self, peer: Party): boolean {
+  const [own = "", other = ""] = [self.historyIds[0], peer.historyIds[0]];
+  if (!peer.hasLeader || other === "" || other === own || self.isConnected) return false;
+  if (!self.hasLeader || self.isUnused !== peer.isUnused) return self.isUnused;
+  const difference = objectionOf(peer) - objectionOf(self);
+  return difference === 0 ? own < other : difference > 0;
+}
+
+const objectionOf = ({ listing }: Party): number => ["otherLog", "removed"].indexOf(listing);
+
+/** An unused member has nothing that the peer's import lacks. An empty peer lacks even the import. */
+const spares = (unused: Peer, peer: Party): boolean =>
+  unused.standing !== undefined && unused.isUnused && peer.origin === "import";
+
+function verdictOnListings(self: Self, peer: Peer): Verdict {
   // Without a leader, this member may be the one that a restore has missed.
   if (self.listing === "removed") return self.hasLeader ? "rejectRemoved" : "wait";
   if (peer.listing === "removed") return verdictOnRemoval(self, peer);
   if (self.listing !== "otherLog" && peer.listing !== "otherLog") return "connect";
   if (self.isConnected) return self.listing === "otherLog" ? "rejectLog" : "wait";
-  if (peer.listing === "otherLog" && self.standing === "provisional") return "stopForLostLog";
-  // A provisional peer stops by the previous rule, so its history does not count against this one.
-  const peerGivesWay =
-    peer.standing === undefined ? peer.listing !== "otherLog" : peer.standing === "provisional";
-  if (self.listing === "otherLog" && peerGivesWay) return "rejectLog";
+  if (peer.listing === "otherLog" && mustStop(self, peer)) return "stopForLostLog";
+  if (self.listing === "otherLog" && hasNoClaim(peer, self)) return "rejectLog";
   return self.listing === "unknown" ? "wait" : "separate";
+}
+
+const mustStop = (party: Party, other: Peer): boolean =>
+  party.standing === "provisional" && !spares(other, party);
+
+/** Whether the peer stops or has no history yet, so that it does not count against this member's. */
+function hasNoClaim(peer: Peer, self: Self): boolean {
+  if (peer.standing === undefined) return peer.listing !== "otherLog";
+  return mustStop(peer, self) || (peer.standing === "provisional" && peer.historyIds.length === 0);
 }
 
 function verdictOnRemoval(self: Self, peer: Peer): Verdict {
@@ -112,5 +152,5 @@ function verdictOnRemoval(self: Self, peer: Peer): Verdict {
   if (isEmpty || historyId === peer.historyIds[0]) return "leave";
   // The peer was forced out of this history. If both continued, two clusters would accept writes.
   const isReplaced = historyId !== undefined && peer.historyIds.includes(historyId);
-  return isReplaced || self.standing === "provisional" ? "stopForOtherCluster" : "separate";
+  return isReplaced || mustStop(self, peer) ? "stopForOtherCluster" : "separate";
 }

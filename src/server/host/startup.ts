@@ -13,6 +13,7 @@ import type { IndexBuilder } from "../../state/mvcc/index/indexBuilder.ts";
 import { recordForced, wasForced } from "../../storage/directory/forcedFile.ts";
 import { IncarnationGuard } from "../../storage/directory/incarnationGuard.ts";
 import { LogIdsFile } from "../../storage/directory/logIdsFile.ts";
+import { recordSuperseded } from "../../storage/directory/supersededFile.ts";
 import type { StoreBackend } from "../../storage/storeBackend.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
@@ -45,6 +46,7 @@ import type { HostResources } from "./resources.ts";
 import { recentLogBytesMax, segmentBytesMax } from "./settings.ts";
 import { StartReports } from "./startReports.ts";
 import { surveyStore } from "./storeSurvey.ts";
+import { checkNotSuperseded, rememberIfSuperseded } from "./superseded.ts";
 import { followUserLimits } from "./userLimitsFile.ts";
 
 /** Smaller, since without a disk there is nothing to preallocate. */
@@ -102,6 +104,7 @@ export async function startMember(
     host.post({ kind: "progress", ...progress }),
   );
   const start = { host, message, lifecycle, reports };
+  if (folders && !message.forceAlone) checkNotSuperseded(path.dirname(folders.store));
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
   logMemoryBudget(host.log, host.data.settings.memory, host.connectionsMax);
   const accessLog = openAccessLog(start);
@@ -248,7 +251,11 @@ function openMember(start: Start, opened: OpenData): Member {
     requestTurn: loop.requestTurn,
     requestTurnIn: loop.requestTurnIn,
     onRowsRead: reports.of("rows"),
-    fail: lifecycle.crash,
+    fail: (error) => {
+      // With etcd's flags, a member starts again as etcd's do.
+      const remembers = directory !== undefined && data.mesh?.enrollment !== undefined;
+      lifecycle.crash(remembers ? rememberIfSuperseded(error, directory, log) : error);
+    },
     onLeader: ({ leader, role, term }) => {
       pages.onRole(role === "leader");
       log.info("leader changed", { leader, role, term });
@@ -270,6 +277,7 @@ function openMember(start: Start, opened: OpenData): Member {
   };
   const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
   if (directory && message.forceAlone !== undefined) recordForced(directory, message.forceAlone);
+  if (directory && message.forceAlone) recordSuperseded(directory, undefined);
   link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
   peers.onEvent = (event) => member.handle(event);
   if (data.mesh?.enrollment !== undefined && host.trust !== undefined) {

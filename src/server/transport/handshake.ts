@@ -12,6 +12,9 @@
 //   x-quorlet-knows      the log ID with which the sender knows the receiver, hexadecimal; 0 for none
 //   x-quorlet-history    the sender's history IDs, separated by commas
 //   x-quorlet-leader     "1" if the sender has a leader, otherwise "0"
+//   x-quorlet-origin     since 0.11.0: where the sender's data began (verdict.ts); with it:
+//   x-quorlet-unused     "1" if the sender was not forced, and has had no client's write since
+//   x-quorlet-knows-etcd "1" if the sender needs the receiver's converted etcd log
 //
 // The response carries the same headers, and the dialling member validates them. A rejection gives
 // its reason in x-quorlet-refused, with one of these statuses:
@@ -32,7 +35,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import { levelRejection, supportedLevel } from "../../base/features.ts";
 import type { Greeting, Statement } from "../../member/agreement/handshakes.ts";
-import { standings } from "../../member/agreement/verdict.ts";
+import { origins, standings } from "../../member/agreement/verdict.ts";
 import type { PeerStatus } from "../../member/peer/link.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
@@ -59,6 +62,9 @@ const header = {
   knownLogId: "x-quorlet-knows",
   historyIds: "x-quorlet-history",
   hasLeader: "x-quorlet-leader",
+  origin: "x-quorlet-origin",
+  isUnused: "x-quorlet-unused",
+  knowsEtcdLog: "x-quorlet-knows-etcd",
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
@@ -149,6 +155,11 @@ const statementHeaders = (statement: Statement): Record<string, string> => ({
   [header.knownLogId]: statement.knownLogId.toString(16),
   [header.historyIds]: statement.historyIds.join(),
   [header.hasLeader]: statement.hasLeader ? "1" : "0",
+  ...(statement.origin && {
+    [header.origin]: statement.origin,
+    [header.isUnused]: statement.isUnused ? "1" : "0",
+    [header.knowsEtcdLog]: statement.knowsEtcdLog ? "1" : "0",
+  }),
 });
 
 /** A malformed statement counts as missing, and a malformed log ID as 0. */
@@ -159,6 +170,10 @@ function greetingIn(headers: IncomingHttpHeaders): Greeting {
     knownLogId: logIdOf(headers[header.knownLogId]),
     historyIds: `${headers[header.historyIds]}`.match(/\b[0-9a-f]{16}\b/g) ?? [],
     hasLeader: headers[header.hasLeader] === "1",
+    origin: origins.find((one) => one === headers[header.origin]),
+    // A member that has had no quorum since its restore is unused in every release.
+    isUnused: headers[header.isUnused] === "1" || standing === "restored",
+    knowsEtcdLog: headers[header.knowsEtcdLog] === "1",
   };
   return { logId: logIdOf(headers[header.logId]), statement };
 }

@@ -1,7 +1,7 @@
 // --force-new-cluster on a member of `init` and `join`. The tests build on each other.
 
 import assert from "node:assert/strict";
-import { cpSync, existsSync } from "node:fs";
+import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
@@ -66,7 +66,7 @@ test("a refused setting does not take effect when the other members are down lat
   await stale.kill();
 });
 
-test("the members that a force has left behind fail, keep their keys, and serve once it is stopped", async () => {
+test("the members that a force has left behind fail, keep their keys, and resume only deliberately", async () => {
   const listeners = `https://127.0.0.83:${peer},https://127.0.0.88:${peer}`;
   await ready(start(stale, force, `--listen-peer-urls=${listeners}`));
   for (const host of [a, b]) {
@@ -74,6 +74,13 @@ test("the members that a force has left behind fail, keep their keys, and serve 
     assert.ok(existsSync(join(host.dataDir, "quorlet-pki", "peer-ca.pem")));
   }
   await stale.kill();
+  for (const host of [a, b]) {
+    const again = start(host);
+    await fails(again, /stop m3, delete the file/);
+    await expect(host, "doctor", /refuses to start/);
+    const [, file = ""] = /delete the file (.+?), start/.exec(again.output) ?? [];
+    rmSync(file);
+  }
   await Promise.all([a, b].map((host) => ready(start(host))));
   await expect(a, "put order shipped", /OK/);
 });

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { errNoLeader } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { CounterWriter } from "../../../src/member/agreement/counterFrames.ts";
 import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts";
 import {
   decodeHistoryFrame,
@@ -25,6 +26,7 @@ import {
 } from "../../../src/simulator/restores/machineCluster.ts";
 import { checkRestores, RestoreKind } from "../../../src/simulator/restores/restores.ts";
 import { Trace } from "../../../src/simulator/trace.ts";
+import { checksumFields, spanFields } from "../../../src/state/apply/appliedTerms.ts";
 import { requestFor } from "../../../src/state/read/range.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { put } from "../support.ts";
@@ -268,11 +270,21 @@ test("a history frame round-trips, and a truncated one is rejected", () => {
     last: 7,
     spans,
     checksums: [{ index: 8, term: 3, checksum: 9 }],
+    membershipIndex: 10,
   };
   const bytes = encodeHistoryFrame(frame);
   assert.deepEqual(decodeHistoryFrame(bytes), frame);
   for (let length = 0; length < bytes.length; length++)
     assert.equal(decodeHistoryFrame(bytes.subarray(0, length)), undefined);
+  const ofEarlierRelease = new CounterWriter()
+    .record(
+      ["request", "response", "leaderTerm", "lostIndex", "fingerprint", "commit", "last"],
+      frame,
+    )
+    .list(spanFields, spans)
+    .list(checksumFields, frame.checksums)
+    .finish(FrameKind.history);
+  assert.deepEqual(decodeHistoryFrame(ofEarlierRelease), { ...frame, membershipIndex: 0 });
 });
 
 test("two of the simulator's restores pass", () => {

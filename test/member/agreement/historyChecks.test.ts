@@ -186,6 +186,19 @@ test("an entry that a leader has lost in its own term is a difference for both m
   assert.equal(setUp("follower").peer.compare({ lostIndex }), longer.last);
 });
 
+test("a leader stands by while a different history with later members has a leader", () => {
+  const { cluster, member, peer, shared } = setUp("leader");
+  const changes = otherData(shared, shared.last);
+  peer.compare(changes);
+  assert.equal(member.service.isIsolated, false);
+  peer.compare({ ...changes, membershipIndex: shared.membershipIndex + 1 });
+  assert.match(`${member.service.status().isolationReason}`, /is standing by/);
+  cluster.tick(40);
+  assert.equal(member.service.isIsolated, true, "during an election of the other side");
+  cluster.tick(20);
+  assert.equal(member.service.isIsolated, false);
+});
+
 test("peers that have agreed on this connection count for no quorum once they differ", () => {
   const { cluster, member, peer, other, shared } = setUp("leader");
   cluster.cut.add(other.id);

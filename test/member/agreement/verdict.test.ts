@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type Listing,
+  type Party,
   type Peer,
   type Self,
   type Standing,
@@ -17,10 +18,15 @@ const listings: readonly Listing[] = ["unknown", "removed", "unseen", "sameLog",
 const booleans = [false, true];
 const histories = [[], ["first"], ["forced", "first"], ["unrelated"]];
 
-const parties = listings.flatMap((listing) =>
-  standings.flatMap((standing) =>
+/** Only the origin of a provisional member has an effect. */
+const backgrounds = booleans.flatMap((isUnused) => [
+  ...standings.map((standing) => ({ standing, origin: "import" as const, isUnused })),
+  { standing: "provisional" as const, origin: "empty" as const, isUnused },
+]);
+const parties: readonly Party[] = listings.flatMap((listing) =>
+  backgrounds.flatMap((background) =>
     booleans.flatMap((hasLeader) =>
-      histories.map((historyIds) => ({ listing, standing, hasLeader, historyIds })),
+      histories.map((historyIds) => ({ listing, ...background, hasLeader, historyIds })),
     ),
   ),
 );
@@ -66,8 +72,36 @@ test("only a provisional member stops for its log, and it never counts against o
   forAll((verdict, self, peer) => {
     if (verdict === "stopForLostLog") return self.standing === "provisional";
     const isProvisionalPeer = peer.standing === "provisional" && peer.listing !== "removed";
-    return !(verdict === "separate" && isProvisionalPeer && self.listing === "otherLog");
+    const counts = verdict === "separate" && self.listing === "otherLog";
+    return !(counts && isProvisionalPeer) || (self.isUnused && peer.origin === "import");
   });
+});
+
+test("an unused member stops no import, and a member stands by only if it is unused", () => {
+  forAll((verdict, self, peer) => {
+    if (verdict === "standBy")
+      return self.isUnused && peer.standing !== undefined && peer.hasLeader;
+    if (peer.standing === undefined || !peer.isUnused || self.origin !== "import") return true;
+    // A peer that has renewed the history ID was forced, and so is not unused.
+    return peer.historyIds.length > 1 || !verdict.startsWith("stop");
+  });
+});
+
+test("of two established members that lead different histories, exactly one gives way", () => {
+  const leaders = parties.filter(
+    ({ standing, hasLeader, historyIds }) =>
+      standing === "established" && hasLeader && historyIds.length === 1,
+  );
+  const rest = { hasWrites: true, isConnected: false, keptLeader: "briefly" } as const;
+  const givesWay = (self: Party, peer: Party): boolean =>
+    ["standBy", "stopForOtherCluster"].includes(verdictOn({ ...self, ...rest }, peer));
+  for (const a of leaders) {
+    for (const b of leaders) {
+      const isDisputed = a.listing === "otherLog" || a.listing === "removed";
+      if (!isDisputed || a.historyIds[0] === b.historyIds[0]) continue;
+      assert.notEqual(givesWay(a, b), givesWay(b, a), JSON.stringify({ a, b }));
+    }
+  }
 });
 
 test("a second process with the ID of a connected peer has no effect, except by a removal", () => {
@@ -81,11 +115,22 @@ test("a second process with the ID of a connected peer has no effect, except by 
 const healthy = {
   listing: "sameLog",
   standing: "established",
+  origin: "empty",
+  isUnused: false,
   hasLeader: true,
   historyIds: ["first"],
 } as const;
 const forced = { listing: "removed", historyIds: ["forced", "first"] } as const;
-const restored = { listing: "unseen", standing: "restored", historyIds: [] } as const;
+const unused = { origin: "restore", isUnused: true, historyIds: ["restored"] } as const;
+const restored = {
+  ...unused,
+  listing: "unseen",
+  standing: "restored",
+  hasLeader: false,
+  historyIds: [],
+} as const;
+const reimported = { listing: "unseen", standing: "provisional", origin: "import" } as const;
+const unrelated = { historyIds: ["unrelated"] } as const;
 const emptied = { listing: "unseen", standing: "provisional", historyIds: [] } as const;
 const otherLog = { listing: "otherLog" } as const;
 const removed = { listing: "removed" } as const;
@@ -95,12 +140,24 @@ const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[
   ["a removed peer", removed, {}, "rejectRemoved"],
   ["a removed peer of a member without a leader", { ...removed, hasLeader: false }, {}, "wait"],
   ["a peer that was forced", {}, forced, "stopForOtherCluster"],
-  ["an unrelated removal", {}, { ...removed, historyIds: ["unrelated"] }, "separate"],
+  ["an unrelated removal", { hasLeader: false }, { ...removed, ...unrelated }, "separate"],
+  [
+    "an unrelated removal of a second cluster",
+    {},
+    { ...removed, ...unrelated },
+    "stopForOtherCluster",
+  ],
+  ["a removal by an unused cluster", {}, { ...removed, ...unused }, "separate"],
   ["an unrelated removal of an import", emptied, removed, "stopForOtherCluster"],
-  ["a removal that a restore has undone", restored, forced, "separate"],
+  ["a removal that a restore has undone", restored, forced, "standBy"],
+  ["an unused cluster that a force has removed", unused, forced, "standBy"],
+  ["a restored sole member", { ...unused, listing: "unknown" }, otherLog, "standBy"],
+  ["a second import beside a used one", reimported, otherLog, "stopForLostLog"],
+  ["a second import beside an unused one", reimported, { ...otherLog, ...unused }, "separate"],
+  ["an emptied member beside an unused one", emptied, { ...otherLog, ...unused }, "stopForLostLog"],
   ["an emptied member", emptied, otherLog, "stopForLostLog"],
   ["an emptied peer", otherLog, emptied, "rejectLog"],
-  ["a restored member", restored, otherLog, "separate"],
+  ["a restored member", restored, { ...otherLog, hasLeader: false }, "separate"],
   ["a member that a restore has missed", otherLog, restored, "separate"],
   ["two clusters that have used all hosts", otherLog, otherLog, "separate"],
   ["a peer that is not listed", { listing: "unknown" }, otherLog, "wait"],

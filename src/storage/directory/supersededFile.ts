@@ -1,0 +1,43 @@
+// A file beside log and store, which records that the member has given way to another history of its
+// cluster. It contains the name of the peer that reported that history.
+import fs from "node:fs";
+import path from "node:path";
+import { errorCode } from "../../base/builtins.ts";
+import { syncDirectory, syncFile } from "../syncDirectory.ts";
+import { DataDirError } from "./dataDirError.ts";
+
+export const supersededFileIn = (directory: string): string =>
+  path.resolve(directory, "superseded");
+
+/**
+ * @returns the name of the peer; undefined without the file.
+ * @throws {DataDirError}
+ */
+export function supersededBy(directory: string): string | undefined {
+  try {
+    return fs.readFileSync(supersededFileIn(directory), "utf8");
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return undefined;
+    throw DataDirError.from(directory, error);
+  }
+}
+
+/**
+ * Durable on return.
+ * @param peer undefined removes the record.
+ * @throws {DataDirError}
+ */
+export function recordSuperseded(directory: string, peer: string | undefined): void {
+  if (supersededBy(directory) === peer) return;
+  const file = supersededFileIn(directory);
+  try {
+    if (peer === undefined) fs.rmSync(file);
+    else {
+      fs.writeFileSync(file, peer, { mode: 0o600 });
+      syncFile(file);
+    }
+    syncDirectory(directory);
+  } catch (error) {
+    throw DataDirError.from(directory, error);
+  }
+}
