@@ -14,6 +14,14 @@ test("an operator's mistakes keep the rules, and the advice leads to a healthy c
     assert.doesNotThrow(() => checkOperatorSequence(world, seed), `seed ${seed}`);
   t.diagnostic(`seeds from ${first}: ${[...world.sites.counts].join(" ")}`);
   if (first !== 1) return;
-  for (const rule of ["clone", "corrected", "forced", "majorityEmptied"])
+  for (const rule of [
+    "clone",
+    "converted",
+    "corrected",
+    "forced",
+    "majorityEmptied",
+    "rolledBack",
+    "unusedImport",
+  ])
     assert.ok(world.sites.counts.has(`operator.${rule}`), rule);
 });

@@ -14,7 +14,10 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
   if (stopped.length > 0 && random.oneIn(2)) {
     operator.note("advice: the force was a mistake");
     for (const host of allHosts) if (!stopped.includes(host)) yield* operator.stop(host);
-    for (const host of stopped) yield* operator.start(host);
+    for (const host of stopped) {
+      yield* resultOf(operator.hosts.resume(host));
+      yield* operator.start(host);
+    }
     observations = yield* settled(operator);
   }
   if (!observations.some(isServing)) {
@@ -52,7 +55,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
 }
 
 /** Waits until no state has changed for `settleTimeouts`. */
-function* settled(operator: Operator): Steps<readonly Observation[]> {
+export function* settled(operator: Operator): Steps<readonly Observation[]> {
   for (let before = ""; ; ) {
     const observations = yield* operator.until(allHosts, () => true);
     const states = observations.map(({ state }) => state).join();

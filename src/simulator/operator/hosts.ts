@@ -3,8 +3,11 @@
 /** Simulated hosts return each result at once. */
 export type Result<T> = T | Promise<T>;
 
-/** How the cluster is created: empty with etcd's flags, with --from-etcd, or with `init` and `join`. */
-export type ClusterKind = "flags" | "import" | "init";
+/**
+ * How the cluster is created: empty with etcd's flags, with --from-etcd and a snapshot, with `init` and
+ * `join`, or by etcd, which runs on a host until it is converted or loses its disk.
+ */
+export type ClusterKind = "flags" | "import" | "init" | "conversion";
 
 /** The wrong file is an older snapshot. */
 export type SnapshotFile = "right" | "wrong";
@@ -17,6 +20,10 @@ export type Observation =
   /** It responds to a linearizable read. */
   | {
       readonly state: "serving";
+      readonly clusterId: string;
+      readonly memberId: string;
+      /** All that it lists. */
+      readonly memberIds: readonly string[];
       readonly historyId: string;
       readonly keys: readonly string[];
       readonly reportsDifference: boolean;
@@ -35,8 +42,14 @@ export interface Hosts {
   stop(host: number): Result<void>;
   /** Replaces the disk with an empty one, and keeps the previous one. */
   wipe(host: number): Result<void>;
-  /** Discards the disk, and mounts the one that was last wiped. */
+  /** Takes an image of the disk. */
+  copy(host: number): Result<void>;
+  /** Discards the disk, and mounts the one that was last wiped or copied. */
   putBack(host: number): Result<void>;
+  /** From the next start on, the host runs Quorlet, with --from-etcd if it has etcd's data. */
+  convert(host: number): Result<void>;
+  /** Takes the step that a member which has given way names for its next start, if it names one. */
+  resume(host: number): Result<void>;
   save(host: number, file: SnapshotFile): Result<void>;
   /** Writes to an empty disk. With `init`, the member is the only one of a new cluster. */
   restore(host: number, file: SnapshotFile): Result<void>;

@@ -20,6 +20,8 @@ export interface Disk {
   /** "first" is a disk with which the cluster was created, and "empty" one that was wiped. */
   readonly origin: "first" | "empty" | "joined" | SnapshotFile;
   hasServed?: boolean;
+  /** The history in which it has last served. */
+  historyId?: string;
   isForced?: boolean;
 }
 
@@ -38,6 +40,9 @@ export class Operator {
   readonly puts = new Map<string, Disk>();
   /** The disks of the members to which puts were sent. A put that has failed may be applied too. */
   readonly attemptedPuts: Disk[] = [];
+  /** The hosts that start etcd. */
+  readonly etcdHosts = new Set<number>();
+  #hasForced = false;
   readonly #wipedDisks = new Map<number, Disk>();
   readonly #trace: (line: string) => void;
   readonly #lines: string[] = [];
@@ -45,6 +50,7 @@ export class Operator {
   constructor(hosts: Hosts, trace: (line: string) => void) {
     this.hosts = hosts;
     this.#trace = trace;
+    if (hosts.kind === "conversion") for (const host of allHosts) this.etcdHosts.add(host);
   }
 
   diskOf(host: number): Disk {
@@ -67,7 +73,9 @@ export class Operator {
   /** @returns whether the member serves afterwards. */
   *force(host: number): Steps<boolean> {
     yield* this.stop(host);
+    yield* this.convert(host);
     this.note(`force h${host}`);
+    this.#hasForced = true;
     const disk = this.diskOf(host);
     this.startedDisks[host]?.add(disk);
     yield* resultOf(this.hosts.start(host, { force: true }));
@@ -76,8 +84,26 @@ export class Operator {
     return result?.state === "serving";
   }
 
+  /** Leaves the host stopped, unless it runs Quorlet already. */
+  *convert(host: number): Steps {
+    if (!this.etcdHosts.has(host)) return;
+    yield* this.stop(host);
+    this.note(`convert h${host}`);
+    yield* resultOf(this.hosts.convert(host));
+    this.etcdHosts.delete(host);
+  }
+
+  *copy(host: number): Steps {
+    yield* this.stop(host);
+    this.note(`copy the disk of h${host}`);
+    yield* resultOf(this.hosts.copy(host));
+    this.wipedHosts.add(host);
+    this.#wipedDisks.set(host, { ...this.diskOf(host) });
+  }
+
   *wipe(host: number): Steps {
     yield* this.stop(host);
+    yield* this.convert(host);
     this.note(`wipe h${host}`);
     yield* resultOf(this.hosts.wipe(host));
     this.wipedHosts.add(host);
@@ -117,34 +143,63 @@ export class Operator {
     return true;
   }
 
-  *put(host: number): Steps<boolean> {
+  /** @returns the key, if the put was acknowledged. */
+  *put(host: number): Steps<string | undefined> {
     const key = `key${this.attemptedPuts.push(this.diskOf(host))}`;
     const isAcknowledged = yield* resultOf(this.hosts.put(host, key));
     this.note(`put ${key} through h${host}: ${isAcknowledged ? "acknowledged" : "failed"}`);
-    if (isAcknowledged) this.puts.set(key, this.diskOf(host));
-    return isAcknowledged;
+    if (!isAcknowledged) return undefined;
+    this.puts.set(key, this.diskOf(host));
+    yield* this.observe(host);
+    return key;
   }
 
-  /** Also checks that nothing but a removal is irreversible, unless the member has never had data. */
+  /** Also checks the invariants that hold at every moment. */
   *observe(host: number): Steps<Observation> {
     const observation = yield* resultOf(this.hosts.observe(host));
     const disk = this.diskOf(host);
-    disk.hasServed ||= observation.state === "serving";
+    if (isServing(observation)) {
+      disk.hasServed = true;
+      disk.historyId = observation.historyId;
+      this.#checkNothingIsLost(host, observation);
+    }
+    if (observation.state === "lostLog" || observation.state === "otherCluster")
+      this.#checkStopIsJustified(host);
     const hasData = disk.hasServed || disk.origin === "right" || disk.origin === "wrong";
     const isWrong = observation.state === "removed" && hasData && !this.removedHosts.has(host);
     this.expect(!isWrong, `h${host} has left for good, although nobody removed it`);
     return observation;
   }
 
+  /** Losing one disk of three voters loses no acknowledged write. */
+  #checkNothingIsLost(host: number, { keys }: Serving): void {
+    if (this.wipedHosts.size > 1 || this.removedHosts.size > 1 || this.#hasForced) return;
+    // There, a restore creates a cluster of one member.
+    const isRestored = ({ origin }: Disk): boolean => origin === "right" || origin === "wrong";
+    const disks = this.startedDisks.flatMap((started) => [...started]);
+    if (this.hosts.kind === "init" && disks.some(isRestored)) return;
+    const lost = [...this.puts.keys()].filter((key) => !keys.includes(key));
+    this.expect(lost.length === 0, `h${host} serves without the acknowledged ${lost.join(", ")}`);
+  }
+
+  /** A member that has served stops only for a history to which clients have written, or that was forced. */
+  #checkStopIsJustified(host: number): void {
+    const { historyId } = this.diskOf(host);
+    if (historyId === undefined || this.#hasForced) return;
+    const hasOtherWrites = this.attemptedPuts.some((disk) => disk.historyId !== historyId);
+    this.expect(hasOtherWrites, `h${host} has stopped for a member without clients' writes`);
+  }
+
   /** @returns the last observations, whether or not the condition has become true in time. */
   *until(
     hosts: readonly number[],
     condition: (observations: readonly Observation[]) => boolean,
+    waitTimeouts = timeoutsMax,
   ): Steps<readonly Observation[]> {
     for (let timeouts = 0; ; timeouts += 0.5) {
       const observations: Observation[] = [];
       for (const host of hosts) observations.push(yield* this.observe(host));
-      if (condition(observations) || timeouts >= timeoutsMax) {
+      if (condition(observations) || timeouts >= waitTimeouts) {
         this.note(hosts.map((host, at) => `h${host} is ${observations[at]?.state}`).join(", "));
         return observations;
       }
@@ -164,7 +219,7 @@ export class Operator {
   }
 
   /** Repeats an action that may fail while a leader is elected. */
-  *retry(name: string, action: () => Steps<boolean>): Steps {
+  *retry(name: string, action: () => Steps<unknown>): Steps {
     for (let timeouts = 0; !(yield* action()); timeouts += 2) {
       this.expect(timeouts < timeoutsMax, `${name} keeps failing`);
       yield* resultOf(this.hosts.pause(2));

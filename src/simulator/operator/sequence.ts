@@ -4,6 +4,7 @@
 import type { Prng } from "../../base/prng.ts";
 import { followAdvice } from "./advice.ts";
 import type { Hosts } from "./hosts.ts";
+import { checkFormerMembersStayDown, checkOneHistory } from "./invariants.ts";
 import { allHosts, type Disk, isServing, Operator, resultOf, type Steps } from "./operator.ts";
 
 export interface SequenceOptions {
@@ -24,6 +25,9 @@ const themes = [
   ["import", "import", "wipe", "putBack"],
   ["force", "force", "clone"],
   ["clone", "clone", "force"],
+  ["importUnused", "putBack"],
+  ["restoreAndForce", "force", "correct"],
+  ["rollBackMembers", "putBack"],
   ["restoreAll", "correct"],
   ["restoreAll", "restore", "correct", "correct"],
   [
@@ -39,14 +43,23 @@ const themes = [
     "restore",
   ],
 ] as const;
+/** These take the place of `themes` for a cluster that etcd has created. */
+const conversionThemes = [
+  ["convertAndLoseDisk", "convert", "putBack"],
+  ["convert", "convert", "import", "restore", "putBack"],
+  ["convertAndForce", "convert", "force"],
+] as const;
+type Theme = (typeof themes)[number] | (typeof conversionThemes)[number];
 const ordinaryActions = ["stop", "start", "restart", "put", "repeat"] as const;
-type Action = (typeof themes)[number][number] | (typeof ordinaryActions)[number];
+type Action = Theme[number] | (typeof ordinaryActions)[number];
 
 export function* runSequence(options: SequenceOptions): Steps {
   const sequence = new Sequence(options);
   yield* sequence.create();
   yield* sequence.makeMistakes();
   yield* sequence.checkRules();
+  if (yield* checkFormerMembersStayDown(sequence.operator)) options.onChecked("formerMembers");
+  yield* checkOneHistory(sequence.operator);
   yield* followAdvice(sequence.operator, options.random);
 }
 
@@ -55,6 +68,7 @@ class Sequence {
   readonly #hosts: Hosts;
   readonly #random: Prng;
   readonly #onChecked: SequenceOptions["onChecked"];
+  readonly #theme: Theme;
   #last: readonly [Action, host: number] = ["put", 0];
 
   constructor({ hosts, random, trace, onChecked }: SequenceOptions) {
@@ -62,6 +76,7 @@ class Sequence {
     this.#hosts = hosts;
     this.#random = random;
     this.#onChecked = onChecked;
+    this.#theme = this.#pick<Theme>(hosts.kind === "conversion" ? conversionThemes : themes);
   }
 
   *create(): Steps {
@@ -69,17 +84,17 @@ class Sequence {
     yield* resultOf(this.#hosts.create());
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
-    for (const file of ["wrong", "right"] as const) {
-      yield* operator.retry("a put", () => operator.put(0));
-      yield* resultOf(this.#hosts.save(0, file));
+    const isUsed = this.#theme[0] !== "importUnused" || this.#hosts.kind !== "import";
+    for (const file of ["wrong", "right", undefined] as const) {
+      if (isUsed) yield* operator.retry("a put", () => operator.put(0));
+      if (file !== undefined) yield* resultOf(this.#hosts.save(0, file));
     }
-    yield* operator.retry("a put", () => operator.put(0));
     // A member stores its commit index with a delay.
     yield* resultOf(this.#hosts.pause(1));
   }
 
   *makeMistakes(): Steps {
-    const [first, ...mistakes] = this.#pick<(typeof themes)[number]>(themes);
+    const [first, ...mistakes] = this.#theme;
     const count = 1 + this.#random.integer(actionsMax);
     for (let i = 0; i < count; i++) {
       const choices = this.#random.oneIn(2) ? mistakes : ordinaryActions;
@@ -93,10 +108,13 @@ class Sequence {
     const { operator } = this;
     const first = this.#pick(allHosts);
     for (const offset of allHosts) {
-      yield* operator.start((first + offset) % allHosts.length);
+      const host = (first + offset) % allHosts.length;
+      yield* operator.convert(host);
+      yield* operator.start(host);
       yield* resultOf(this.#hosts.pause(this.#random.integer(4)));
     }
     if (operator.removedHosts.size > 0) return;
+    if (this.#hosts.kind === "conversion") return yield* this.#checkConvertedCluster();
     yield* this.#checkFlagsReplaceNothing();
     yield* this.#checkForceLeavesOneCluster();
     yield* this.#checkRestoredCluster();
@@ -105,6 +123,7 @@ class Sequence {
   *#perform(action: Action, host: number): Steps {
     const { operator } = this;
     const other = (host + 1 + this.#random.integer(2)) % allHosts.length;
+    const others = allHosts.filter((one) => one !== host);
     if (action === "repeat") return yield* this.#perform(...this.#last);
     this.#last = [action, host];
     switch (action) {
@@ -126,6 +145,34 @@ class Sequence {
         if (this.#random.oneIn(2)) yield* operator.stop(host);
         for (const one of allHosts) if (one !== host) yield* this.#perform("import", one);
         return;
+      case "importUnused":
+        for (const one of allHosts) yield* operator.stop(one);
+        for (const one of others) yield* this.#perform("import", one);
+        yield* operator.until(others, (all) => all.every(isServing));
+        if (this.#random.oneIn(2)) yield* operator.put(other);
+        return yield* operator.start(host);
+      case "convert":
+        yield* operator.convert(host);
+        return yield* operator.start(host);
+      case "convertAndLoseDisk":
+        yield* this.#perform("convert", host);
+        yield* operator.put(other);
+        yield* this.#perform(this.#pick(["import", "import", "restore"]), other);
+        yield* operator.until([host], ([one]) => isServing(one), 5);
+        return;
+      case "restoreAndForce":
+      case "convertAndForce":
+        for (const one of allHosts)
+          yield* action === "convertAndForce"
+            ? operator.convert(one)
+            : operator.restore(one, "right");
+        yield* operator.force(host);
+        yield* operator.put(host);
+        if (this.#random.oneIn(3)) yield* operator.stop(host);
+        for (const one of others) yield* operator.start(one);
+        return;
+      case "rollBackMembers":
+        return yield* this.#rollBackMembers(host, others);
       case "force":
         return yield* this.#force(host);
       case "clone":
@@ -148,6 +195,35 @@ class Sequence {
       case "join":
         if (yield* operator.remove(host, other)) yield* operator.join(host, other);
     }
+  }
+
+  /** The host returns to an image from the time when it was the only member. */
+  *#rollBackMembers(host: number, others: readonly number[]): Steps {
+    const { operator } = this;
+    for (const one of others) if (!(yield* operator.remove(one, host))) return;
+    yield* resultOf(this.#hosts.pause(1));
+    yield* operator.copy(host);
+    yield* operator.start(host);
+    for (const one of others) {
+      yield* operator.until([host], ([first]) => isServing(first));
+      if (!(yield* operator.join(one, host))) return;
+      yield* operator.until([one], ([joined]) => isServing(joined));
+    }
+    yield* operator.putBack(host);
+    yield* operator.start(host);
+    this.#onChecked("rolledBack");
+  }
+
+  /** Two hosts that have kept their disks serve. `Operator.observe` checks that they have every write. */
+  *#checkConvertedCluster(): Steps {
+    const { operator } = this;
+    const isForced = operator.startedDisks.some((disks) => [...disks].some((one) => one.isForced));
+    if (operator.wipedHosts.size > 1 || isForced) return;
+    const survivors = allHosts.filter((host) => !operator.wipedHosts.has(host));
+    yield* operator.expectSoon(survivors, "the converted members serve", (all) =>
+      all.every(isServing),
+    );
+    this.#onChecked("converted");
   }
 
   /** One host may be missed, or get the wrong file. */
@@ -205,7 +281,9 @@ class Sequence {
     // An empty cluster that has accepted writes cannot be told from one that was created on purpose.
     const hasNewWrites = operator.attemptedPuts.some(({ origin }) => origin === "empty");
     const isContested = this.#hosts.kind === "flags" && hasNewWrites;
+    const isUnused = !operator.attemptedPuts.some(({ origin }) => origin === "first");
     if (survivors.length === 0 || hasDecided || isContested) return;
+    if (isUnused) return this.#onChecked("unusedImport");
     const emptied = allHosts.filter((host) => operator.diskOf(host).origin === "empty");
     yield* operator.expectSoon(emptied, "members with empty disks stop", (all) =>
       all.every(({ state }) => state === "lostLog" || state === "refused"),

@@ -24,10 +24,12 @@ import type { World } from "../world.ts";
 import type { ClusterKind, Hosts, Observation, SnapshotFile } from "./hosts.ts";
 import { allHosts } from "./operator.ts";
 import { runSequence } from "./sequence.ts";
+import { SimulatedEtcd } from "./simulatedEtcd.ts";
 import { type DataDirectory, SimulatedHost } from "./simulatedHost.ts";
 
 const electionUs = defaultTiming.tickMs * defaultTiming.electionTicks * 1_000;
 const pollUs = 10_000;
+const kinds = ["flags", "flags", "import", "import", "conversion"] as const;
 
 export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, seed: number): void {
   const random = new Prng(seed);
@@ -40,6 +42,12 @@ export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, see
   check(done === true, "operator", () => "a simulated host has returned a promise");
 }
 
+function putOf(key: string): Uint8Array {
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+  const request = { key: utf8Bytes(key), value: emptyBytes, lease: noLease, ...flags };
+  return encodePutRequest(new Writer(), request);
+}
+
 class SimulatedHosts implements Hosts {
   readonly kind: ClusterKind;
   readonly unreachableHost: number | undefined;
@@ -50,11 +58,13 @@ class SimulatedHosts implements Hosts {
   readonly #wiped = new Map<number, DataDirectory | undefined>();
   /** These hosts have --initial-cluster-state existing. */
   readonly #joined = new Set<number>();
+  readonly #etcd = new SimulatedEtcd();
+  readonly #converted = new Set<number>();
   readonly #keys: string[] = [];
   #lastId = 100n;
 
   constructor(random: Prng) {
-    this.kind = random.oneIn(2) ? "flags" : "import";
+    this.kind = kinds[random.integer(kinds.length)] ?? "flags";
     this.unreachableHost = random.oneIn(4) ? random.integer(allHosts.length) : undefined;
     this.#random = random;
     const parts = { queue: this.#queue, random, compacts: random.oneIn(2) };
@@ -63,12 +73,26 @@ class SimulatedHosts implements Hosts {
   }
 
   create(): void {
-    for (const host of allHosts) this.start(host, { force: false });
+    for (const index of allHosts) {
+      if (this.kind === "conversion") {
+        const directory = this.#initialDirectory(index, undefined);
+        this.#host(index).directory = directory;
+        this.#etcd.create(directory);
+      }
+      this.start(index, { force: false });
+    }
   }
 
   start(index: number, { force }: { readonly force: boolean }): void {
     const host = this.#host(index);
     if (host.member !== undefined) return;
+    if (host.directory !== undefined && this.#etcd.owns(host.directory)) {
+      if (!this.#converted.has(index)) {
+        this.#etcd.start(host.directory);
+        return;
+      }
+      this.#etcd.convert(host.directory, putOf);
+    }
     if (host.directory === undefined && this.#joined.has(index)) host.exit = "refused";
     else {
       const file = this.kind === "import" ? "etcd" : undefined;
@@ -77,8 +101,22 @@ class SimulatedHosts implements Hosts {
   }
 
   stop(index: number): void {
-    this.#host(index).stop();
-    this.#host(index).exit = undefined;
+    const host = this.#host(index);
+    if (host.directory !== undefined) this.#etcd.stop(host.directory);
+    host.stop();
+    host.exit = undefined;
+  }
+
+  convert(index: number): void {
+    this.#converted.add(index);
+  }
+
+  /** With etcd's flags, a member does not remember that it gave way. */
+  resume(): void {}
+
+  copy(index: number): void {
+    const { directory } = this.#host(index);
+    this.#wiped.set(index, directory && this.#copyOf(directory));
   }
 
   wipe(index: number): void {
@@ -100,15 +138,7 @@ class SimulatedHosts implements Hosts {
   runClone(index: number): void {
     const { directory } = this.#host(index);
     if (directory === undefined) return;
-    const { log, backend, peerLogIds } = directory;
-    directory.log = log.afterCrash();
-    const copy = {
-      log: log.afterCrash(),
-      backend: this.#backend(),
-      peerLogIds: new Map(peerLogIds),
-    };
-    copy.backend.engine.adopt(copyOf(backend.engine));
-    this.#boot(this.#spare, { ...directory, ...copy }, true);
+    this.#boot(this.#spare, this.#copyOf(directory), true);
     this.#put(this.#spare, "clone");
     this.pause(2);
     this.#spare.stop();
@@ -140,6 +170,7 @@ class SimulatedHosts implements Hosts {
 
   observe(index: number): Observation {
     const host = this.#host(index);
+    if (host.directory && this.#etcd.runs(host.directory)) return this.#observeEtcd(host.directory);
     const isServing = host.member !== undefined && this.#read(host.member);
     const { member, exit } = host;
     if (exit !== undefined || member === undefined) return { state: exit ?? "off" };
@@ -149,6 +180,9 @@ class SimulatedHosts implements Hosts {
     const keys = this.#keys.filter((key) => store.read.versionAt(key, store.revision));
     return {
       state: "serving",
+      clusterId: `${member.service.clusterId}`,
+      memberId: `${member.id}`,
+      memberIds: member.service.members().map(({ id }) => `${id}`),
       historyId,
       keys,
       reportsDifference: divergence.differences.size > 0,
@@ -157,6 +191,20 @@ class SimulatedHosts implements Hosts {
 
   pause(electionTimeouts: number): void {
     this.#queue.runUntil(this.#queue.nowUs + electionTimeouts * electionUs);
+  }
+
+  #observeEtcd({ clusterId, id, members }: DataDirectory): Observation {
+    const { keys } = this.#etcd;
+    if (keys === undefined) return { state: "waiting" };
+    return {
+      state: "serving",
+      clusterId: `${clusterId}`,
+      memberId: `${id}`,
+      memberIds: members.map((member) => `${member.id}`),
+      historyId: "etcd",
+      keys,
+      reportsDifference: false,
+    };
   }
 
   #boot(host: SimulatedHost, directory: DataDirectory, force: boolean): void {
@@ -222,16 +270,27 @@ class SimulatedHosts implements Hosts {
     };
   }
 
+  #copyOf(directory: DataDirectory): DataDirectory {
+    const { log, backend, peerLogIds } = directory;
+    directory.log = log.afterCrash();
+    const copy = {
+      log: log.afterCrash(),
+      backend: this.#backend(),
+      peerLogIds: new Map(peerLogIds),
+    };
+    copy.backend.engine.adopt(copyOf(backend.engine));
+    return { ...directory, ...copy };
+  }
+
   #backend(): MemoryBackend {
     return new MemoryBackend({ defer: (run) => this.#queue.after(0, run) });
   }
 
-  #put({ member }: SimulatedHost, key: string): boolean {
-    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
-    const request = { key: utf8Bytes(key), value: emptyBytes, lease: noLease, ...flags };
+  #put({ member, directory }: SimulatedHost, key: string): boolean {
     this.#keys.push(key);
+    if (this.#etcd.runs(directory)) return this.#etcd.append([key]);
     return this.#call(member, ({ service }, end) =>
-      service.propose(CommandKind.put, encodePutRequest(new Writer(), request), {
+      service.propose(CommandKind.put, putOf(key), {
         onOutcome: ({ kind }) => end(kind === "put"),
         onRejected: () => end(false),
       }),

@@ -1,4 +1,4 @@
-// Runs the simulator's sequences of an operator's actions with real processes. Requires Linux and a build.
+// Runs the simulator's sequences of an operator's actions with real processes. Requires Linux, etcd and a build.
 //   npm run test:operator -- --from 1 --sequences 36
 // The seed selects the kind of cluster and the actions, but not the timing.
 import { parseArgs } from "node:util";
@@ -8,7 +8,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { runSequence } from "../../../src/simulator/operator/sequence.ts";
 import { ProcessHosts } from "./processHosts.ts";
 
-const kinds = ["init", "flags", "init", "import"] as const;
+const kinds = ["init", "flags", "init", "import", "conversion"] as const;
 
 async function passes(seed: number, trace: (line: string) => void): Promise<boolean> {
   await using hosts = new ProcessHosts(kinds[seed % kinds.length] ?? "init", await freePorts(3));

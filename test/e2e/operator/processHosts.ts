@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Child } from "../../../bench/harness/child.ts";
+import { requireEtcd } from "../../../bench/harness/programs.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
@@ -26,8 +27,9 @@ const spare = allHosts.length;
 const exitTexts: readonly (readonly [Exit, RegExp])[] = [
   ["removed", /was removed from (the|its) cluster/],
   ["lostLog", /different data directory.*remove this member from the cluster and add it again/],
+  ["lostLog", /knows this member with etcd's data.*first convert the other members/],
   ["otherCluster", /continues without this member.*snapshot save.*If the force was a mistake/],
-  ["otherFile", /restore them from the same file/],
+  ["otherFile", /restore them from the same file|etcd has run on it after the others/],
   ["refused", /force-new-cluster (failed|cannot|requires)|already been bootstrapped/],
   ["refused", /no member of the initial cluster returned|has no member with peer URL/],
   ["refused", /is still running at|cannot join|different cluster than the token/],
@@ -41,6 +43,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   readonly #children = new Map<number, Child | "refused">();
   /** The arguments with which a host has joined. They stay in its configuration. */
   readonly #joinArguments = new Map<number, readonly string[]>();
+  readonly #converted = new Set<number>();
+  /** The file that each host has last named as the one that prevents its start. */
+  readonly #resumeFiles = new Map<number, string>();
   #tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
 
   constructor(kind: ClusterKind, [client = 0, peer = 0, metrics = 0]: readonly number[]) {
@@ -73,6 +78,13 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   async start(host: number, { force }: { readonly force: boolean }): Promise<void> {
     const child = this.#children.get(host);
     if (child !== "refused" && child?.running) return;
+    if (this.#runsEtcd(host)) {
+      this.#children.set(
+        host,
+        new Child({ command: requireEtcd().path, args: this.#etcdFlags(host) }),
+      );
+      return;
+    }
     const args = this.#startArguments(host);
     if (args === undefined) this.#children.set(host, "refused");
     else await this.#spawn(host, force ? [...args, "--force-new-cluster"] : args);
@@ -90,6 +102,21 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     mkdirSync(disk, { recursive: true });
     renameSync(disk, wiped);
     if (this.kind === "init") this.#joinArguments.delete(host);
+  }
+
+  copy(host: number): void {
+    const image = `${this.#path(host)}.wiped`;
+    rmSync(image, { recursive: true, force: true });
+    cpSync(this.#path(host), image, { recursive: true });
+  }
+
+  convert(host: number): void {
+    this.#converted.add(host);
+  }
+
+  resume(host: number): void {
+    const file = this.#resumeFiles.get(host);
+    if (file !== undefined) rmSync(file, { force: true });
   }
 
   putBack(host: number): void {
@@ -166,14 +193,24 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     );
     const url = `${this.#tls ? "https" : "http"}://${addressOf(host)}:${this.#ports.client}`;
     const client = connect(url, this.#tls ? { tls: this.#tls } : {});
-    const historyId = await client
-      .historyId({ timeoutMs: 4 * electionMs })
-      .catch(() => undefined)
+    const options = { timeoutMs: 4 * electionMs };
+    const [historyId, list] = await Promise.all([
+      this.#runsEtcd(host) ? "etcd" : client.historyId(options),
+      this.#run(host, "member", "list", "--write-out=fields"),
+    ])
+      .catch(() => [])
       .finally(() => client.close());
     const keys = historyId && (await this.#run(host, "get", "", "--prefix", "--keys-only"));
-    if (historyId === undefined || keys === undefined) return { state: "waiting" };
+    if (!historyId || !list || keys === undefined) return { state: "waiting" };
+    const idsOf = (field: string): readonly string[] =>
+      [...list.matchAll(new RegExp(`^"${field}" : (\\w+)`, "gm"))].map(([, id = ""]) => id);
+    const [[clusterId], [memberId]] = [idsOf("ClusterID"), idsOf("MemberID")];
+    assert.ok(clusterId && memberId, list);
     return {
       state: "serving",
+      clusterId,
+      memberId,
+      memberIds: idsOf("ID"),
       historyId,
       keys: keys.split("\n").filter(Boolean),
       reportsDifference,
@@ -212,8 +249,14 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const dataDir = this.#path(host);
     if (this.kind === "init")
       return existsSync(join(dataDir, "member")) ? [`--data-dir=${dataDir}`] : undefined;
-    const source = this.kind === "import" ? [`--from-etcd=${this.#path("etcd")}`] : [];
-    return [...this.#etcdFlags(host), ...source];
+    if (this.kind === "import")
+      return [...this.#etcdFlags(host), `--from-etcd=${this.#path("etcd")}`];
+    const isOfEtcd = existsSync(join(dataDir, "member", "snap", "db"));
+    return [...this.#etcdFlags(host), ...(isOfEtcd ? [`--from-etcd=${dataDir}`] : [])];
+  }
+
+  #runsEtcd(host: number): boolean {
+    return this.kind === "conversion" && !this.#converted.has(host);
   }
 
   /** Also checks that only a removal ends successfully and deletes the keys. */
@@ -221,6 +264,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const [exit] = exitTexts.find(([, text]) => text.test(child.output)) ?? [];
     assert.ok(exit, `h${host} has exited without known advice:\n${child.output}`);
     if (exit === "removed") return exit;
+    const [, file] = /delete the file (\S+),/.exec(child.output) ?? [];
+    if (file !== undefined) this.#resumeFiles.set(host, file);
     const status = exit === "lostLog" || exit === "otherCluster" ? 78 : 1;
     assert.equal(child.ending, `ended with ${status}`, child.output);
     const hasKeys = existsSync(join(this.#path(host), "quorlet-pki", "peer.pem"));
