@@ -93,7 +93,7 @@ async function takeOver(
 
 const nothingToConvert = (dataDir: string): StartError =>
   new StartError(
-    `--from-etcd: ${dataDir} contains no data of etcd or Quorlet: mount the member's volume there. To create an empty cluster instead, remove the flag`,
+    `--from-etcd: ${dataDir} contains no data of etcd or Quorlet: mount the member's volume there. If its data is lost, convert the other members, and then remove this one and add it again. Remove the flag only to create a new, empty cluster`,
   );
 
 /** A restore that replaces DATA/member has no effect on a directory in the flat layout. */
