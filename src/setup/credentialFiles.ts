@@ -2,8 +2,8 @@
 //
 // Two files cannot be replaced in one step, so a renewal turns them into links through `.current`, as
 // Kubernetes does for a Secret, and then replaces only that link. At every moment, the certificate and
-// the key therefore match. Afterwards they become ordinary files again, because tools such as kubectl
-// skip links.
+// the key therefore match. Afterwards they become independent files again, because `kubectl cp` skips
+// symbolic links and delivers hard links as empty files.
 
 import { randomBytes } from "node:crypto";
 import { existsSync, ftruncateSync, lstatSync, statSync, writeFileSync } from "node:fs";
@@ -221,37 +221,28 @@ export class CredentialFiles {
     }
     await fs.unlink(probe);
     const current = path.join(this.path, currentName);
-    const copyOfFiles = async (): Promise<string> =>
-      (await this.#writeVersion(this.read())) ?? unreachable("a version has just been written");
     // A copy that followed the links has made it a directory.
     if (lstatSync(current, { throwIfNoEntry: false })?.isDirectory()) {
-      await this.#moveOutOf(await copyOfFiles());
+      await this.#moveOutOf(await this.#copyOf(this.path));
       await fs.rm(current, { recursive: true });
     }
-    const inodeOf = (file: string): bigint | undefined =>
-      statSync(file, { bigint: true, throwIfNoEntry: false })?.ino;
-    const isCurrent = (part: keyof Credentials): boolean =>
-      inodeOf(this.file(part)) === inodeOf(path.join(current, names[part]));
-    if (!parts.every(isCurrent)) await this.#link(currentName, path.basename(await copyOfFiles()));
+    await this.#link(currentName, path.basename(await this.#copyOf(this.path)));
     for (const part of parts) await this.#link(names[part], path.join(currentName, names[part]));
     return true;
   }
 
-  /** Changes no contents. Without hard links, the symbolic ones stay. @returns the current version. */
+  /** Changes no contents. @returns the current version. */
   async #convertToFiles(): Promise<string> {
     const version = await this.#currentVersion();
-    for (const part of parts) {
-      const temporary = path.join(this.path, newVersion());
-      await fs.link(path.join(this.path, version, names[part]), temporary).then(
-        () => fs.rename(temporary, this.file(part)),
-        () => this.#link(names[part], path.join(currentName, names[part])),
-      );
-      // A rename does nothing if both names are links to the same file.
-      await fs.rm(temporary, { force: true });
-    }
-    await syncDirectoryAsync(this.path);
+    await this.#moveOutOf(await this.#copyOf(path.join(this.path, version)));
     // Another process has renewed the files meanwhile, so they may be from both versions.
     return version === (await this.#currentVersion()) ? version : this.#convertToFiles();
+  }
+
+  /** @returns a new version with the contents of the files in the directory. */
+  async #copyOf(directory: string): Promise<string> {
+    const version = await this.#writeVersion(new CredentialFiles(directory).read());
+    return version ?? unreachable("a version has just been written");
   }
 
   async #moveOutOf(version: string): Promise<void> {

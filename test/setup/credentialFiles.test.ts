@@ -77,14 +77,20 @@ test("a copy that followed the links can be renewed", needsLinks, async () => {
   assert.deepEqual(copy.read(), version(3));
 });
 
-test("renewed files are ordinary files, also after concurrent renewals", needsLinks, async () => {
-  const files = await written();
-  await files.replace(version(2));
-  await Promise.all([3, 4].map((n) => files.replace(version(n))));
-  assert.deepEqual(files.read(), version(files.read().ca === "ca 3" ? 3 : 4));
-  for (const part of ["ca", "key", "cert"] as const)
-    assert.ok(lstatSync(files.file(part)).isFile());
-});
+test(
+  "renewed files are not links of any kind, also after concurrent renewals",
+  needsLinks,
+  async () => {
+    const files = await written();
+    await files.replace(version(2));
+    await Promise.all([3, 4].map((n) => files.replace(version(n))));
+    assert.deepEqual(files.read(), version(files.read().ca === "ca 3" ? 3 : 4));
+    for (const part of ["ca", "key", "cert"] as const) {
+      const stats = lstatSync(files.file(part));
+      assert.deepEqual([stats.isFile(), stats.nlink], [true, 1]);
+    }
+  },
+);
 
 /** Replaces programs with shell scripts until the test ends. */
 function replacePrograms(t: TestContext, scripts: Readonly<Record<string, string>>): void {
