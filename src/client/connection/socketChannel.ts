@@ -120,6 +120,7 @@ export class SocketChannel extends BatchChannel {
 
   #onOpen(key: string): void {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
+    endpoint?.backoff.succeeded();
     for (const previous of endpoint?.previousKeys.splice(0) ?? []) this.retire(previous);
   }
 
@@ -142,12 +143,11 @@ export class SocketChannel extends BatchChannel {
     this.#connect(endpoint);
   }
 
-  #onLost({ key, closeReason, wasOpen }: MemberConnection): void {
+  #onLost({ key, closeReason }: MemberConnection): void {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined || this.closed) return;
     this.#lastError = `${endpoint.url}: ${closeReason || "closed"}`;
     this.errors.set(endpoint.url, closeReason);
-    if (wasOpen) endpoint.backoff.succeeded();
     endpoint.timer = quietTimer(() => this.#connect(endpoint), endpoint.backoff.failed());
   }
 }

@@ -6,7 +6,9 @@ import { type TestContext, test } from "node:test";
 import { WebSocketServer } from "ws";
 import { errNoLeader, errStopped } from "../../../src/base/errors.ts";
 import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
+import { Backoff } from "../../../src/client/connection/retry.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
+import type { Dial } from "../../../src/client/connection/transport.ts";
 import { noopStreamHandler, type UnaryCall } from "../../../src/server/api/call.ts";
 import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { turnsUntil } from "../../support/turns.ts";
@@ -32,8 +34,8 @@ function member(name: string) {
   return { server, state };
 }
 
-/** Passes each connection to the next member, and refuses further ones. */
-async function connectTo(t: TestContext, members: readonly BatchServer[]): Promise<SocketChannel> {
+/** Passes each connection to the next member, and refuses further ones. @returns its URL. */
+async function listen(members: readonly BatchServer[]): Promise<string> {
   const remaining = [...members];
   const balancer = new WebSocketServer({ host: "127.0.0.1", port: 0 });
   balancer.on("connection", (socket) => {
@@ -49,7 +51,11 @@ async function connectTo(t: TestContext, members: readonly BatchServer[]): Promi
   });
   await once(balancer, "listening");
   const { port } = balancer.address() as AddressInfo;
-  const channel = new SocketChannel([`ws://127.0.0.1:${port}/`], dialNode(undefined));
+  return `ws://127.0.0.1:${port}/`;
+}
+
+async function connectTo(t: TestContext, members: readonly BatchServer[]): Promise<SocketChannel> {
+  const channel = new SocketChannel([await listen(members)], dialNode(undefined));
   t.after(() => channel.close());
   return channel;
 }
@@ -97,4 +103,23 @@ test("a client that has not asked for the announcement keeps its connection, and
   members[0]?.server.drain();
   for (let i = 0; i < 2; i++)
     await assert.rejects(channel.unary(put, bytes("put")), { message: errNoLeader.message });
+});
+
+test("an earlier outage does not lengthen the pauses after a member has stopped", async (t) => {
+  const stopping = member("stopping");
+  const url = await listen([stopping.server]);
+  const pauses = t.mock.method(Backoff.prototype, "failed");
+  let attempts = 0;
+  const dial: Dial = (_, listener) => {
+    if (++attempts === 4) dialNode(undefined)(url, listener);
+    else setImmediate(() => listener.onClose("refused"));
+  };
+  const channel = new SocketChannel([url], dial);
+  t.after(() => channel.close());
+  await new Promise((resolve) => channel.onConnection(resolve));
+  await channel.unary(put, bytes("put"));
+  pauses.mock.resetCalls();
+  stopping.server.drain();
+  await turnsUntil(() => pauses.mock.callCount() > 0, "the next attempt fails");
+  assert.equal(pauses.mock.calls[0]?.result, 0);
 });
