@@ -4,7 +4,7 @@
 
 import { disableFastApiCalls } from "./base/fastApiCalls.ts";
 import { clientLine, isKeyValueLine } from "./cli/clientLine.ts";
-import { ignoresHangup } from "./cli/hangup.ts";
+import { explainHangup, ignoresHangup } from "./cli/hangup.ts";
 import { isLongRunning } from "./cli/longRunning.ts";
 
 // Without a listener, SIGUSR1 starts Node's debugger, which any local user can attach to.
@@ -12,6 +12,7 @@ process.on("SIGUSR1", () => {});
 
 const line = clientLine(process.argv);
 if (!(line && isKeyValueLine(line)) && ignoresHangup()) process.on("SIGHUP", () => {});
+else if (line === undefined || isLongRunning(line)) explainHangup();
 if (line !== undefined) {
   // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short commands.
   if (isLongRunning(line)) disableFastApiCalls();

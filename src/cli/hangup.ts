@@ -12,6 +12,23 @@ export function ignoresHangup(): boolean {
   return [1, 2].every((output) => fstatSync(output).isFile() || isNull(output)) || hasNohupInput();
 }
 
+/** Says how to avoid SIGHUP before that signal ends the process, or reaches its other listeners. */
+export function explainHangup(): void {
+  // The signal does not end the first process of a container.
+  if (process.platform === "win32" || process.pid === 1) return;
+  process.once("SIGHUP", async () => {
+    const isHandled = process.listenerCount("SIGHUP") > 0;
+    try {
+      const { printWarning } = await import("./serve/print.ts");
+      // The terminal or the reader of the pipe may be gone.
+      process.stderr.on("error", () => {});
+      printWarning("received SIGHUP; to outlive its terminal, start the command with setsid");
+    } finally {
+      if (!isHandled) process.kill(process.pid, "SIGHUP");
+    }
+  });
+}
+
 function isNull(descriptor: number): boolean {
   const stats = fstatSync(descriptor);
   return (

@@ -61,6 +61,7 @@ test("a hangup ends a command whose output goes to pipes, but not one whose outp
   const piped = spawn(t, serverEntry, ...lock);
   await piped.line({ pattern: /^job\//, timeoutMs });
   process.kill(piped.pid, "SIGHUP");
+  await piped.line({ pattern: /received SIGHUP.* setsid/, timeoutMs });
   assert.match(await piped.ended({ timeoutMs }), /SIGHUP/);
 
   // The command of the lock sends the hangup to its parent.
@@ -74,6 +75,7 @@ test("a hangup ends a command whose output goes to pipes, but not one whose outp
   assert.equal(await logged.ended({ timeoutMs }), "ended with 0");
 
   process.kill(dev.pid, "SIGHUP");
+  await dev.line({ pattern: /received SIGHUP.* setsid/, timeoutMs });
   assert.match(await dev.ended({ timeoutMs }), /SIGHUP/);
 });
 
