@@ -6,6 +6,9 @@ import { variableOf } from "../globals.ts";
 
 /** No socket can exist below /dev/null. */
 const noEndpoint = "unix:///dev/null/quorlet-credentials-failed";
+const failedFlags = { endpoints: noEndpoint, "discovery-srv": "" };
+/** Has the values that a failed login has replaced, as a query string after a "?"; otherwise it is empty. */
+const replacedVariable = "QUORLET_BEFORE_LOGIN";
 
 /** @param endpoints replace those that the directory lists. */
 export function printVariables(directory: string, endpoints?: string): void {
@@ -18,11 +21,31 @@ export function printVariables(directory: string, endpoints?: string): void {
 /**
  * `eval` succeeds if it receives nothing, and later commands would then use the default endpoint or
  * an earlier login. This makes `eval` fail, and those commands too.
+ *
+ * @param source the variables that selected the login's cluster; undefined if its arguments did.
  */
-export function printFailedLogin(): void {
+export function printFailedLogin(source: NodeJS.ProcessEnv | undefined): void {
   if (process.stdout.isTTY) return;
-  printExports({ endpoints: noEndpoint, "discovery-srv": "" });
+  printExports(failedFlags);
+  const replaced = new URLSearchParams();
+  for (const flag of Object.keys(failedFlags)) {
+    const value = source?.[variableOf(flag)];
+    if (value !== undefined) replaced.set(flag, value);
+  }
+  process.stdout.write(`export ${replacedVariable}=${shellWord(source ? `?${replaced}` : "")}\n`);
   process.stdout.write("false\n");
+}
+
+/** Restores the variables that selected the cluster of a failed login, so that it can be repeated. */
+export function undoFailedLogin(environment: NodeJS.ProcessEnv): void {
+  const text = environment[replacedVariable];
+  if (!text || !hasFailedLogin(environment)) return;
+  const replaced = new URLSearchParams(text);
+  for (const flag of Object.keys(failedFlags)) {
+    const value = replaced.get(flag);
+    if (value === null) delete environment[variableOf(flag)];
+    else environment[variableOf(flag)] = value;
+  }
 }
 
 /** Whether this shell has evaluated the output of `printFailedLogin`. */

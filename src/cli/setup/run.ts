@@ -21,7 +21,12 @@ import { finishRotation, printAuthorities, rotateAuthorities } from "./authoriti
 import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
-import { hasFailedLogin, printFailedLogin, printVariables } from "./loginVariables.ts";
+import {
+  hasFailedLogin,
+  printFailedLogin,
+  printVariables,
+  undoFailedLogin,
+} from "./loginVariables.ts";
 import { initMember, joinMember } from "./member.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
@@ -73,10 +78,15 @@ export async function runSetup(
 ): Promise<ServerCommand | undefined> {
   // Until the line has been parsed, this is the best guess.
   let name = `${word} ${args[0]}`;
+  let loginSource: NodeJS.ProcessEnv | undefined;
   try {
     const line = parseSetupLine(word, args, process.env);
     const found = nameOf(word, line);
     name = found;
+    if (found === "credentials" && !namesCluster(line.given)) {
+      undoFailedLogin(process.env);
+      loginSource = process.env;
+    }
     const operands = line.operands.slice(name === word ? 0 : 1);
     const row: ServerRow = setupCommands[found];
     const expected = row.usage?.split(" ") ?? [];
@@ -85,7 +95,8 @@ export async function runSetup(
       throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
     const isOfVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
-    if (callsMember && isOfVariable && hasFailedLogin(process.env)) {
+    const dependsOnLogin = callsMember && "endpoints" in row.flags && found !== "credentials";
+    if (dependsOnLogin && isOfVariable && hasFailedLogin(process.env)) {
       throw usageError(
         "a login has failed in this shell, so ETCD_DATA_DIR is not used: pass --data-dir, or unset ETCDCTL_ENDPOINTS",
       );
@@ -101,7 +112,7 @@ export async function runSetup(
       word === "credentials" &&
       (name === "credentials env" || !isSetupName(name) || name === word)
     )
-      printFailedLogin();
+      printFailedLogin(loginSource);
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
@@ -110,6 +121,9 @@ export async function runSetup(
     throw isExpected ? new StartError(error.message) : error;
   }
 }
+
+const namesCluster = (given: SetupLine["given"]): boolean =>
+  ["endpoints", "discovery-srv", "credentials", "data-dir"].some((flag) => given.has(flag));
 
 function nameOf(word: string, { operands: [second], given }: SetupLine): SetupName {
   const name = `${word} ${second}`;

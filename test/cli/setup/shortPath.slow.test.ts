@@ -191,6 +191,19 @@ test("a command finds this host's member only at the default endpoint", {
   const revoke =
     'eval "$($Q credentials env missing)"; ETCD_DATA_DIR=/none $Q credentials revoke app';
   await fails(inShell("sh", "-c", revoke), /a login has failed in this shell/);
+  // A login is repeated with the variables of its first attempt, but only if they selected its cluster.
+  const logIn = `eval "$($Q credentials root --out ${join(tempDir(), "root")} --ttl=$TTL)"`;
+  const retry = (first: string): Child =>
+    inShell(
+      "sh",
+      "-c",
+      `unset ETCDCTL_COMMAND_TIMEOUT; ${first}; TTL=1h; ${logIn} && $Q get where`,
+    );
+  const toRemote = `TTL=1h; ${logIn}; unset ETCD_DATA_DIR`;
+  for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`])
+    assert.match(await succeeds(retry(first)), /^production$/m);
+  const other = `${toRemote}; eval "$($Q credentials env missing)"; export ETCDCTL_COMMAND_TIMEOUT=100ms`;
+  await fails(retry(other), /credentials-failed/);
   const atTerminal = inShell("script", "-qec", "$Q member list --command-timeout=1m", "/dev/null");
   assert.match(await succeeds(atTerminal), /^Using the member on this host/);
 
