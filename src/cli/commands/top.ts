@@ -13,7 +13,7 @@ import {
 import { command } from "../command.ts";
 import { alarmName, callMethod } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
-import { endpointsOf } from "../connection/eachEndpoint.ts";
+import { MemberEndpoints } from "../connection/memberEndpoints.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { hexId } from "../output/goText.ts";
@@ -165,18 +165,20 @@ function screenText(view: View, shown: Choices, { width, height }: Size): string
 /** Keeps a connection to each member, since a new one costs it a TLS handshake and a login. */
 class Members {
   readonly #cluster: ClusterConnection;
+  readonly #endpoints: MemberEndpoints;
   readonly #connections = new Map<string, ClusterConnection>();
   #rows: readonly Row[] = [];
 
   constructor(cluster: ClusterConnection) {
     this.#cluster = cluster;
+    this.#endpoints = new MemberEndpoints(cluster);
   }
 
   async read({ depth, groupBy }: LoadRequest): Promise<readonly Row[]> {
     const known = this.#rows.map(({ endpoint }) => endpoint);
-    const endpoints = await endpointsOf(this.#cluster, { cluster: true }).catch(() =>
-      known.length > 0 ? known : this.#cluster.endpoints,
-    );
+    const endpoints = await this.#endpoints
+      .list()
+      .catch(() => (known.length > 0 ? known : this.#cluster.endpoints));
     for (const endpoint of known) if (!endpoints.includes(endpoint)) this.#disconnect(endpoint);
     this.#rows = await Promise.all(endpoints.map((at) => this.#readRow(at, { depth, groupBy })));
     return this.#rows;
@@ -196,6 +198,7 @@ class Members {
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       this.#disconnect(endpoint);
+      this.#endpoints.forget(endpoint);
       return { endpoint, status: undefined, reason: error.message };
     }
   }

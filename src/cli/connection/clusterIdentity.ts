@@ -17,6 +17,11 @@ interface Server {
   close(): void;
 }
 
+export interface ServerIds extends ClusterIds {
+  /** Hexadecimal. */
+  readonly memberId: string;
+}
+
 export class OtherClusterError extends EtcdError {
   readonly found: ClusterIds;
 
@@ -39,8 +44,7 @@ export class ClusterIdentity {
   }
 
   /**
-   * @param anonymous a connection to the URL without a password or token.
-   * @param withCredentials opens one with them, for a server that says nothing without them.
+   * Takes the parameters of `identify`.
    * @throws {OtherClusterError | EtcdError | Failure}
    */
   async confirm(anonymous: Server, withCredentials: () => Server): Promise<void> {
@@ -48,10 +52,7 @@ export class ClusterIdentity {
     this.#known.catch(() => {
       this.#known = undefined;
     });
-    const [known, found] = await Promise.all([
-      this.#known,
-      identityOf(anonymous).catch(ifRejected(() => identifyAndClose(withCredentials()))),
-    ]);
+    const [known, found] = await Promise.all([this.#known, identify(anonymous, withCredentials)]);
     if (known.some((ids) => !differ(ids, found))) return;
     // The endpoints may lead to several clusters, or to one that has been restored meanwhile.
     const results = await Promise.allSettled(
@@ -64,6 +65,13 @@ export class ClusterIdentity {
   }
 }
 
+/**
+ * @param anonymous a connection to the URL without a password or token.
+ * @param withCredentials opens one with them, for a server that says nothing without them.
+ */
+export const identify = (anonymous: Server, withCredentials: () => Server): Promise<ServerIds> =>
+  identityOf(anonymous).catch(ifRejected(() => identifyAndClose(withCredentials())));
+
 const rejections: readonly StatusCode[] = [
   StatusCode.invalidArgument,
   StatusCode.permissionDenied,
@@ -72,39 +80,46 @@ const rejections: readonly StatusCode[] = [
 ];
 
 const ifRejected =
-  (next: () => Promise<ClusterIds>) =>
-  (error: unknown): Promise<ClusterIds> =>
+  (next: () => Promise<ServerIds>) =>
+  (error: unknown): Promise<ServerIds> =>
     error instanceof EtcdError && rejections.includes(error.code) ? next() : Promise.reject(error);
 
-const identifyAndClose = (server: Server): Promise<ClusterIds> =>
+const identifyAndClose = (server: Server): Promise<ServerIds> =>
   identityOf(server).finally(() => server.close());
 
 /** Needs neither a user nor a quorum. */
-const identityOf = (server: Server): Promise<ClusterIds> =>
+const identityOf = (server: Server): Promise<ServerIds> =>
   fromHello(server)
     .catch(ifRejected(() => fromStatus(server)))
     .catch(ifRejected(() => fromWatch(server)));
 
-async function fromHello(server: Server): Promise<ClusterIds> {
+async function fromHello(server: Server): Promise<ServerIds> {
   const response = await server.call(inspectPath("Hello"), utf8Bytes("{}"));
-  const ids = idsIn(JSON.parse(utf8Text(response)));
+  const hello = JSON.parse(utf8Text(response));
+  const ids = { ...idsIn(hello), memberId: `${hello.id}` };
   if (ids.historyId !== undefined) return ids;
   // Releases before 0.9.2 report the history ID only in their status.
   return await fromStatus(server).catch(ifRejected(async () => ids));
 }
 
-async function fromStatus(server: Server): Promise<ClusterIds> {
+async function fromStatus(server: Server): Promise<ServerIds> {
   const response = await server.call("/etcdserverpb.Maintenance/Status", new Uint8Array());
   const { header, historyId } = parsed(decodeStatusResponse(response));
-  return { clusterId: header.clusterId.toString(16), historyId };
+  return {
+    clusterId: header.clusterId.toString(16),
+    historyId,
+    memberId: header.memberId.toString(16),
+  };
 }
 
 /** etcd 3.5 reports its status only to root, but even its rejection of a watch has a header. */
-async function fromWatch(server: Server): Promise<ClusterIds> {
+async function fromWatch(server: Server): Promise<ServerIds> {
   const request = encode("etcdserverpb.WatchRequest", { create_request: { key: "health" } });
   for await (const bytes of server.download("/etcdserverpb.Watch/Watch", request)) {
     const header = Message.decode("etcdserverpb.WatchResponse", bytes).part("header");
-    if (header !== undefined) return { clusterId: header.id("cluster_id").toString(16) };
+    if (header === undefined) continue;
+    const hex = (field: string): string => header.id(field).toString(16);
+    return { clusterId: hex("cluster_id"), memberId: hex("member_id") };
   }
   throw new EtcdError(StatusCode.unimplemented, "the server does not report its cluster ID");
 }

@@ -2,7 +2,6 @@
 
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import type { Message } from "../message.ts";
-import { callMethod } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 
 export const clusterFlag = {
@@ -14,9 +13,8 @@ export async function endpointsOf(
   { cluster: isAll }: { readonly cluster: boolean },
 ): Promise<readonly string[]> {
   if (!isAll) return cluster.endpoints;
-  const path = "/etcdserverpb.Cluster/MemberList";
-  const { message } = await callMethod(cluster, path, { linearizable: true });
-  return advertisedUrls(cluster, message);
+  const { MemberEndpoints } = await import("./memberEndpoints.ts");
+  return await new MemberEndpoints(cluster).list();
 }
 
 /** @param list a response to MemberList. */

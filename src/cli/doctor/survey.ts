@@ -1,5 +1,6 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 
+import { isLoopback } from "../../base/loopback.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { differ } from "../../setup/clusterIds.ts";
@@ -64,6 +65,7 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     );
     const entries = urls.map(async (url) => [url, await sampleOf(inquiry, url)] as const);
     for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
+    dropForeignLoopbackUrls(list, samples, inquiry);
   };
   const first = await memberList(cluster);
   await sampleAll(first);
@@ -100,6 +102,25 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     }
   }
   return clusters;
+}
+
+/** A member that the user reaches through a tunnel may advertise a URL that another cluster has here. */
+function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inquiry): void {
+  const { cluster, otherClusters, skipped } = inquiry;
+  const namedIds = cluster.endpoints
+    .map((url) => samples.get(url))
+    .flatMap((sample) => (typeof sample === "object" ? [headerOf(sample.message)] : []))
+    .filter(({ clusterId }) => clusterId === headerOf(list).clusterId)
+    .map(({ memberId }) => memberId);
+  for (const member of list.parts("members").filter((one) => namedIds.includes(one.id("ID")))) {
+    for (const url of member.texts("clientURLs")) {
+      const isLocal = URL.canParse(url) && isLoopback(new URL(url).hostname);
+      if (!isLocal || !otherClusters.delete(url)) continue;
+      const reason = "on this host, it leads to another cluster";
+      samples.set(url, `${url}: ${reason}`);
+      skipped.push({ checks: `the advertised URL ${url}`, reason });
+    }
+  }
 }
 
 const memberList = async (cluster: ClusterConnection): Promise<Message> =>

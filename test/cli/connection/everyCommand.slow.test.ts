@@ -141,17 +141,13 @@ test("the benchmark accepts --credentials", async () => {
   assert.deepEqual(violations.splice(0), []);
 });
 
-test("a URL of another cluster is reported, and a URL without TLS is omitted", async () => {
+test("the endpoint replaces a URL of another cluster and a URL without TLS", async () => {
   const run = (line: string) =>
     ownCtl({ tool: "quorlet", args: [...line.split(" "), ...connection] });
   const before = probes;
-  const { code, stderr } = await run("endpoint status --cluster");
-  assert.match(
-    stderr,
-    /^Failed to get .* https:.*must lead to cluster .*, but leads to cluster 2\)\n$/,
-  );
-  assert.deepEqual([code, probes > before], [1, true]);
-  assert.match((await run("doctor")).stdout, /lead to 2 different clusters/);
+  const { code, stdout } = await run("endpoint status --cluster");
+  assert.deepEqual([code, stdout.match(/http[^,]*/g), probes > before], [0, [url], true]);
+  assert.match((await run("doctor")).stdout, /on this host, it leads to another cluster/);
 });
 
 test("top uses a certificate that is replaced while it runs", async () => {
@@ -167,9 +163,11 @@ test("top uses a certificate that is replaced while it runs", async () => {
     },
   });
   await retryTransient(async () => assert.match(output, /expired/), "the rejection");
+  const before = probes;
   await files.replace(issue("root"));
-  // Only a successful request for the member list reveals this URL, and only a new connection its cluster.
-  await retryTransient(async () => assert.match(output, /leads to cluster 2/), "the member list");
+  // Only a successful request for the member list reveals the other cluster's URL.
+  await retryTransient(async () => assert.ok(probes > before), "the member list");
+  await retryTransient(async () => assert.match(output, / leader /), "the member's status");
   stop.abort();
   await top;
 });

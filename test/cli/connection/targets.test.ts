@@ -50,6 +50,58 @@ test("defrag --cluster skips an advertised URL that leads to another cluster", a
   assert.deepEqual(other.calls, ["Hello", "Status"]);
 });
 
+/** A member of a cluster whose only member, 7, advertises these URLs. */
+function memberSeven(t: TestContext, cluster_id: bigint, clientURLs: readonly string[] = []) {
+  const header = { cluster_id, member_id: 7n };
+  const responses: Readonly<Record<string, Uint8Array>> = {
+    Status: encode("etcdserverpb.StatusResponse", { header, leader: 7n }),
+    MemberList: encode("etcdserverpb.MemberListResponse", {
+      header,
+      members: [{ ID: 7n, name: "m7", clientURLs }],
+    }),
+    Range: new Uint8Array(),
+    Alarm: new Uint8Array(),
+    HashKV: new Uint8Array(),
+    Defragment: new Uint8Array(),
+  };
+  return mockMember(t, (method) => responses[method]);
+}
+
+const clusterCommands = [
+  "top --count=1",
+  "endpoint status --cluster",
+  "endpoint health --cluster",
+  "endpoint hashkv --cluster",
+  "defrag --cluster",
+];
+
+async function outputOf(line: string, url: string): Promise<string> {
+  const args = [...line.split(" "), "--endpoints", url, "--command-timeout=1m"];
+  const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
+  return stdout + stderr;
+}
+
+test("through a port forward, commands use the endpoint instead of the member's own URL", async (t) => {
+  const other = await memberSeven(t, 2n);
+  const forwarded = await memberSeven(t, 1n, [other.url]);
+  for (const line of clusterCommands) {
+    const output = await outputOf(line, forwarded.url);
+    assert.ok(output.includes(forwarded.url) && !output.includes(other.url), output);
+  }
+  assert.deepEqual(new Set(other.calls), new Set(["Hello", "Status"]));
+  const report = await outputOf("doctor", forwarded.url);
+  assert.match(report, /m7 +leader/);
+  assert.match(report, /on this host, it leads to\s+another\s+cluster/);
+});
+
+test("an advertised URL that leads to its member is preferred, as behind a load balancer", async (t) => {
+  const member = await memberSeven(t, 1n);
+  const balancer = await memberSeven(t, 1n, [member.url]);
+  await outputOf("defrag --cluster", balancer.url);
+  const wasDefragmented = [member, balancer].map(({ calls }) => calls.includes("Defragment"));
+  assert.deepEqual(wasDefragmented, [true, false]);
+});
+
 test("a server that reports its status only to root is identified before it gets the token", async (t) => {
   const watch = (id: bigint) =>
     encode("etcdserverpb.WatchResponse", { header: { cluster_id: id } });
