@@ -217,6 +217,8 @@ export class SimMember implements EventOwner {
       ...silentLog,
       info: (message, fields) => {
         if (message.endsWith("is an arbiter")) this.#world.sites.count("arbiter.handedOver");
+        if (message.startsWith("delaying a promotion"))
+          this.#world.sites.count("member.promotionDelayed");
         if (message.startsWith("defragmenting auto"))
           this.#world.sites.count("defragment.automatic");
         if (!message.startsWith("starting auto")) return;

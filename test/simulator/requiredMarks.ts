@@ -125,6 +125,7 @@ const otherSites = [
   "member.addVoter",
   "member.addLearner",
   "member.promote",
+  "member.promotionDelayed",
   "member.remove",
   "member.removed",
   "lock.atOnce",

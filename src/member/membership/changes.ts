@@ -6,6 +6,7 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import {
   type EtcdError,
   errImpossibleChange,
+  errLearnerNotReady,
   errTimeout,
   errTimeoutLeaderFail,
   errTooManyRequests,
@@ -38,6 +39,8 @@ export const changesWaitingMax = 64;
 const inSyncShare = 0.9;
 /** Time before an unanswered request is repeated. */
 const repeatMs = 500;
+/** Time for a connected learner to catch up before its promotion is rejected. */
+const promotionWaitMs = 1_500;
 
 interface Waiting {
   readonly request: ChangeRequest;
@@ -48,6 +51,10 @@ interface Waiting {
 interface ReceivedChange {
   readonly number: ChangeNumber;
   readonly request: ChangeRequest;
+  /** Set once the leader has begun to wait for the learner. */
+  waitEndTick?: number;
+  /** Kept, because a repetition of a rejected request may still arrive, and must have no effect. */
+  rejection?: EtcdError;
 }
 
 export class Changes {
@@ -55,14 +62,21 @@ export class Changes {
   readonly #directory: MemberDirectory;
   readonly #waitTicksMax: number;
   readonly #repeatTicks: number;
+  readonly #promotionWaitTicks: number;
   #waiting: Waiting[] = [];
   /** Number of the first request in `#waiting`, if `#isRequested`. */
   #sequence = 0;
   #isRequested = false;
   /** Tick at which the first request is sent again. */
   #resendAtTick = 0;
+  /** The leader that was last sent a request. Only it may reject the request. */
+  #recipient = noMember;
   /** On the leader: the latest request of each member. */
+  readonly #latest = new Map<MemberId, ReceivedChange>();
+  /** Those of them that need a response. */
   readonly #inbox = new Map<MemberId, ReceivedChange>();
+  /** Until this tick, no further promotion begins to wait. */
+  #noWaitUntilTick = 0;
   #mayPromote = false;
   /** Ticks in which each learner responded to this leader since it last reported as a replica. */
   readonly #responsiveTicksByLearner = new Map<MemberId, number>();
@@ -76,6 +90,7 @@ export class Changes {
     this.#directory = directory;
     this.#waitTicksMax = requestTicksMax(timing);
     this.#repeatTicks = Math.max(1, Math.ceil(repeatMs / timing.tickMs));
+    this.#promotionWaitTicks = Math.ceil(promotionWaitMs / timing.tickMs);
   }
 
   /** Rejects within the call if the request is invalid or too many are waiting. */
@@ -128,6 +143,7 @@ export class Changes {
     this.#electionTick = this.#tick;
     this.#leaderChangeTick = this.#tick;
     this.#resendAtTick = this.#tick;
+    this.#latest.clear();
     this.#inbox.clear();
   }
 
@@ -139,8 +155,8 @@ export class Changes {
     const { incarnation } = this.#context.identity;
     if (frame.kind === "request") {
       const isMember = this.#directory.get(from) !== undefined;
-      if (isMember && raft.role === "leader") this.#inbox.set(from, frame);
-    } else if (frame.number.incarnation === incarnation) {
+      if (isMember && raft.role === "leader") this.#receive(from, frame);
+    } else if (frame.number.incarnation === incarnation && from === this.#recipient) {
       this.#onRejected(frame.number.sequence, frame.error);
     }
     return true;
@@ -175,8 +191,18 @@ export class Changes {
     } else if (this.#tick < this.#resendAtTick) return;
     this.#resendAtTick = this.#tick + this.#repeatTicks;
     const requested = { number: { incarnation, sequence: this.#sequence }, request: first.request };
-    if (leader === self) this.#inbox.set(self, requested);
+    this.#recipient = leader;
+    if (leader === self) this.#receive(self, requested);
     else this.#context.ports.link.send(leader, encodeRequest(requested.number, requested.request));
+  }
+
+  #receive(from: MemberId, received: ReceivedChange): void {
+    const known = this.#latest.get(from);
+    const { incarnation, sequence } = received.number;
+    const isOld = known?.number.incarnation === incarnation && known.number.sequence >= sequence;
+    const latest = isOld ? known : received;
+    this.#latest.set(from, latest);
+    this.#inbox.set(from, latest);
   }
 
   /** Proposes at most one change; the next has to wait until it is applied. */
@@ -188,13 +214,20 @@ export class Changes {
   }
 
   /** @returns whether a change was proposed. */
-  #execute(from: MemberId, { number, request }: ReceivedChange): boolean {
+  #execute(from: MemberId, received: ReceivedChange): boolean {
+    const { number, request } = received;
+    if (received.rejection !== undefined) {
+      this.#reject(from, number, received.rejection);
+      return false;
+    }
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
-    const rejection = changeRejectionOf(request, this.#view());
+    const view = this.#view();
+    const rejection = changeRejectionOf(request, view);
     // A new leader has not heard from every member yet. Wait before rejecting.
     const isFresh = this.#tick - this.#leaderChangeTick < timing.electionTicks;
     if (rejection === errUnhealthy && isFresh) return false;
+    if (rejection === errLearnerNotReady && this.#waitsForLearner(received, view)) return false;
     const origin = { member: from, ...number };
     const result =
       rejection === undefined
@@ -208,10 +241,27 @@ export class Changes {
       return true;
     }
     if (result === "busy" || result === "transferring" || result === "notLeader") return false;
-    this.#inbox.delete(from);
-    const error = rejection ?? errImpossibleChange("too many members");
-    if (request.kind === "promote") this.#count(error);
-    this.#reject(from, number, error);
+    received.rejection = rejection ?? errImpossibleChange("too many members");
+    if (request.kind === "promote") this.#count(received.rejection);
+    this.#reject(from, number, received.rejection);
+    return false;
+  }
+
+  /** A learner reports that it is ready before the leader has all of its acknowledgements. */
+  #waitsForLearner(received: ReceivedChange, view: ClusterView): boolean {
+    const { id } = received.request;
+    const { raft } = this.#context;
+    const { link, log } = this.#context.ports;
+    const isConnected = view.isActive(id) || link.connected(id);
+    if (!isConnected || !raft.latestMembership.learners.includes(id)) return false;
+    if (received.waitEndTick === undefined) {
+      if (this.#tick < this.#noWaitUntilTick) return false;
+      received.waitEndTick = this.#tick + this.#promotionWaitTicks;
+      log.info("delaying a promotion until the learner is in sync", { learner: id.toString(16) });
+    }
+    if (this.#tick < received.waitEndTick) return true;
+    // A member sends one request at a time, so those behind this one would time out if each waited.
+    this.#noWaitUntilTick = this.#tick + this.#promotionWaitTicks;
     return false;
   }
 
@@ -222,6 +272,7 @@ export class Changes {
 
   #reject(to: MemberId, number: ChangeNumber, error: EtcdError): void {
     const { id: self } = this.#context.identity;
+    this.#inbox.delete(to);
     if (to === self) this.#onRejected(number.sequence, error);
     else this.#context.ports.link.send(to, encodeRejection(number, error));
   }

@@ -5,7 +5,8 @@ import type { MemberId } from "../../../src/base/brand.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { changesWaitingMax } from "../../../src/member/membership/changes.ts";
 import { leaderTransfersMax } from "../../../src/member/membership/leaderTransfers.ts";
-import type { LocalCluster, LocalOptions } from "../../support/localCluster.ts";
+import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import type { Frame, LocalCluster, LocalOptions } from "../../support/localCluster.ts";
 import {
   addLearner,
   addVoter,
@@ -173,6 +174,55 @@ suite("learners", () => {
     const written = put(cluster.leader(), "k");
     cluster.tick(1);
     assert.equal(written.text, "done");
+  });
+
+  /** The learner is connected, but the leader has none of its acknowledgements. */
+  function withLaggingLearner() {
+    const cluster = started(3, 6);
+    change(cluster.leader(), addLearner(4));
+    cluster.settle();
+    cluster.isLost = ({ from }) => from === memberId(4);
+    cluster.join(memberId(4));
+    cluster.tick(1);
+    const follower = followerOf(cluster);
+    return { cluster, promote: () => change(follower, { kind: "promote", id: memberId(4) }) };
+  }
+
+  test("a promotion waits for a connected learner to catch up", () => {
+    const { cluster, promote } = withLaggingLearner();
+    const result = promote();
+    cluster.tick(7);
+    assert.equal(result.text, "waiting");
+    cluster.isLost = () => false;
+    cluster.tick(5);
+    assert.equal(result.text, "done");
+    assertLists(cluster, "m1 m2 m3 m4");
+  });
+
+  test("promotions of a learner that stays behind are rejected after one wait", () => {
+    const { cluster, promote } = withLaggingLearner();
+    const results = Array.from({ length: 8 }, promote);
+    cluster.tick(17);
+    for (const { text } of results) assert.match(text, /in sync with leader/);
+  });
+
+  test("a late repetition of a rejected promotion has no effect", () => {
+    const { cluster, promote } = withLaggingLearner();
+    const leader = cluster.leader();
+    let request: Frame | undefined;
+    cluster.isLost = (frame) => {
+      if (frameKind(frame.bytes) === FrameKind.membership) request ??= frame;
+      return frame.from === memberId(4);
+    };
+    const result = promote();
+    cluster.tick(17);
+    assert.match(result.text, /in sync with leader/);
+    cluster.isLost = () => false;
+    cluster.tick(10);
+    const { from, bytes } = request ?? assert.fail("no request was sent");
+    leader.handle({ kind: "frame", from, bytes });
+    cluster.tick(2);
+    assertLists(cluster, "m1 m2 m3 m4*");
   });
 
   test("the policy limits the number of learners, to one by default", () => {
