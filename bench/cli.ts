@@ -12,6 +12,7 @@ import { readResults, sidesOfFiles } from "./compare.ts";
 import { benchCompletions } from "./completion.ts";
 import { addConditions } from "./conditions/command.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
+import { experimentsOf } from "./experiment/experiment.ts";
 import { prepareForProfiling } from "./explain/threadProfiler.ts";
 import { addFailover } from "./failover/command.ts";
 import { actsOn, addSharedRules, ignores, ignoresIf, warnIfGiven } from "./flagEffects.ts";
@@ -57,6 +58,8 @@ import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
 import { type OnResult, operationsPerClientMin } from "./result.ts";
+import { addKeys } from "./scale/keys.ts";
+import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
 import { Session } from "./session.ts";
 import { separateBySettings } from "./sides.ts";
@@ -282,10 +285,8 @@ export function benchCommand(commandLine: string): Command {
       "except on the rows of first calls and cost",
     ),
   );
-  addInterference(program);
-  addCatchUp(program);
-  addBackup(program);
-  addScale(program);
+  for (const addCommands of [addInterference, addCatchUp, addBackup, addScale, addKeys, addRestart])
+    addCommands(experimentsOf(program, commandLine));
   const pipeline = add(
     "pipeline",
     "measure replication and storage without client connections",

@@ -25,7 +25,8 @@ export function failedShareOf(run: Pick<Run, "errors" | "done">): number {
 export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
   const { timeline, elapsedSec, latencyMs, options } = run;
   const { everyMs, counts } = timeline;
-  if (everyMs === 0) return [];
+  // An experiment measures the delays that its event causes.
+  if (everyMs === 0 || run.section === "experiment") return [];
   const { rate = 0 }: { rate?: number } = options;
   const usualMs = rate > 0 ? 1000 / rate : latencyMs.p50;
   // In files of releases before 0.4.0, the timeline ends with the last completed operation.

@@ -28,6 +28,8 @@ export interface ScenarioOptions {
   readonly givenRange?: { readonly key: string; readonly end: string; readonly limit: number };
   readonly keySize: number;
   readonly valSize: number;
+  /** Gives each put of the request commands another value, which compresses to three quarters. */
+  readonly randomValues?: boolean;
   readonly keySpace: number;
   readonly sequential: boolean;
   readonly serializable: boolean;
@@ -327,6 +329,9 @@ export function applyFlags(): readonly Option[] {
 
 export const buildFlag = (): Option =>
   new Option("--peer <kind>", "also measure commit[=REVISION] or build=DIR, with its own harness");
+
+export const etcdFlag = (text = "also measure etcd"): Option =>
+  new Option("--peer <etcd[=path]>", text);
 
 /** The flag of an option: `--key-size` for `keySize`. */
 export const flagOf = (name: string): string =>

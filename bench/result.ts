@@ -18,7 +18,11 @@ export interface BenchResult {
   readonly row: string;
   readonly verb: LoadKind | "apply" | "pipeline" | "start" | "idle";
   /** Absent for throughput rows. */
-  readonly section?: "cost" | "capacity" | "layers";
+  readonly section?: "cost" | "capacity" | "layers" | "experiment";
+  /** What an experiment measures. Each name ends with its unit, after a comma. */
+  readonly figures?: Readonly<Record<string, number>>;
+  /** The names of the figures that a verdict compares. Lower is better. */
+  readonly costs?: readonly string[];
   /** The settings in which sides differ deliberately, and the part of the name that gives their values. */
   readonly varied?: { readonly settings: readonly string[]; readonly text: string };
   readonly step?: CapacityStep;

@@ -8,7 +8,7 @@ import { GrpcConnection } from "./load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "./load/loadTask.ts";
 import { range, verificationFailed } from "./load/requests.ts";
 import { closeScope } from "./load/scope.ts";
-import { newStartGate, openGate, type StartGate, waitingAt } from "./load/startGate.ts";
+import { endRun, newStartGate, openGate, type StartGate, waitingAt } from "./load/startGate.ts";
 import { countersOf } from "./measure/counters.ts";
 import { kernelThreads } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
@@ -47,9 +47,13 @@ type Phase = Pick<
   | "recording"
   | "isWarmUp"
   | "related"
->;
+  | "hasEvent"
+> &
+  Partial<Pick<LoadTask, "progress">>;
 
 const defaultTimeoutMs = 15_000;
+/** An event such as a defragmentation can block a member for minutes. */
+const eventTimeoutMs = 600_000;
 /** After an interrupt, the longest wait for the partial result. */
 const partialResultMsMax = 4_000;
 /** An observation starts this long before --start-at, because it needs time to connect. */
@@ -102,6 +106,33 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   const noted = { ...result, warnings: [...result.warnings, ...notes] };
   return plan.observation?.explain(noted, results) ?? noted;
 }
+
+/** Runs the load for as long as `event` takes, which can ask for the number of completed operations. */
+export async function runDuring<Outcome>(
+  plan: RunPlan,
+  event: (completed: () => number) => Promise<Outcome>,
+): Promise<{ readonly results: readonly LoadResult[]; readonly outcome: Outcome }> {
+  const { verb, options, target } = plan;
+  const generators = generatorsOf(plan);
+  const [gate, progress] = [newStartGate(), newProgress(generators)];
+  const phase = {
+    ...{ verb, gate, progress, hasEvent: true, ratePerSec: options.rate },
+    ...{ total: Infinity, durationMs: Infinity, totalMin: generators },
+    access: { timeoutMs: eventTimeoutMs, ...(await target.access()) },
+    seed: options.sequential ? undefined : options.seed,
+    related: { support: kernelThreads(), waiting: [] },
+  };
+  const running = runPhase(plan, "running", phase);
+  await untilReady(gate, generators, phase, running);
+  openGate(gate);
+  const outcome = await event(() => progress.reduce((sum, n) => sum + n)).finally(() =>
+    endRun(gate),
+  );
+  return { results: await running, outcome };
+}
+
+const newProgress = (generators: number): Float64Array =>
+  new Float64Array(new SharedArrayBuffer(8 * generators));
 
 /** One interval of the default warm-up. It ends at the total or the duration, whichever comes first. */
 export async function runWarmUpInterval(plan: RunPlan): Promise<BenchResult> {
@@ -203,7 +234,7 @@ async function runPhase(
   const { endpoints, scope, pids } = target;
   const { total, seed, ratePerSec, access } = phase;
   const generators = generatorsOf(plan);
-  const progress = new Float64Array(new SharedArrayBuffer(8 * generators));
+  const { progress = newProgress(generators) } = phase;
   const tasks = Array.from({ length: generators }, (_, i): LoadTask => {
     const start = (count: number, at = i) => Math.floor((count * at) / generators);
     const share = (count: number) =>

@@ -94,6 +94,8 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     ...flags("targetLeader compact profile explain", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
     ...(verb !== "run" && flags("reads txnOps compare watchers streams totalStreams")),
+    ...(result.figures && flags("count base keys leased large mib valueBytes by at every")),
+    ...(result.figures && flags("ms floodMs after settle shuffled orderly", false)),
     "workload definition":
       workload && digest([...workload.keys, ...workload.operations, workload.compactEvery]),
     "most popular key": isZipfian ? (setup ? "3.8%" : "about 10% (release 0.3)") : undefined,

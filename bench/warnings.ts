@@ -11,7 +11,7 @@ import { type BenchResult, generatorBusyMax, operationsPerClientMin } from "./re
 const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
-const waitingShareMax = 0.25;
+const waitingShareMax = 0.2;
 const rateShareMin = 0.95;
 const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
@@ -75,20 +75,22 @@ export function warningsOf(
   // A new cluster is expected to share the processors with the generator.
   const isExisting = result.setup?.clusterId !== undefined;
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
+  // An experiment has no flags for its generators, and its event determines the length of the run.
+  const isAdjustable = result.section !== "experiment";
   const rows: readonly (readonly [boolean, string])[] = [
     [lateMs > startLateMsMax, `the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`],
     [
-      elapsedSec < 1 && !isColdStart,
+      isAdjustable && elapsedSec < 1 && !isColdStart,
       `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
     ],
     [
-      rate === 0 && done < operationsPerClientMin * result.clients,
+      isAdjustable && rate === 0 && done < operationsPerClientMin * result.clients,
       `fewer than ${operationsPerClientMin} operations per client`,
     ],
     ...disturbancesOf(result).map((text) => [true, text] as const),
     [
       load.busy > generatorBusyMax,
-      `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,
+      `a generator was ${percent(load.busy)} busy: it limited the result${isAdjustable ? "; increase --generators" : ""}`,
     ],
     [
       isExisting && waiting > waitingShareMax,
@@ -103,7 +105,7 @@ export function warningsOf(
       `the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`,
     ],
     [
-      serverMs < 200,
+      isAdjustable && serverMs < 200,
       `only ${serverMs.toFixed(0)} ms of server CPU, which is measured in steps of 10 ms`,
     ],
   ];

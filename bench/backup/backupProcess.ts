@@ -1,10 +1,10 @@
 // Runs a backup command in a process of its own, and observes its time and memory.
 import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { findArchive } from "../../src/backup/archive.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { Child } from "../harness/child.ts";
 import { quorlet } from "../harness/programs.ts";
-import { pause } from "../scale/callers.ts";
 
 const timeoutMs = 1_800_000;
 const sampleIntervalMs = 20;
@@ -39,7 +39,7 @@ export class BackupProcess implements AsyncDisposable {
   async caughtUp(directory: string): Promise<Usage> {
     const nowMs = Date.now();
     const destination = await openDestination(directory);
-    for (; this.#child.running; await pause(200)) {
+    for (; this.#child.running; await delay(200)) {
       const [period, next] = (await findArchive(destination))?.manifest.periods ?? [];
       if (next !== undefined) break;
       if ((period?.end.confirmedMs ?? 0) >= nowMs) return this.#usage();

@@ -1,32 +1,25 @@
-// The command `bench backup`: what a continuous backup costs a cluster, and how it scales.
+// bench backup: what a continuous backup costs a cluster, and how it scales.
 
-import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { type Command, Option } from "commander";
-import { encodePutRequest, encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
-import type { PutRequest } from "../../src/protocol/proto/kv.ts";
-import { Writer } from "../../src/protocol/proto/writer.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { Option } from "commander";
+import {
+  type AddExperiment,
+  bulkPuts,
+  type Experiment,
+  resultOf,
+} from "../experiment/experiment.ts";
+import { failedCount } from "../failures.ts";
 import { ignoresIf } from "../flagEffects.ts";
-import { ProcessCluster } from "../harness/processCluster.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
-import { GrpcConnection } from "../load/grpcConnection.ts";
-import { putOf } from "../load/manyKeys.ts";
-import { machineFacts } from "../measure/machine.ts";
 import { cpuMsOf, usageOf } from "../measure/usage.ts";
-import { count } from "../options.ts";
-import { CostComparison } from "../report/costComparison.ts";
-import { machineLine } from "../report/table.ts";
-import { callAll, Puts, pause } from "../scale/callers.ts";
-import { quotaFlags } from "../targets/started.ts";
+import { count, etcdFlag } from "../options.ts";
+import type { BenchResult } from "../result.ts";
+import { startTarget } from "../targets/started.ts";
+import type { Target } from "../targets/target.ts";
 import { BackupProcess, type Usage } from "./backupProcess.ts";
-
-const putsPerTxn = 100;
-const openTxnsMax = 32;
-const costKeys = 10_000;
-/** Much larger than gzip's window, so that values do not repeat within it. */
-const randomText = randomBytes(3 << 20).toString("base64");
 
 interface Options {
   readonly only?: "cost" | "scale";
@@ -37,189 +30,105 @@ interface Options {
   readonly peer?: string;
 }
 
-export function addBackup(program: Command): void {
-  const command = program
-    .command("backup")
-    .description("measure the cost, time and memory of a continuous backup")
-    .addOption(new Option("--only <part>", "run one part").choices(["cost", "scale"]))
-    .addOption(count("--keys <n>", "keys to back up, compared with a tenth of them", 3_000_000, 10))
-    .addOption(count("--clients <n>", "concurrent puts while the cost is measured", 100))
-    .addOption(count("--ms <n>", "milliseconds per measurement of the cost", 5_000))
-    .addOption(count("--rounds <n>", "pairs of measurements, with and without a backup", 5))
-    .addOption(new Option("--peer <etcd[=path]>", "also back up etcd"))
-    .action(async (options: Options) => {
-      console.log(machineLine(machineFacts()));
-      const comparison = new CostComparison();
-      for (const server of programsOf(options.peer)) {
-        if (options.only !== "scale") await measureCost(server, options, comparison);
-        if (options.only === "cost") continue;
-        for (const keys of [Math.round(options.keys / 10), options.keys]) {
-          await measureScale(server, keys, comparison);
-        }
+export function addBackup(add: AddExperiment): void {
+  const command = add<Options>({
+    name: "backup",
+    description: "measure the cost, time and memory of a continuous backup",
+    flags: [
+      new Option("--only <part>", "run one part").choices(["cost", "scale"]),
+      count("--keys <n>", "keys to back up, compared with a tenth of them", 3_000_000, 10),
+      count("--clients <n>", "concurrent puts while the cost is measured", 100),
+      count("--ms <n>", "milliseconds per measurement of the cost", 5_000),
+      count(
+        "--rounds <n>",
+        "pairs of runs with and without a backup, or runs with --only scale, where the default is 1",
+        5,
+      ),
+      etcdFlag("also back up etcd"),
+    ],
+    run: async (experiment, options) => {
+      const { only, keys, rounds, peer } = options;
+      const sizes = only === "cost" ? [] : [Math.round(keys / 10), keys];
+      const sizeRounds = command.getOptionValueSource("rounds") === "cli" && only ? rounds : 1;
+      for (const program of programsOf(peer)) {
+        if (only !== "scale") await measureCost(experiment, program, options);
+        for (let round = 0; round < sizeRounds; round++)
+          for (const size of sizes) await measureScale(experiment, program, size);
       }
-      comparison.printVerdict();
-    });
+    },
+  });
   ignoresIf<Options>(command, [
     ["keys", "with --only cost", ({ only }) => only === "cost"],
-    ["clients ms rounds", "with --only scale", ({ only }) => only === "scale"],
+    ["clients ms", "with --only scale", ({ only }) => only === "scale"],
   ]);
 }
 
-/** A value of 256 bytes that compresses to about three quarters. */
-function randomPut(key: number, sequence: number): PutRequest {
-  const put = putOf(key);
-  const from = (sequence * put.value.length) % randomText.length;
-  return { ...put, value: Buffer.from(randomText.slice(from, from + put.value.length), "latin1") };
-}
+const startBackup = ({ endpoints }: Target, directory: string): BackupProcess =>
+  new BackupProcess(["run", "--idle-interval=5s", `--to=${directory}`, `--endpoints=${endpoints}`]);
 
-interface Cost {
-  readonly perSec: number;
-  /** Per put. */
-  readonly memberCpuUs: number;
-  readonly backupCpuUs: number;
-}
-
-async function measureCost(
-  program: Program,
-  { clients, ms, rounds }: Options,
-  comparison: CostComparison,
-): Promise<void> {
-  await using cluster = await ProcessCluster.start({ program, flags: quotaFlags(program) });
-  const caller = await GrpcConnection.open(cluster.endpoint);
-  const writer = new Writer();
-  let sequence = 0;
-  const put = (): Uint8Array =>
-    encodePutRequest(writer, randomPut(sequence % costKeys, sequence++));
-  const measure = async (backupPids: readonly number[]): Promise<Cost> => {
-    const puts = new Puts(caller, { clients, put });
-    const sample = () => ({
-      atMs: performance.now(),
-      puts: puts.done,
-      memberMs: cpuMsOf(usageOf(cluster.pids)),
-      backupMs: cpuMsOf(usageOf(backupPids)),
-    });
-    await pause(ms / 4);
-    const before = sample();
-    await pause(ms);
-    const after = sample();
-    if (puts.end().failed > 0) throw new Error("puts failed during the measurement");
-    const done = after.puts - before.puts;
-    return {
-      perSec: (1_000 * done) / (after.atMs - before.atMs),
-      memberCpuUs: (1_000 * (after.memberMs - before.memberMs)) / done,
-      backupCpuUs: (1_000 * (after.backupMs - before.backupMs)) / done,
-    };
-  };
-  const measureWithBackup = async (): Promise<Cost> => {
+async function measureCost(experiment: Experiment, program: Program, options: Options) {
+  const { clients, ms, rounds } = options;
+  await using target = await startTarget(program, { members: 3, transport: "ws" });
+  const load = { clients, sequential: true, randomValues: true };
+  const measureWithBackup = async () => {
     const directory = tempDir();
-    await using backup = new BackupProcess([
-      "run",
-      "--idle-interval=5s",
-      `--to=${directory}`,
-      `--endpoints=${cluster.endpoints}`,
-    ]);
+    await using backup = startBackup(target, directory);
     await backup.snapshotStored();
-    const cost = await measure([backup.pid]);
+    const both = { ...target, pids: [...target.pids, backup.pid] };
+    await experiment.during(both, load, () => delay(ms / 4));
+    const { run, outcome: backupMs } = await experiment.during(both, load, async () => {
+      const before = cpuMsOf(usageOf([backup.pid]));
+      await delay(ms);
+      return cpuMsOf(usageOf([backup.pid])) - before;
+    });
     await backup.caughtUp(directory);
-    return cost;
+    return { run, backupUs: (1000 * backupMs) / run.done };
   };
-  await measure([]);
-  const without: Cost[] = [];
-  const running: Cost[] = [];
+  const figuresOf = ({ perSec, server }: BenchResult, backupUs = 0) => ({
+    "puts per second": perSec,
+    "members' CPU time per put, µs": server && server.cpuUs - backupUs,
+  });
+  await experiment.steady(target, load, ms);
   for (let round = 0; round < rounds; round++) {
     // The order alternates, because the store grows.
-    if (round % 2 === 0) without.push(await measure([]));
-    running.push(await measureWithBackup());
-    if (round % 2 === 1) without.push(await measure([]));
+    const first = round % 2 === 0 ? await experiment.steady(target, load, ms) : undefined;
+    const { run, backupUs } = await measureWithBackup();
+    const without = first ?? (await experiment.steady(target, load, ms));
+    experiment.report("without a backup", without, figuresOf(without));
+    const figures = {
+      ...figuresOf(run, backupUs),
+      "backup's CPU time per put, µs": backupUs,
+      "throughput lost, %": 100 * (1 - run.perSec / without.perSec),
+    };
+    const costs = {
+      "time per put, µs": 1e6 / run.perSec,
+      "CPU time per put, µs": run.server?.cpuUs,
+    };
+    experiment.report("with a backup", run, figures, costs);
+    if ([run, without].some(failedCount)) throw new Error("puts failed during the measurement");
   }
-  caller.close();
-  for (const { perSec, memberCpuUs, backupCpuUs } of running)
-    comparison.add({
-      side: program.name,
-      name: "puts",
-      costs: { "time per put during a backup": 1 / perSec, "CPU time": memberCpuUs + backupCpuUs },
-    });
-  const lost = running.map(({ perSec }, i) => 100 * (1 - perSec / (without[i]?.perSec ?? perSec)));
-  const rateOf = (costs: readonly Cost[]): number => median(costs.map(({ perSec }) => perSec));
-  const of = (costs: readonly Cost[], field: keyof Cost, digits: number): string =>
-    median(costs.map((cost) => cost[field])).toFixed(digits);
-  console.log(
-    [
-      `${program.name}, 3 members, ${clients} clients, medians of ${rounds} rounds:`,
-      `  puts per second   ${of(without, "perSec", 0)} without a backup, ${of(running, "perSec", 0)} with one`,
-      `  throughput lost   ${(100 * (1 - rateOf(running) / rateOf(without))).toFixed(1)} % (rounds: ${lost.map((one) => one.toFixed(0)).join(", ")})`,
-      `  CPU µs per put    members ${of(without, "memberCpuUs", 1)} without, ${of(running, "memberCpuUs", 1)} with; backup process ${of(running, "backupCpuUs", 1)}`,
-    ].join("\n"),
-  );
 }
 
-function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2;
-}
-
-async function measureScale(
-  program: Program,
-  keys: number,
-  comparison: CostComparison,
-): Promise<void> {
-  await using cluster = await ProcessCluster.start({
-    program,
-    members: 1,
-    flags: quotaFlags(program),
-  });
+async function measureScale(experiment: Experiment, program: Program, keys: number) {
+  await using target = await startTarget(program, { members: 1, transport: "ws" });
   const folder = tempDir();
-  const out = join(folder, "state.db");
-  const print = (step: string, { ms, peakMiB }: Usage): void =>
-    console.log(
-      `  ${step.padEnd(34)}${(ms / 1000).toFixed(1).padStart(6)} s ${peakMiB.toFixed(0).padStart(5)} MiB`,
-    );
-  const backUpAndRestore = async (
-    name: string,
-    until: (backup: BackupProcess, directory: string) => Promise<Usage>,
-  ): Promise<void> => {
-    const directory = join(folder, "backup");
+  const [directory, out] = [join(folder, "backup"), join(folder, "state.db")];
+  const report = (row: string, { ms, peakMiB }: Usage, figures = {}): void => {
+    const run = resultOf(target, { ...usageOf([]), ms }, keys);
+    const memory = { "peak resident memory, MiB": peakMiB || undefined };
+    experiment.report(row, run, { ...memory, ...figures }, { "duration, s": ms / 1000 });
+  };
+  for (const isNew of [true, false]) {
+    const what = `${keys} ${isNew ? "keys as they are written" : "existing keys"}`;
     {
-      await using backup = new BackupProcess([
-        "run",
-        "--idle-interval=5s",
-        `--to=${directory}`,
-        `--endpoints=${cluster.endpoint}`,
-      ]);
-      const usage = await until(backup, directory);
-      print(`back up ${name}`, usage);
-      comparison.add({
-        side: program.name,
-        name: `${keys} keys, ${name}`,
-        costs: { "backup time": usage.ms },
-      });
+      await using backup = startBackup(target, directory);
+      const snapshot = await backup.snapshotStored();
+      if (isNew) await experiment.send(target, { ...bulkPuts(keys, keys), randomValues: true });
+      report(`back up ${what}`, isNew ? await backup.caughtUp(directory) : snapshot);
     }
     await using restore = new BackupProcess(["restore", `--from=${directory}`, `--out=${out}`]);
     const usage = await restore.succeeded();
-    print(`restore that (${(statSync(out).size / 2 ** 20).toFixed(0)} MiB)`, usage);
+    report(`restore ${what}`, usage, { "file, MiB": statSync(out).size / 2 ** 20 });
     for (const path of [directory, out]) removeDir(path);
-  };
-  console.log(`${program.name}, ${keys} keys; time and peak resident memory:`);
-  await backUpAndRestore("while they are written", async (backup, directory) => {
-    await backup.snapshotStored();
-    await fill(cluster.endpoint, keys);
-    return await backup.caughtUp(directory);
-  });
-  await backUpAndRestore("the existing keys", (backup) => backup.snapshotStored());
-}
-
-async function fill(endpoint: string, keys: number): Promise<void> {
-  const caller = await GrpcConnection.open(endpoint);
-  const writer = new Writer();
-  const messageOf = (txn: number): Uint8Array => {
-    const first = txn * putsPerTxn;
-    const success = Array.from({ length: Math.min(putsPerTxn, keys - first) }, (_, i) => ({
-      kind: "put" as const,
-      request: randomPut(first + i, first + i),
-    }));
-    return encodeTxnRequest(writer, { compare: [], success, failure: [] });
-  };
-  const txns = { count: Math.ceil(keys / putsPerTxn), messageOf, openMax: openTxnsMax };
-  await callAll([caller], { path: "/etcdserverpb.KV/Txn", ...txns });
-  caller.close();
+  }
 }

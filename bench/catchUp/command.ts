@@ -1,78 +1,148 @@
-// The command `bench catch-up`.
+// bench catch-up: a follower that catches up under load, and its effect on the other members.
+import { randomBytes } from "node:crypto";
+import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { Option } from "commander";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { AddExperiment, Experiment } from "../experiment/experiment.ts";
+import { retry, until } from "../experiment/waiting.ts";
+import { type Program, programsOf } from "../harness/programs.ts";
+import { callOnce, inParallel, paths, putRequest, writer } from "../load/requests.ts";
+import { cpuMsOf, usageOf } from "../measure/usage.ts";
+import { count, etcdFlag } from "../options.ts";
+import { alternating } from "../session.ts";
+import { startTarget } from "../targets/started.ts";
+import { connectTo, type Target } from "../targets/target.ts";
+import { Observer } from "./observer.ts";
 
-import { type Command, Option } from "commander";
-import { maxOf } from "../../src/base/collections/extremes.ts";
-import { programsOf } from "../harness/programs.ts";
-import { machineFacts } from "../measure/machine.ts";
-import { count } from "../options.ts";
-import { CostComparison } from "../report/costComparison.ts";
-import { machineLine } from "../report/table.ts";
-import { type CatchUp, type CatchUpOptions, catchUp, type Method } from "./catchUp.ts";
+/** The log keeps everything that the follower misses, or almost nothing. */
+const methodFlags = {
+  log: ["--snapshot-count", "10000000", "--experimental-snapshot-catchup-entries", "10000000"],
+  snapshot: ["--snapshot-count", "100", "--experimental-snapshot-catchup-entries", "20"],
+};
+type Method = keyof typeof methodFlags;
 
-interface Options extends CatchUpOptions {
+/** The flags' help describes each field. */
+interface Options {
   readonly by: Method | "both";
-  readonly peer?: string;
+  readonly mib: number;
+  readonly valSize: number;
+  readonly clients: number;
+  readonly ms: number;
+  readonly warmup: number;
   readonly rounds: number;
+  readonly peer?: string;
 }
 
-export function addCatchUp(program: Command): void {
-  program
-    .command("catch-up")
-    .description("measure how fast a restarted follower catches up")
-    .addOption(
+const fillPutsInFlight = 32;
+const mebibyte = 1 << 20;
+const roles = ["leader", "follower", "restarted follower"];
+
+export function addCatchUp(add: AddExperiment): void {
+  add<Options>({
+    name: "catch-up",
+    description: "measure how fast a restarted follower catches up",
+    flags: [
       new Option("--by <method>", "how the follower receives the data")
         .choices(["log", "snapshot", "both"])
         .default("snapshot"),
-    )
-    .addOption(count("--mib <n>", "MiB written while the follower is down", 1_024))
-    .addOption(count("--val-size <bytes>", "size of those values", 61_440))
-    .addOption(count("--clients <n>", "concurrent puts during the catch-up", 100))
-    .addOption(count("--ms <n>", "milliseconds for which baseline puts are measured", 5_000))
-    .addOption(count("--warmup <n>", "warm-up puts", 20_000, 0))
-    .addOption(count("--rounds <n>", "number of runs", 1))
-    .addOption(new Option("--peer <etcd[=path]>", "also measure etcd"))
-    .action(async (options: Options) => await run(options));
+      count("--mib <n>", "MiB written while the follower is down", 1_024),
+      count("--val-size <bytes>", "size of those values", 61_440),
+      count("--clients <n>", "concurrent puts during the catch-up", 100),
+      count("--ms <n>", "milliseconds for which baseline puts are measured", 5_000),
+      count("--warmup <n>", "warm-up puts", 20_000, 0),
+      count("--rounds <n>", "number of runs", 1),
+      etcdFlag(),
+    ],
+    run: async (experiment, options) => {
+      const { by, peer, rounds } = options;
+      for (const [, program] of alternating(programsOf(peer), rounds))
+        for (const method of by === "both" ? (["log", "snapshot"] as const) : [by])
+          await measure(experiment, program, method, options);
+    },
+  });
 }
 
-async function run(options: Options): Promise<void> {
-  console.log(machineLine(machineFacts()));
-  const comparison = new CostComparison();
-  const methods: readonly Method[] = options.by === "both" ? ["log", "snapshot"] : [options.by];
-  for (let round = 0; round < options.rounds; round++) {
-    for (const method of methods) {
-      for (const program of programsOf(options.peer)) {
-        const found = await catchUp(program, method, options);
-        for (const line of linesOf(found)) console.log(`${program.name}, by ${method}: ${line}`);
-        const costs = {
-          "time to catch up": found.ms,
-          "slowdown of puts": found.putsBefore / Math.max(1, found.putsDuring),
-          "peak memory": maxOf(found.anonMiB),
-        };
-        comparison.add({
-          side: program.name,
-          name: method,
-          costs,
-          hasFailed: found.failedPuts > 0,
-        });
-      }
-    }
-  }
-  comparison.printVerdict();
+async function measure(experiment: Experiment, program: Program, method: Method, options: Options) {
+  const { mib, clients, ms, warmup } = options;
+  const serverFlags = methodFlags[method];
+  await using target = await startTarget(program, { members: 3, transport: "ws", serverFlags });
+  const { cluster } = target;
+  const members = target.endpoints.map((endpoint) => cluster.endpoints.indexOf(endpoint));
+  const [leads = 0, follows = 0, behind = 0] = members;
+  // This blocks the thread, so it must precede the observers.
+  const diskMibPerSec = sequentialMibPerSec(cluster.folder);
+  using leader = new Observer(cluster, leads);
+  using follower = new Observer(cluster, follows);
+  if (warmup > 0) await experiment.send(target, { total: warmup, clients: 256 });
+  await cluster.stop(behind);
+  await fill(target, options);
+  const cpuMs = () => members.map((at) => cpuMsOf(usageOf([cluster.pid(at)])));
+  const { run, outcome } = await experiment.during(target, { clients }, async (time) => {
+    await delay(ms / 4);
+    const before = await time(() => delay(ms));
+    const [goal = 0, cpuBefore] = [leader.applied, cpuMs()] as const;
+    using late = new Observer(cluster, behind);
+    const hasCaughtUp = (): boolean => (late.applied ?? 0) >= goal;
+    let respondingSec: number | undefined;
+    const during = await time(async () => {
+      cluster.spawn(behind);
+      await until("the follower to respond", () => late.applied);
+      if (!hasCaughtUp())
+        respondingSec = (await time(() => until("the follower to catch up", hasCaughtUp))).seconds;
+    });
+    const cpu = cpuMs().map((after, i) => after - (cpuBefore[i] ?? 0));
+    return { before, during, respondingSec, cpu, observers: [leader, follower, late] };
+  });
+  const { before, during, respondingSec, cpu, observers } = outcome;
+  const peaks = observers.map(({ peakAnonMiB }) => peakAnonMiB);
+  const byRole = (name: string, unit: string, values: readonly number[]) =>
+    Object.fromEntries(roles.map((role, i) => [`${role}'s ${name}, ${unit}`, values[i]]));
+  const costs = {
+    "time to catch up, s": during.seconds,
+    "slowdown of puts": before.perSec / Math.max(1, during.perSec),
+    "peak memory, MiB": Math.max(...peaks),
+  };
+  const figures = {
+    "speed, MiB/s": mib / during.seconds,
+    "time after the first response, s": respondingSec,
+    "speed after the first response, MiB/s": respondingSec && mib / respondingSec,
+    "raw disk, MiB/s": diskMibPerSec,
+    "puts per second before": before.perSec,
+    "puts per second during": during.perSec,
+    elections: Math.max(...observers.map(({ terms }) => terms.size)) - 1,
+    ...byRole(
+      "slowest status",
+      "ms",
+      observers.map(({ slowestMs }) => slowestMs),
+    ),
+    ...byRole("CPU time", "ms", cpu),
+    ...byRole("peak memory", "MiB", peaks),
+  };
+  experiment.report(`${mib} MiB by ${method}`, run, figures, costs);
 }
 
-function linesOf(found: CatchUp): readonly string[] {
-  const share = ((100 * found.putsDuring) / found.putsBefore).toFixed(0);
-  const integerText = (figures: readonly number[]) => figures.map((n) => n.toFixed(0)).join(" / ");
-  const rate = ({ mibPerSec, ms }: { readonly mibPerSec: number; readonly ms: number }) =>
-    `${mibPerSec.toFixed(1)} MiB/s for ${(ms / 1000).toFixed(1)} s`;
-  const { answering } = found;
-  return [
-    `${rate(found)} from process start` +
-      `${answering ? `, ${rate(answering)} from its first response` : ""}; ` +
-      `raw disk ${found.diskMibPerSec.toFixed(0)} MiB/s`,
-    `puts per second ${found.putsBefore.toFixed(0)} before, ${found.putsDuring.toFixed(0)} during (${share} %), ${found.failedPuts} failed`,
-    `elections ${found.elections}; slowest status request at leader / follower / restarted follower ${integerText(found.silentMs)} ms`,
-    `CPU ${integerText(found.cpuMs)} ms, puts included`,
-    `peak memory ${integerText(found.anonMiB)} MiB`,
-  ];
+/** Each put has its own key, so that a snapshot is no smaller than the log. */
+async function fill(target: Target, { mib, valSize }: Options): Promise<void> {
+  using callers = await connectTo(target, 1);
+  const value = randomBytes(valSize);
+  const put = (i: number) => encodePutRequest(writer, putRequest(Buffer.from(`large/${i}`), value));
+  await inParallel(Math.ceil((mib * mebibyte) / valSize), fillPutsInFlight, (i) =>
+    retry(() => callOnce(callers[0], paths.put, put(i)), /too many requests/),
+  );
+}
+
+/** As `dd bs=1M count=256 conv=fdatasync` does it. */
+function sequentialMibPerSec(folder: string): number {
+  const path = join(folder, "sequential");
+  const block = Buffer.alloc(mebibyte, 7);
+  const file = openSync(path, "w");
+  const startMs = performance.now();
+  for (let i = 0; i < 256; i++) writeSync(file, block);
+  fdatasyncSync(file);
+  const rate = (256 * 1000) / (performance.now() - startMs);
+  closeSync(file);
+  rmSync(path);
+  return rate;
 }

@@ -1,15 +1,17 @@
+// Sends one expensive request, or a flood of them, over any protocol.
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Caller } from "../load/caller.ts";
-import type { Access } from "../load/grpcConnection.ts";
+import { openSockets } from "../load/connections.ts";
+import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
 
 const retryMs = 100;
 
-export type Protocol = "grpc" | "ws" | "json";
-
 export interface HeavyCall {
   readonly endpoint: string;
-  readonly protocol: Protocol;
+  readonly protocol: "grpc" | "ws" | "json";
   readonly access: Access;
   /** Of the method; for JSON that of the gateway. */
   readonly path: string;
@@ -25,21 +27,23 @@ export interface HeavyResult {
   readonly ms: number;
   readonly responseBytes: number;
   /** The calls of a flood. */
-  readonly counts?: { readonly served: number; readonly failed: number };
+  readonly counts?: { readonly served: number; readonly rejected: number };
 }
 
-/** @param open connects over gRPC or WebSockets. @throws if the request fails. */
-export async function makeHeavyCall(
-  task: HeavyCall,
-  open: (task: HeavyCall) => Promise<Caller>,
-): Promise<HeavyResult> {
-  const { watch } = task;
+/** @throws if the request fails. */
+export async function makeHeavyCall(task: HeavyCall): Promise<HeavyResult> {
+  const { watch, endpoint, access } = task;
   if (task.protocol === "json")
     return await timed(() => (watch ? postWatched(task, watch) : post(task)));
-  const caller = await open(task);
+  const caller =
+    task.protocol === "ws"
+      ? openSockets([endpoint], access)
+      : await GrpcConnection.open(endpoint, access);
   try {
     if (task.flood) return await flood(caller, task, task.flood);
-    return await timed(() => (watch ? callWatched(caller, task, watch) : callOnce(caller, task)));
+    return await timed(() =>
+      watch ? callWatched(caller, task, watch) : responseBytesOf(caller, task),
+    );
   } finally {
     caller.close();
   }
@@ -57,29 +61,33 @@ async function flood(
   { path, message }: HeavyCall,
   { width, ms }: NonNullable<HeavyCall["flood"]>,
 ): Promise<HeavyResult> {
-  const counts = { served: 0, failed: 0 };
+  const counts = { served: 0, rejected: 0 };
   let responseBytes = 0;
   let isOver = false;
   const send = (): void => {
     if (isOver) return;
     caller.call(path, message, (reply) => {
-      counts[reply === undefined ? "failed" : "served"]++;
+      counts[reply === undefined ? "rejected" : "served"]++;
       responseBytes += reply?.length ?? 0;
       if (reply !== undefined) send();
-      else
-        void delay(retryMs)
-          .then(send)
-          .then(() => caller.flush());
+      else setTimeout(sendAll, retryMs, 1);
     });
   };
-  for (let i = 0; i < width; i++) send();
-  caller.flush();
+  const sendAll = (count: number): void => {
+    for (let i = 0; i < count; i++) send();
+    caller.flush();
+  };
+  sendAll(width);
   await delay(ms);
   isOver = true;
   return { ms, responseBytes, counts: { ...counts } };
 }
 
-function callOnce(caller: Caller, { path, message }: HeavyCall): Promise<number> {
+/** Sends one request, without copying its response. */
+export function responseBytesOf(
+  caller: Caller,
+  { path, message }: Pick<HeavyCall, "path" | "message">,
+): Promise<number> {
   return new Promise((resolve, reject) => {
     caller.call(path, message, (reply, reason) => {
       if (reply === undefined) reject(new Error(`${path}: ${reason}`));
@@ -94,7 +102,7 @@ function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promis
     let call: Promise<unknown> | undefined;
     const stream = caller.stream("/etcdserverpb.Watch/Watch", {
       onMessage: ({ length }) => {
-        if (call === undefined) call = callOnce(caller, task).catch(reject);
+        if (call === undefined) call = responseBytesOf(caller, task).catch(reject);
         else resolve(call.then(() => length));
       },
       onEnd: (reason) => reject(new Error(`the watch ended: ${reason}`)),
@@ -105,38 +113,30 @@ function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promis
 }
 
 /** The first line confirms the watcher, and the second one has the events. */
-function postWatched(task: HeavyCall, watch: Uint8Array): Promise<number> {
-  const stream = httpRequest(task.endpoint, task.access, { path: "/v3/watch", method: "POST" });
-  return new Promise<number>((resolve, reject) => {
-    let call: Promise<unknown> | undefined;
-    let bytes = 0;
-    const onData = (chunk: Buffer): void => {
-      bytes += chunk.length;
-      if (!chunk.includes("\n")) return;
-      if (chunk.includes('"error"')) reject(new Error(`the watch ended: ${chunk}`));
-      else if (call === undefined) call = post(task).catch(reject);
-      else resolve(call.then(() => bytes));
-    };
-    stream.on("response", (response) => response.on("data", onData).on("error", reject));
-    stream.on("error", reject).end(watch);
-  }).finally(() => stream.destroy());
+async function postWatched(task: HeavyCall, message: Uint8Array): Promise<number> {
+  let call: Promise<unknown> | undefined;
+  let bytes = 0;
+  const stream = await responseOf({ ...task, path: "/v3/watch", message });
+  for await (const chunk of stream) {
+    bytes += chunk.length;
+    if (!chunk.includes("\n")) continue;
+    if (chunk.includes('"error"')) throw new Error(`the watch ended: ${chunk}`);
+    if (call !== undefined) return await call.then(() => bytes);
+    call = post(task).catch((error: Error) => stream.destroy(error));
+  }
+  throw new Error("the watch ended early");
 }
 
-function post({ endpoint, access, path, message }: HeavyCall): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const call = httpRequest(endpoint, access, { path, method: "POST" });
-    call.on("response", (response) => {
-      let bytes = 0;
-      response.on("data", (chunk: Buffer) => {
-        bytes += chunk.length;
-      });
-      response.on("error", reject);
-      response.on("end", () => {
-        if (response.statusCode === 200) resolve(bytes);
-        else reject(new Error(`${path}: status ${response.statusCode}`));
-      });
-    });
-    call.on("error", reject);
-    call.end(message);
-  });
+async function post(task: HeavyCall): Promise<number> {
+  let bytes = 0;
+  for await (const chunk of await responseOf(task)) bytes += chunk.length;
+  return bytes;
+}
+
+async function responseOf({ endpoint, access, path, message }: HeavyCall) {
+  const request = httpRequest(endpoint, access, { path, method: "POST" }).end(message);
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  throw new Error(`${path}: status ${response.statusCode}`);
 }

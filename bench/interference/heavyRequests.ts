@@ -1,39 +1,27 @@
 // The expensive requests of `bench interference`.
+import { unreachable } from "../../src/base/assert.ts";
 import type { LeaseId } from "../../src/base/brand.ts";
+import { isUint8Array } from "../../src/base/builtins.ts";
+import { encode, type Fields } from "../../src/cli/message.ts";
 import { encodeUsage, usageRequest } from "../../src/client/kv/usage.ts";
+import { findMethod } from "../../src/protocol/proto/descriptors.ts";
 import {
-  encodeCompactionRequest,
-  encodeDeleteRangeRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
-} from "../../src/protocol/proto/encodeRequests.ts";
-import {
-  type Compare,
   CompareResult,
   CompareTarget,
-  type RangeRequest,
-  type RequestOp,
   SortOrder,
   SortTarget,
 } from "../../src/protocol/proto/kv.ts";
-import {
-  encodeLeaseIdRequest,
-  encodeLeaseTimeToLiveRequest,
-} from "../../src/protocol/proto/leaseCodec.ts";
 import { WatchFilter } from "../../src/protocol/proto/watch.ts";
-import { Writer } from "../../src/protocol/proto/writer.ts";
 import { usagePath } from "../../src/protocol/usage/report.ts";
 import type { Access } from "../load/grpcConnection.ts";
-import { allKeys as allKeysUnder, putOf } from "../load/manyKeys.ts";
-import { encodeWatch, keysUnder } from "../load/requests.ts";
-import type { HeavyCall, Protocol } from "./heavyCall.ts";
+import { putOf } from "../load/manyKeys.ts";
+import { keysUnder, paths } from "../load/requests.ts";
+import type { HeavyCall } from "./heavyCall.ts";
 
 /** The data that a request needs. */
 export type Needs = "keys" | "leasedKeys" | "leases" | "largeValues";
 
-export const largeKeyOf = (i: number, prefix: string): Uint8Array =>
-  Buffer.from(`${prefix}large/${i}`);
+export const largeKeyOf = (i: number, prefix: string): string => `${prefix}large/${i}`;
 
 export interface State {
   /** Before a tenth of the keys was written again. */
@@ -43,299 +31,204 @@ export interface State {
   readonly lease: LeaseId;
 }
 
+/** The fields of a message, or its bytes if the method has no descriptor. */
+type Body = Fields | Uint8Array;
+
 export interface HeavyRequest {
   readonly text: string;
+  readonly path: string;
+  readonly body: Body | ((state: State) => Body);
   readonly needs: Needs;
   /** The request removes the data that it needs. */
   readonly consumes?: true;
-  readonly protocol?: Protocol;
-  readonly path: string;
-  readonly message: (state: State) => Uint8Array;
+  readonly protocol?: HeavyCall["protocol"];
   /** One connection keeps this many of the requests in progress. */
   readonly floodWidth?: number;
-  /** See HeavyCall. */
-  readonly watch?: Uint8Array;
+  /** The fields of a watcher of deletions; see HeavyCall. */
+  readonly watch?: Fields;
 }
+
+type Traits = Partial<Omit<HeavyRequest, "text" | "path" | "body">>;
+
+const txnOpsMax = 128;
+
+const method =
+  (path: string, shared: Traits = {}) =>
+  (text: string, body: HeavyRequest["body"], traits: Traits = {}): HeavyRequest => ({
+    text,
+    path,
+    body,
+    needs: "keys",
+    ...shared,
+    ...traits,
+  });
+
+const [range, put, txn] = [method(paths.range), method(paths.put), method(paths.txn)];
+const remove = method(paths.delete, { consumes: true });
+const lease = (name: string) => method(`/etcdserverpb.Lease/Lease${name}`, { needs: "leasedKeys" });
 
 /** The requests by name. All their keys start with `prefix`. */
 export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest>> {
-  const allKeys = allKeysUnder(prefix);
-  const largeKeys = keysUnder(`${prefix}large/`);
-  const firstKey = Buffer.from(allKeys.key);
-  const keysEnd = Buffer.from(allKeys.rangeEnd);
-  const kv = "/etcdserverpb.KV/";
-  const leasePath = "/etcdserverpb.Lease/";
-
-  const byValue = { sortOrder: SortOrder.ascend, sortTarget: SortTarget.value };
-  /** The typed client takes 64 MiB. */
-  const many = { limit: 100_000 };
-  const few = { ...byValue, limit: 10 };
-
-  const range = (text: string, of: (state: State) => Partial<RangeRequest>): HeavyRequest => ({
-    text,
-    needs: "keys",
-    path: `${kv}Range`,
-    message: (state) => encodeRangeRequest(new Writer(), { ...allKeys, ...of(state) }),
-  });
-
-  const usage = (text: string, { separator }: { separator: string }): HeavyRequest => ({
-    text,
-    needs: "keys",
-    path: usagePath,
-    message: () => encodeUsage(usageRequest(Buffer.from(prefix), { separator, depth: 4 })),
-  });
-
-  const txnOf = (
-    text: string,
-    success: readonly RequestOp[],
-    compare: readonly Compare[] = [],
-  ): HeavyRequest => ({
-    text,
-    needs: "keys",
-    path: `${kv}Txn`,
-    message: () => encodeTxnRequest(new Writer(), { compare, success, failure: [] }),
-  });
-
-  const putFlood = (text: string, floodWidth: number, valueBytes: number): HeavyRequest => ({
-    text,
-    needs: "keys",
-    path: `${kv}Put`,
-    floodWidth,
-    message: () =>
-      encodePutRequest(new Writer(), { ...putOf(0, prefix), value: Buffer.alloc(valueBytes, 7) }),
-  });
-
-  const rangeOp = (request: Partial<RangeRequest>): RequestOp => ({
-    kind: "range",
-    request: { ...allKeys, ...request },
-  });
-  const putOp: RequestOp = { kind: "put", request: putOf(0, prefix) };
-  const deleteOp: RequestOp = {
-    kind: "deleteRange",
-    request: { key: firstKey, rangeEnd: keysEnd, prevKv: true },
+  const under = (name: string) => {
+    const { key, rangeEnd } = keysUnder(prefix + name);
+    return { key, range_end: rangeEnd };
   };
-
-  /** Holds for every key, so all are looked at. */
-  const allAboveZero = (target: number): Compare => ({
-    key: firstKey,
-    rangeEnd: keysEnd,
-    target,
-    result: CompareResult.greater,
-    operand: undefined,
+  const [all, large] = [under("scale/"), under("large/")];
+  const old = (fields: Fields) => (state: State) => ({
+    ...all,
+    ...fields,
+    revision: state.oldRevision,
   });
-
-  const watchOf = (
-    prevKv: boolean,
-    { key, rangeEnd }: Pick<Compare, "key" | "rangeEnd"> = allKeys,
-  ): Uint8Array => encodeWatch({ key, rangeEnd, prevKv, filters: [WatchFilter.noPut] });
-
-  const deletion = (text: string, prevKv: boolean): HeavyRequest => ({
-    text,
-    needs: "keys",
-    consumes: true,
-    path: `${kv}DeleteRange`,
-    message: () =>
-      encodeDeleteRangeRequest(new Writer(), { key: firstKey, rangeEnd: keysEnd, prevKv }),
+  const sorted = { ...all, sort_order: SortOrder.ascend, sort_target: SortTarget.value };
+  const few = { ...sorted, limit: 10 };
+  const [keysOnly, withPrevious] = [
+    { ...all, keys_only: true },
+    { ...all, prev_kv: true },
+  ];
+  const { key, value } = putOf(0, prefix);
+  const putOp = { request_put: { key, value } };
+  const reads = (fields: Fields, ...others: Fields[]) => ({
+    success: [{ request_range: fields }, ...others],
   });
-
-  const jsonOf = (fields: object): Uint8Array =>
-    Buffer.from(
-      JSON.stringify({
-        key: firstKey.toString("base64"),
-        range_end: keysEnd.toString("base64"),
-        ...fields,
-      }),
-    );
-
-  const txnOpsMax = 128;
+  /** The comparison holds for every key, so all are examined. */
+  const guarded = (keys: Fields, target: number) => ({
+    compare: [{ ...keys, target, result: CompareResult.greater }],
+    success: [putOp],
+  });
   /** Each has too few keys to be expensive on its own. */
   const slices = Array.from({ length: txnOpsMax - 1 }, (_, i) => ({
     key: putOf(2_000 * i, prefix).key,
-    rangeEnd: putOf(2_000 * (i + 1), prefix).key,
+    range_end: putOf(2_000 * (i + 1), prefix).key,
   }));
-  const largePuts = Array.from(
-    { length: txnOpsMax },
-    (_, i): RequestOp => ({
-      kind: "put",
-      request: { ...putOf(i), key: largeKeyOf(i, prefix), prevKv: true },
-    }),
-  );
-
-  const onLarge = (heavy: HeavyRequest): HeavyRequest => ({ ...heavy, needs: "largeValues" });
-  const largeDeletion = (text: string, prevKv: boolean): HeavyRequest => ({
-    ...onLarge(deletion(text, prevKv)),
-    message: () => encodeDeleteRangeRequest(new Writer(), { ...largeKeys, prevKv }),
-  });
-
+  const largePuts = Array.from({ length: txnOpsMax }, (_, i) => ({
+    request_put: { key: largeKeyOf(i, prefix), value: putOf(i).value, prev_kv: true },
+  }));
+  const usage = (text: string, separator: string) =>
+    method(usagePath)(
+      text,
+      encodeUsage(usageRequest(Buffer.from(prefix), { separator, depth: 4 })),
+    );
+  const json = method("/v3/kv/range", { protocol: "json" });
+  const onLarge = { needs: "largeValues" } as const;
   return {
-    quiet: {
-      text: "baseline: count an empty range",
-      needs: "keys",
-      path: `${kv}Range`,
-      message: () =>
-        encodeRangeRequest(new Writer(), { ...allKeys, rangeEnd: firstKey, countOnly: true }),
-    },
-    plain: range("all keys and values", () => ({})),
-    old: range("keys only at an old revision", ({ oldRevision }) => ({
-      keysOnly: true,
-      revision: oldRevision,
+    quiet: range("baseline: count an empty range", {
+      ...all,
+      range_end: all.key,
+      count_only: true,
+    }),
+    plain: range("all keys and values", all),
+    old: range("keys only at an old revision", old(keysOnly)),
+    "old-values": range("keys and values at an old revision", old(all)),
+    sorted: range("sorted by value, limit 10", few),
+    "sorted-all": range("sorted by value, all", sorted),
+    "old-sorted": range("sorted by value at an old revision, limit 10", old(few)),
+    filtered: range("changed since an old revision", (state) => ({
+      ...all,
+      min_mod_revision: state.oldRevision + 1,
     })),
-    "old-values": range("keys and values at an old revision", ({ oldRevision }) => ({
-      revision: oldRevision,
-    })),
-    sorted: range("sorted by value, limit 10", () => few),
-    "sorted-all": range("sorted by value, all", () => byValue),
-    "old-sorted": range("sorted by value at an old revision, limit 10", ({ oldRevision }) => ({
-      ...few,
-      revision: oldRevision,
-    })),
-    filtered: range("changed since an old revision", ({ oldRevision }) => ({
-      minModRevision: oldRevision + 1,
-    })),
-    count: range("count of all", () => ({ countOnly: true })),
-    "old-count": range("count at an old revision", ({ oldRevision }) => ({
-      countOnly: true,
-      revision: oldRevision,
-    })),
-    txn: txnOf("all keys in a txn", [rangeOp({ keysOnly: true })]),
-    "txn-sorted": txnOf("sorted by value, limit 10, in a txn", [rangeOp(few)]),
-    "txn-write": txnOf("all keys in a txn that puts", [rangeOp({ keysOnly: true }), putOp]),
-    guard: txnOf(
-      "a put if all keys pass a compare of revisions",
-      [putOp],
-      [allAboveZero(CompareTarget.mod)],
-    ),
-    "guard-values": txnOf(
+    count: range("count of all", { ...all, count_only: true }),
+    "old-count": range("count at an old revision", old({ count_only: true })),
+    txn: txn("all keys in a txn", reads(keysOnly)),
+    "txn-sorted": txn("sorted by value, limit 10, in a txn", reads(few)),
+    "txn-write": txn("all keys in a txn that puts", reads(keysOnly, putOp)),
+    guard: txn("a put if all keys pass a compare of revisions", guarded(all, CompareTarget.mod)),
+    "guard-values": txn(
       "a put if all keys pass a compare of values",
-      [putOp],
-      [allAboveZero(CompareTarget.value)],
+      guarded(all, CompareTarget.value),
     ),
-    "guard-nested": txnOf("the same in a nested txn", [
-      {
-        kind: "txn",
-        request: { compare: [allAboveZero(CompareTarget.value)], success: [putOp], failure: [] },
-      },
-    ]),
-    "many-ranges": txnOf("127 ranges of 2,000 keys in a txn that puts", [
-      ...slices.map(rangeOp),
-      putOp,
-    ]),
-    json: {
-      text: "all keys and values as JSON",
-      needs: "keys",
-      protocol: "json",
-      path: "/v3/kv/range",
-      message: () => jsonOf({}),
-    },
-    "json-sorted": {
-      text: "sorted by value as JSON",
-      needs: "keys",
-      protocol: "json",
-      path: "/v3/kv/range",
-      message: () => jsonOf({ sort_order: "ASCEND", sort_target: "VALUE" }),
-    },
-    ws: { ...range("100,000 keys and values over a WebSocket", () => many), protocol: "ws" },
-    hash: {
-      text: "HashKV",
-      needs: "keys",
-      path: "/etcdserverpb.Maintenance/HashKV",
-      message: () => new Uint8Array(0),
-    },
-    ttl: {
-      text: "TimeToLive with the keys of a lease",
-      needs: "leasedKeys",
-      path: `${leasePath}LeaseTimeToLive`,
-      message: ({ lease }) => encodeLeaseTimeToLiveRequest(new Writer(), { id: lease, keys: true }),
-    },
-    leases: {
-      text: "LeaseLeases",
-      needs: "leases",
-      path: `${leasePath}LeaseLeases`,
-      message: () => new Uint8Array(0),
-    },
-    "lease-put": {
-      text: "a put with a lease that has many keys",
-      needs: "leasedKeys",
-      path: `${kv}Put`,
-      message: ({ lease }) => encodePutRequest(new Writer(), putOf(0, prefix, lease)),
-    },
-    revoke: {
-      text: "revoke a lease with many keys",
-      needs: "leasedKeys",
+    "guard-nested": txn("the same in a nested txn", {
+      success: [{ request_txn: guarded(all, CompareTarget.value) }],
+    }),
+    "many-ranges": txn("127 ranges of 2,000 keys in a txn that puts", {
+      success: [...slices.map((request_range) => ({ request_range })), putOp],
+    }),
+    json: json("all keys and values as JSON", all),
+    "json-sorted": json("sorted by value as JSON", sorted),
+    // The typed client accepts 64 MiB.
+    ws: range(
+      "100,000 keys and values over a WebSocket",
+      { ...all, limit: 100_000 },
+      { protocol: "ws" },
+    ),
+    hash: method("/etcdserverpb.Maintenance/HashKV")("HashKV", {}),
+    ttl: lease("TimeToLive")("TimeToLive with the keys of a lease", (state) => ({
+      ID: state.lease,
+      keys: true,
+    })),
+    leases: lease("Leases")("LeaseLeases", {}, { needs: "leases" }),
+    "lease-put": put(
+      "a put with a lease that has many keys",
+      ({ lease }) => ({ key: putOf(0, prefix, lease).key, value, lease }),
+      { needs: "leasedKeys" },
+    ),
+    revoke: lease("Revoke")("revoke a lease with many keys", (state) => ({ ID: state.lease }), {
       consumes: true,
-      path: `${leasePath}LeaseRevoke`,
-      message: ({ lease }) => encodeLeaseIdRequest(new Writer(), { id: lease }),
-    },
-    du: usage("quorlet du --depth 4", { separator: "/" }),
-    "du-prefixes": usage("quorlet du, with very many prefixes", { separator: "1" }),
-    compact: {
-      text: "a compaction",
-      needs: "keys",
+    }),
+    du: usage("quorlet du --depth 4", "/"),
+    "du-prefixes": usage("quorlet du, with very many prefixes", "1"),
+    compact: method(paths.compact)("a compaction", ({ revision }) => ({ revision }), {
       consumes: true,
-      path: `${kv}Compact`,
-      message: ({ revision }) =>
-        encodeCompactionRequest(new Writer(), { revision, physical: false }),
-    },
-    delete: deletion("delete all keys", false),
-    "delete-prev": deletion("delete all keys, with prev_kv", true),
-    "delete-txn": {
-      ...txnOf("delete all keys in a txn, with prev_kv", [deleteOp]),
-      consumes: true,
-    },
-    watched: { ...deletion("delete all keys, with a watcher", false), watch: watchOf(false) },
-    "watched-prev": {
-      ...deletion("delete all keys, watched with prev_kv", false),
-      watch: watchOf(true),
-    },
-    "watched-ws": {
-      ...deletion("delete all keys, watched over a WebSocket", false),
+    }),
+    delete: remove("delete all keys", all),
+    "delete-prev": remove("delete all keys, with prev_kv", withPrevious),
+    "delete-txn": txn(
+      "delete all keys in a txn, with prev_kv",
+      { success: [{ request_delete_range: withPrevious }] },
+      { consumes: true },
+    ),
+    watched: remove("delete all keys, with a watcher", all, { watch: all }),
+    "watched-prev": remove("delete all keys, watched with prev_kv", all, { watch: withPrevious }),
+    "watched-ws": remove("delete all keys, watched over a WebSocket", all, {
       protocol: "ws",
-      watch: watchOf(false),
-    },
-    "watched-json": {
-      ...deletion("delete all keys, watched as JSON", false),
+      watch: all,
+    }),
+    "watched-json": method("/v3/kv/deleterange")("delete all keys, watched as JSON", all, {
       protocol: "json",
-      path: "/v3/kv/deleterange",
-      message: () => jsonOf({}),
-      watch: Buffer.from(`{"create_request":${jsonOf({ filters: ["NOPUT"] })}}`),
-    },
-    "many-deletes": {
-      ...txnOf(
-        "127 deletions of 2,000 keys in a txn",
-        slices.map((keys) => ({ kind: "deleteRange", request: { ...keys, prevKv: false } })),
-      ),
       consumes: true,
-    },
-    "flood-puts": putFlood("5,000 concurrent small puts", 5_000, 256),
-    "flood-large": putFlood("200 concurrent puts of 500 kB", 200, 500_000),
-    "flood-lists": {
-      ...range("1,000 concurrent lists of 100 keys", () => ({ limit: 100 })),
-      floodWidth: 1_000,
-    },
-    "flood-sorted": {
-      ...range("20 concurrent sorted lists", () => ({ ...few, sortTarget: SortTarget.mod })),
-      floodWidth: 20,
-    },
-    "large-keys": onLarge(
-      range("keys only, of large values", () => ({ ...largeKeys, keysOnly: true })),
+      watch: all,
+    }),
+    "many-deletes": txn(
+      "127 deletions of 2,000 keys in a txn",
+      { success: slices.map((request_delete_range) => ({ request_delete_range })) },
+      { consumes: true },
     ),
-    "large-guard": onLarge(
-      txnOf(
-        "a put if large values pass a compare",
-        [putOp],
-        [{ ...allAboveZero(CompareTarget.value), ...largeKeys }],
-      ),
+    "flood-puts": put("5,000 concurrent small puts", { key, value }, { floodWidth: 5_000 }),
+    "flood-large": put(
+      "200 concurrent puts of 500 kB",
+      () => ({ key, value: Buffer.alloc(500_000, 7) }),
+      { floodWidth: 200 },
     ),
-    "large-range": onLarge(txnOf("large values in a txn that puts", [rangeOp(largeKeys), putOp])),
-    "large-puts": {
-      ...onLarge(txnOf("replace 128 large values, with prev_kv", largePuts)),
-      consumes: true,
-    },
-    "large-delete": largeDeletion("delete large values, with prev_kv", true),
-    "large-watch": {
-      ...largeDeletion("delete large values, watched with prev_kv", false),
-      watch: watchOf(true, largeKeys),
-    },
+    "flood-lists": range(
+      "1,000 concurrent lists of 100 keys",
+      { ...all, limit: 100 },
+      { floodWidth: 1_000 },
+    ),
+    "flood-sorted": range(
+      "20 concurrent sorted lists",
+      { ...few, sort_target: SortTarget.mod },
+      { floodWidth: 20 },
+    ),
+    "large-keys": range("keys only, of large values", { ...large, keys_only: true }, onLarge),
+    "large-guard": txn(
+      "a put if large values pass a compare",
+      guarded(large, CompareTarget.value),
+      onLarge,
+    ),
+    "large-range": txn("large values in a txn that puts", reads(large, putOp), onLarge),
+    "large-puts": txn(
+      "replace 128 large values, with prev_kv",
+      { success: largePuts },
+      { ...onLarge, consumes: true },
+    ),
+    "large-delete": remove(
+      "delete large values, with prev_kv",
+      { ...large, prev_kv: true },
+      onLarge,
+    ),
+    "large-watch": remove("delete large values, watched with prev_kv", large, {
+      ...onLarge,
+      watch: { ...large, prev_kv: true },
+    }),
   };
 }
 
@@ -345,6 +238,19 @@ export function callOf(
   endpoint: string,
   access: Access = {},
 ): HeavyCall {
-  const { protocol = "grpc", path, watch } = heavy;
-  return { endpoint, access, protocol, path, message: heavy.message(state).slice(), watch };
+  const { protocol = "grpc", path, body } = heavy;
+  const bytesOf = (method: string, fields: Body): Uint8Array => {
+    if (isUint8Array(fields)) return fields;
+    if (protocol === "json") return Buffer.from(JSON.stringify(fields, base64Bytes));
+    return encode(findMethod(method)?.request.name ?? unreachable(`no method ${method}`), fields);
+  };
+  const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
+  const watch = heavy.watch && bytesOf(paths.watch, { create_request });
+  const message = bytesOf(path, typeof body === "function" ? body(state) : body);
+  return { endpoint, access, protocol, path, message, watch };
+}
+
+function base64Bytes(this: Fields, name: string, value: unknown): unknown {
+  const original = this[name];
+  return Buffer.isBuffer(original) ? original.toString("base64") : value;
 }

@@ -1,20 +1,17 @@
 // Writes the keys and leases that the expensive requests need.
 
-import { type LeaseId, noLease } from "../../src/base/brand.ts";
+import { noLease } from "../../src/base/brand.ts";
 import {
   type Footprint,
   leaseFootprint,
   putFootprint,
   times,
 } from "../../src/cli/commands/check/footprint.ts";
-import { decodePutResponse } from "../../src/protocol/proto/decodeResponses.ts";
-import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";
 import { grantLease } from "../load/lease.ts";
 import { footprintOfPuts } from "../load/manyKeys.ts";
-import { callOnce, inParallel, paths, putRequest, wellFormed, writer } from "../load/requests.ts";
+import { callMethod, inParallel, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
-import { callAll } from "../scale/callers.ts";
 import { fillKeys } from "../scale/fill.ts";
 import { largeKeyOf, type Needs, type State } from "./heavyRequests.ts";
 
@@ -46,18 +43,16 @@ export function footprintOfNeeds(
 }
 
 export class Preparation {
-  readonly #callers: readonly Caller[];
+  readonly #callers: readonly [Caller, ...Caller[]];
   readonly #amounts: Amounts;
   readonly #scope: Scope;
-  readonly #first: Caller;
   readonly #prepared = new Set<Needs>();
   #oldRevision = 0;
   #lease = noLease;
 
-  constructor(first: Caller, others: readonly Caller[], amounts: Amounts, scope: Scope) {
+  constructor(callers: readonly [Caller, ...Caller[]], amounts: Amounts, scope: Scope) {
     this.#scope = scope;
-    this.#first = first;
-    this.#callers = [first, ...others];
+    this.#callers = callers;
     this.#amounts = amounts;
   }
 
@@ -65,26 +60,23 @@ export class Preparation {
   async make(needs: Needs): Promise<boolean> {
     if (this.#prepared.has(needs)) return false;
     this.#prepared.add(needs);
-    const { keys, leased } = this.#amounts;
+    const { keys, leased, large, shuffled } = this.#amounts;
+    const [[caller], { prefix }] = [this.#callers, this.#scope];
+    const fill = (count: number, lease = noLease) =>
+      fillKeys(this.#callers, { keys: count, lease, shuffled, prefix });
     if (needs === "keys") {
-      await this.#fill(keys, noLease);
-      this.#oldRevision = await revisionAfterPut(this.#first, this.#scope.prefix);
-      await this.#fill(Math.ceil(keys / rewrittenShare), noLease);
+      await fill(keys);
+      this.#oldRevision = await revisionAfterPut(caller, prefix);
+      await fill(Math.ceil(keys / rewrittenShare));
     } else if (needs === "leasedKeys") {
-      this.#lease = await grantLease(this.#first, this.#scope);
-      await this.#fill(leased, this.#lease);
+      this.#lease = await grantLease(caller, this.#scope);
+      await fill(leased, this.#lease);
     } else if (needs === "largeValues") {
       const value = Buffer.alloc(1 << 20, 7);
-      const messageOf = (i: number) =>
-        encodePutRequest(writer, putRequest(largeKeyOf(i, this.#scope.prefix), value));
-      await callAll([this.#first], {
-        path: paths.put,
-        count: this.#amounts.large,
-        messageOf,
-        openMax: 1,
-      });
+      for (let i = 0; i < large; i++)
+        await callMethod(caller, paths.put, { key: largeKeyOf(i, prefix), value });
     } else {
-      await inParallel(leased, 500, () => grantLease(this.#first, this.#scope));
+      await inParallel(leased, 500, () => grantLease(caller, this.#scope));
     }
     return true;
   }
@@ -95,28 +87,12 @@ export class Preparation {
   }
 
   async state(): Promise<State> {
-    const revision = await revisionAfterPut(this.#first, this.#scope.prefix);
+    const revision = await revisionAfterPut(this.#callers[0], this.#scope.prefix);
     return { oldRevision: this.#oldRevision, revision, lease: this.#lease };
-  }
-
-  async #fill(keys: number, lease: LeaseId): Promise<void> {
-    const { shuffled = false } = this.#amounts;
-    await fillKeys(this.#callers, {
-      puts: keys,
-      keys,
-      lease,
-      shuffled,
-      prefix: this.#scope.prefix,
-    });
   }
 }
 
-export const steadyPut = (prefix: string): Uint8Array =>
-  Buffer.from(
-    encodePutRequest(writer, putRequest(Buffer.from(`${prefix}steady`), Buffer.alloc(16, 7))),
-  );
-
 export async function revisionAfterPut(caller: Caller, prefix: string): Promise<number> {
-  return wellFormed(decodePutResponse(await callOnce(caller, paths.put, steadyPut(prefix)))).header
-    .revision;
+  const response = await callMethod(caller, paths.put, { key: `${prefix}steady` });
+  return response.part("header")?.number("revision") ?? 0;
 }

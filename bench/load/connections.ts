@@ -1,7 +1,11 @@
-// Opens the gRPC connections of one load generator.
+// Opens the connections of one load generator.
+import { webSocketUrl } from "../../src/client/connection/memberUrl.ts";
+import { dialNode } from "../../src/client/connection/nodeSocket.ts";
+import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import { logIn } from "../targets/auth.ts";
 import type { Caller } from "./caller.ts";
-import { type Access, GrpcConnection } from "./grpcConnection.ts";
+import { EmbeddedCaller } from "./embedded.ts";
+import { type Access, addressOf, GrpcConnection } from "./grpcConnection.ts";
 import { type Connect, ReconnectingCaller } from "./reconnectingCaller.ts";
 
 /** A member that hangs must not delay the change to another one for long. */
@@ -40,4 +44,14 @@ async function checkMember(endpoint: string, access: Access): Promise<Access> {
   if (access.credentials) return await logIn(endpoint, { ...quick, token: "" }, access.credentials);
   using _ = await GrpcConnection.open(endpoint, quick);
   return access;
+}
+
+/** A WebSocket client that knows all members and calls the leader, as `connect` does. */
+export function openSockets(endpoints: readonly string[], access: Access): Caller {
+  const urls = endpoints.map((endpoint) => {
+    const { url, socketPath } = addressOf(endpoint, access);
+    if (socketPath) throw new Error(`WebSockets require a TCP endpoint; received "${endpoint}"`);
+    return webSocketUrl(url.origin.replace("http", "ws"));
+  });
+  return new EmbeddedCaller(new SocketChannel(urls, dialNode(access.tls)), access.scope);
 }

@@ -1,6 +1,10 @@
 // One load generator. In a closed loop, each client starts an operation when its last one completes.
 // In an open loop, operations are due at a fixed rate, and latency counts from the due time.
-import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
+import {
+  type IntervalHistogram,
+  monitorEventLoopDelay,
+  PerformanceObserver,
+} from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
@@ -19,7 +23,7 @@ import type { Recorder, Scenario, ScenarioParts } from "./scenarios/scenario.ts"
 import { stmScenario } from "./scenarios/stm.ts";
 import { watchScenario } from "./scenarios/watch.ts";
 import { isClosed } from "./scope.ts";
-import { passGate } from "./startGate.ts";
+import { hasEnded, passGate } from "./startGate.ts";
 import { TimelineRecorder } from "./timeline.ts";
 
 /** Further reasons are counted as "other". */
@@ -109,7 +113,7 @@ class Generator implements Recorder {
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
     const before = sampleUsage(pids, related, device);
-    const usage = new UsageMonitor();
+    const usage = new UsageMonitor(this.#task.hasEvent ? 1 : 10);
     const startedAtMs = Date.now();
     this.#startedMs = performance.now();
     this.#lastSuccessMs = this.#startedMs;
@@ -181,7 +185,8 @@ class Generator implements Recorder {
 
   #onFailure(reason: string, nowMs: number): void {
     this.fail(reason);
-    if (!isPersistent(reason) && nowMs - this.#lastSuccessMs <= failingMsMax) return;
+    const mayRecover = this.#task.hasEvent || nowMs - this.#lastSuccessMs <= failingMsMax;
+    if (!isPersistent(reason) && mayRecover) return;
     const waiting = this.#activeCount - this.#idle.length - 1;
     if (waiting > 0) this.fail("still in progress when the run ended", waiting);
     this.#stop(reason);
@@ -217,7 +222,9 @@ class Generator implements Recorder {
 
   #isOver(nowMs: number): boolean {
     if (this.#hasStopped() || this.#startedCount >= this.#total) return true;
-    return nowMs >= this.#deadlineMs && this.#startedCount >= (this.#task.totalMin ?? 0);
+    const { gate, hasEvent, totalMin = 0 } = this.#task;
+    const isTimeUp = hasEvent && gate ? hasEnded(gate) : nowMs >= this.#deadlineMs;
+    return isTimeUp && this.#startedCount >= totalMin;
   }
 
   #nextDueMs(): number {
@@ -244,11 +251,14 @@ class Generator implements Recorder {
 /** Measures this thread from construction until `end`. */
 class UsageMonitor {
   readonly #before = threadTotals();
-  readonly #delay = monitorEventLoopDelay({ resolution: 10 });
+  readonly #delay: IntervalHistogram;
+  readonly #resolutionMs: number;
   readonly #observer: PerformanceObserver;
   #gcMs = 0;
 
-  constructor() {
+  constructor(resolutionMs: number) {
+    this.#resolutionMs = resolutionMs;
+    this.#delay = monitorEventLoopDelay({ resolution: resolutionMs });
     this.#delay.enable();
     this.#observer = new PerformanceObserver((entries) => {
       for (const { duration } of entries.getEntries()) this.#gcMs += duration;
@@ -260,14 +270,15 @@ class UsageMonitor {
     this.#delay.disable();
     this.#observer.disconnect();
     // The histogram holds whole timer periods.
-    const loopDelayP99Ms = Math.max(0, this.#delay.percentile(99) / 1e6 - 10);
+    const delayMs = (periodNs: number): number => Math.max(0, periodNs / 1e6 - this.#resolutionMs);
     const [before, after] = [this.#before, threadTotals()];
     return {
       // Without Linux's count, busy time approximates CPU time.
       cpuMs: (after.cpuMs ?? after.activeMs) - (before.cpuMs ?? before.activeMs),
       runQueueMs: (after.runQueueMs ?? 0) - (before.runQueueMs ?? 0),
       gcMs: this.#gcMs,
-      loopDelayP99Ms,
+      loopDelayP99Ms: delayMs(this.#delay.percentile(99)),
+      loopDelayMaxMs: delayMs(this.#delay.max),
     };
   }
 }

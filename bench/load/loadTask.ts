@@ -45,6 +45,8 @@ export interface LoadTask {
   /** For --explain: where to wait after the preparation, and the recording for which to mark requests. */
   readonly gate?: StartGate | undefined;
   readonly recording?: string | undefined;
+  /** The run lasts until the gate ends it, even if all requests fail for a while. */
+  readonly hasEvent?: boolean;
   /** Nothing is measured: the task writes the keys or warms up the servers. */
   readonly isWarmUp?: boolean;
 }
@@ -74,4 +76,5 @@ export interface LoadUsage {
   readonly runQueueMs: number;
   readonly gcMs: number;
   readonly loopDelayP99Ms: number;
+  readonly loopDelayMaxMs?: number;
 }

@@ -37,6 +37,3 @@ export function footprintOfPuts(puts: number, keys: number, prefix: string): Foo
 }
 
 export const allKeys = (prefix = ""): RangeRequest => rangeRequest(keysUnder(`${prefix}scale/`));
-
-/** A linearizable read of key `i`. */
-export const readOf = (i: number): RangeRequest => rangeRequest({ key: putOf(i).key });

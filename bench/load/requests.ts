@@ -146,6 +146,22 @@ export async function inParallel(
   await Promise.all(Array.from({ length: width }, work));
 }
 
+interface Calls {
+  readonly path: string;
+  readonly count: number;
+  readonly messageOf: (i: number) => Uint8Array;
+  /** Calls in flight on one connection. */
+  readonly openMax?: number;
+}
+
+/** Spreads calls over connections. @throws for the first one that fails. */
+export function callAll(callers: readonly Caller[], calls: Calls): Promise<void> {
+  const { path, count, messageOf, openMax = 256 } = calls;
+  return inParallel(count, openMax * callers.length, (i) =>
+    callOnce(callers[i % callers.length] ?? unreachable("a connection"), path, messageOf(i)),
+  );
+}
+
 /** Calls any method through its descriptor, for requests that have no fast codec. */
 export async function callMethod(
   caller: Caller,

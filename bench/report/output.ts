@@ -19,6 +19,7 @@ import { type Limits, violations } from "../thresholds.ts";
 import { summaryChart } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
 import { explanationTables } from "./explanationTables.ts";
+import { experimentConclusions } from "./figures.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
 import { conclusionOfRuns } from "./runConclusion.ts";
@@ -128,7 +129,7 @@ export async function reportResults(
     const report = {
       records,
       tables,
-      conclusions: conclusionOfRuns(records),
+      conclusions: [...conclusionOfRuns(records), ...experimentConclusions(records)],
       html: htmlReport(records, options),
       chart: summaryChart(records),
     };
@@ -140,7 +141,7 @@ export async function reportResults(
   try {
     await run((measured) => {
       const result = { ...measured, command, machine: output.machine };
-      isBrief ||= result.section === "capacity";
+      isBrief ||= result.section === "capacity" || result.section === "experiment";
       results.push(result);
       output.print(result, isBrief || result.section ? briefLines(result) : detailLines(result));
       interrupted.throwIfAborted();
@@ -151,8 +152,11 @@ export async function reportResults(
     // Completed runs are kept even if a later one fails.
     finish(true);
   }
-  if (results.length === 0) throw new Error(`--only must match a row; received "${options.only}"`);
-  for (const violation of new Set(violations(results, options))) {
+  if (results.length === 0 && options.only !== undefined)
+    throw new Error(`--only must match a row; received "${options.only}"`);
+  // Requests that fail during the event of an experiment are one of its results.
+  const checked = results.filter(({ section }) => section !== "experiment");
+  for (const violation of new Set(violations(checked, options))) {
     console.error(`FAIL: ${violation}`);
     process.exitCode = 1;
   }

@@ -9,6 +9,7 @@ import { counted } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { explanationLines } from "./explanationTables.ts";
+import { figuresText } from "./figures.ts";
 import {
   cpuText,
   errorLines,
@@ -54,8 +55,9 @@ function timeAxis({ timeline: { everyMs, counts, errors = [] }, elapsedSec }: Be
 /** One line, for commands that end with a summary. */
 export function briefLines(result: BenchResult): readonly string[] {
   const { name, row, step, section, perSec, latencyMs, server } = result;
-  const figures =
-    section === "cost"
+  const figures = result.figures
+    ? figuresText(result)
+    : section === "cost"
       ? `CPU ${cpuText(result)}, ${integerText(server?.anonMiB ?? server?.rssMiB)} MiB`
       : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
   const busy = wasDisturbed(result) ? "; the machine was busy" : "";

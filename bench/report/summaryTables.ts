@@ -15,6 +15,7 @@ import { onlyPairOf, type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
 import { type Setup, setupText } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { disturbancesOf, groupWarnings } from "../warnings.ts";
+import { experimentTables } from "./figures.ts";
 import { needsOverview, overviewTables } from "./overview.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
@@ -116,6 +117,7 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
   return withRows([
     ...(needsOverview(loads) ? overviewTables(loads) : pairTables(loads)),
     ...costTables(section("cost")),
+    ...experimentTables(section("experiment")),
     ...sidesOf(section("capacity")).map(capacityTable),
     warmUpTable(results),
   ]);

@@ -1,33 +1,18 @@
-// The scale-* commands, which measure large numbers of keys, leases and watchers.
+// The scale-* commands that measure one cluster with many keys, leases or watchers.
 
-import type { Command } from "commander";
 import { leaseFootprint, noFootprint, times } from "../../src/cli/commands/check/footprint.ts";
+import type { AddExperiment, Experiment } from "../experiment/experiment.ts";
 import { actsOn } from "../flagEffects.ts";
-import { interrupted } from "../interrupt.ts";
-import type { Caller } from "../load/caller.ts";
 import { footprintOfPuts } from "../load/manyKeys.ts";
-import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
-import { machineLine, wrap } from "../report/table.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
-import { setupText } from "../targets/setup.ts";
-import type { Target } from "../targets/target.ts";
 import { connectTo } from "../targets/target.ts";
-import { emptied } from "./emptied.ts";
-import { compaction } from "./history.ts";
-import { addKeys } from "./keys.ts";
+import { compaction, emptied } from "./compaction.ts";
 import { leaseExpiry, leaseMemory } from "./leases.ts";
 import { longRanges } from "./ranges.ts";
-import { addRestart } from "./restart.ts";
-import type { ScaleOptions } from "./scaleOptions.ts";
+import type { Measure, ScaleOptions } from "./scaleRun.ts";
 import { idleWatchers } from "./watchers.ts";
-
-type Measure = (
-  callers: readonly Caller[],
-  target: Target,
-  options: ScaleOptions,
-) => Promise<readonly string[]>;
 
 interface ScaleCommand {
   readonly measure: Measure;
@@ -35,8 +20,8 @@ interface ScaleCommand {
   readonly text: string;
   /** Those of --clients, --warmup and --ms that it uses. */
   readonly flags: string;
-  /** What `--count` counts, if not keys. */
-  readonly counts?: "leases" | "watchers" | "revisions";
+  /** What `--count` counts. Default: keys. */
+  readonly counts?: "keys" | "leases" | "watchers" | "revisions";
   /** Whether it puts for a fixed time. */
   readonly isTimed?: true;
 }
@@ -87,50 +72,44 @@ const commands: Readonly<Record<string, ScaleCommand>> = {
   },
 };
 
-export function addScale(program: Command): void {
+export function addScale(add: AddExperiment): void {
   for (const [name, row] of Object.entries(commands)) {
-    const { preset, text } = row;
-    const command = program
-      .command(name)
-      .description(text)
-      .addOption(count("--count <n>", "number of leases, watchers, revisions or keys", preset))
-      .addOption(count("--clients <n>", "concurrent puts", 100))
-      .addOption(count("--warmup <n>", "leases or watchers created before measuring", 20_000, 0))
-      .addOption(count("--ms <n>", "milliseconds for which puts are measured", 5_000))
-      .addOption(count("--conns <n>", "connections", 4, 2));
-    for (const flag of [
-      ...existingClusterFlags(),
-      ...only(clusterFlags(), "members memory data-dir"),
-    ])
-      command.addOption(flag);
+    const command = add<BenchOptions & ScaleOptions>({
+      name,
+      description: row.text,
+      flags: [
+        count("--count <n>", "number of leases, watchers, revisions or keys", row.preset),
+        count("--clients <n>", "concurrent puts", 100),
+        count("--warmup <n>", "leases or watchers created before measuring", 20_000, 0),
+        count("--ms <n>", "milliseconds for which puts are measured", 5_000),
+        count("--conns <n>", "connections", 4, 2),
+        count("--rounds <n>", "number of runs", row.counts === "watchers" ? 3 : 1),
+        ...existingClusterFlags(),
+        ...only(clusterFlags(), "members memory data-dir"),
+      ],
+      run: async (experiment, options) => {
+        // Watchers leave no data behind, so their rounds share a cluster.
+        const clusters = row.counts === "watchers" ? 1 : options.rounds;
+        for (let i = 0; i < clusters; i++) await run(row, experiment, options);
+      },
+    });
     actsOn(command, row.flags, only(command.options, "clients warmup ms"));
-    command.action(async (options: BenchOptions & ScaleOptions) => await run(row, options));
   }
-  addKeys(program);
-  addRestart(program);
 }
 
 async function run(
-  { measure, counts, isTimed }: ScaleCommand,
+  { measure, counts = "keys", isTimed }: ScaleCommand,
+  experiment: Experiment,
   options: BenchOptions & ScaleOptions,
 ): Promise<void> {
-  console.log(machineLine(machineFacts()));
   await using target = await openTarget(options);
-  console.log(wrap(setupText(target.setup)).join("\n"));
   const footprint = {
     keys: footprintOfPuts(options.count, options.count, target.scope.prefix),
     revisions: footprintOfPuts(options.count, 0, target.scope.prefix),
     leases: times(options.count + options.warmup, leaseFootprint),
     watchers: noFootprint,
-  }[counts ?? "keys"];
+  }[counts];
   await target.admit?.({ footprint, isOpenEnded: isTimed ?? false });
-  const callers = await connectTo(target, options.conns);
-  try {
-    const lines = await measure(callers, target, options);
-    // Cleanup deletes keys, which scale-expiry would report as expired.
-    interrupted.throwIfAborted();
-    for (const line of lines) console.log(line);
-  } finally {
-    for (const caller of callers) caller.close();
-  }
+  using callers = await connectTo(target, options.conns);
+  await measure({ experiment, target, callers }, options);
 }

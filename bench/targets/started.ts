@@ -23,12 +23,14 @@ import type { Target } from "./target.ts";
 export const quotaFlags = ({ kind }: Program): readonly string[] =>
   kind === "etcd" ? [`--quota-backend-bytes=${8 * 2 ** 30}`] : [];
 
+export type StartedTarget = Target & { readonly cluster: ProcessCluster };
+
 export async function startTarget(
   program: Program,
-  options: ClusterOptions,
+  options: ClusterOptions & { readonly serverFlags?: readonly string[] },
   scope: Scope = newScope(),
-): Promise<Target> {
-  const { members, transport, memory, dataDir, tls } = options;
+): Promise<StartedTarget> {
+  const { members, transport, memory, dataDir, tls, serverFlags = [] } = options;
   const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
   const isProfiled = options.explain === true && program.kind === "quorlet";
   const hardware = new Hardware(program, options);
@@ -44,7 +46,7 @@ export async function startTarget(
       members,
       parentDir: dataDir,
       threads: transport !== "ws",
-      flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
+      flags: [...flags, ...serverFlags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
       ...(tls && { scheme: "https", peerScheme: "https" }),
       ...(isProfiled && { agent: profilerAgent }),
       ...hardware.clusterOptions,
@@ -58,6 +60,7 @@ export async function startTarget(
     await hardware.onReady(cluster);
     return {
       name,
+      cluster,
       endpoints,
       pids,
       startup,

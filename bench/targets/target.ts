@@ -9,7 +9,7 @@ import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { callMethod, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
-import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
+import type { ServerUsage } from "../measure/usage.ts";
 import type { Variant } from "../options.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
 import type { Label } from "../sides.ts";
@@ -50,15 +50,19 @@ export interface Target extends AsyncDisposable, Label {
   embedded?(): Caller;
 }
 
+export type Connections = readonly [GrpcConnection, ...GrpcConnection[]] & Disposable;
+
 /** Opens connections to the members, round-robin. */
-export async function connectTo(target: Target, count: number): Promise<readonly GrpcConnection[]> {
+export async function connectTo(target: Target, count: number): Promise<Connections> {
   const { endpoints } = target;
   const access = await target.access();
-  return await Promise.all(
-    Array.from({ length: count }, (_, i) =>
-      GrpcConnection.open(endpoints[i % endpoints.length] ?? "", access),
-    ),
-  );
+  const open = (i: number) => GrpcConnection.open(endpoints[i % endpoints.length] ?? "", access);
+  const others = Array.from({ length: count - 1 }, (_, i) => open(i + 1));
+  const all = await Promise.all([open(0), ...others]);
+  const close = (): void => {
+    for (const connection of all) connection.close();
+  };
+  return Object.assign(all, { [Symbol.dispose]: close });
 }
 
 /** The same cluster through its leader alone, at its advertised URL if no endpoint is the leader. */
@@ -97,10 +101,4 @@ async function leaderUrl(cluster: ClusterConnection, urls: readonly string[]): P
   }
   const advice = "--target-leader cannot reach the leader; add its address to --endpoints";
   throw new Error([advice, ...reasons].join("\n"));
-}
-
-/** Undefined if the processes are unknown. */
-export function serverUsage({ sharesProcess, pids }: Target): ServerUsage | undefined {
-  if (sharesProcess) return ownUsage();
-  return pids.length === 0 ? undefined : usageOf(pids);
 }

@@ -6,10 +6,12 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { readResults } from "../../bench/compare.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { type BenchOptions, flagOf } from "../../bench/options.ts";
 import type { BenchResult } from "../../bench/result.ts";
+import { noProc } from "../support/needs.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
 import { userData } from "./support.ts";
@@ -53,6 +55,28 @@ function lines(text: string): readonly Line[] {
     .map((line): Line => ({ done: 0, errors: {}, name: "", ...JSON.parse(line) }));
 }
 
+/** The results of specialized commands, without failed operations. */
+async function experiments(
+  ...commands: readonly (readonly string[])[]
+): Promise<readonly BenchResult[]> {
+  const output = await benchAll(commands.map((args) => [...args, "--json"]));
+  const results = output
+    .trim()
+    .split("\n")
+    .map((line): BenchResult => JSON.parse(line));
+  for (const { row, errors, options } of results) {
+    assert.deepEqual(errors, {}, row);
+    assert.ok(!("connection" in options), "a result has no credentials");
+  }
+  return results;
+}
+
+/** Asserts that the row exists, and that these figures of its first run are positive. */
+function assertFigures(results: readonly BenchResult[], row: string, ...names: string[]): void {
+  const { figures } = results.find((result) => result.row === row) ?? assert.fail(`no ${row}`);
+  for (const name of names) assert.ok(Number(figures?.[name]) > 0, `${row}: ${name}`);
+}
+
 /** One result for each run, complete and without errors. */
 async function assertDone(rows: readonly { args: readonly string[]; done: number }[]) {
   const results = lines(await benchAll(rows.map(({ args }) => args)));
@@ -71,12 +95,26 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   const scales = ["scale-leases", "scale-range", "scale-watchers", "scale-emptied"];
   await assert.rejects(bench("scale-compaction", ...few), { stderr: /add --compact/ });
   const heavy = "--keys 50 --leased 20 --large 1 --times 1 --settle 0 --after 0".split(" ");
-  assert.doesNotMatch(await bench("beside", ...heavy, ...where), /Error/);
-  const output = await benchAll(scales.map((subcommand) => [subcommand, ...few]));
-  assert.match(output, /30 live leases.*\n.* bytes each/);
-  assert.match(output, /a range of 30 keys.*\nslowest put/);
-  assert.match(output, /30 idle watchers.*\n.* bytes each\nputs without them, 2/);
-  assert.match(output, /resident: .* with 30 keys.* after 0.6 s without requests/);
+  const results = await experiments(
+    ["beside", ...heavy, ...where],
+    ...scales.map((subcommand) => [subcommand, ...few]),
+  );
+  assert.ok(!results.some(({ row }) => row === "compact"));
+  assertFigures(results, "30 leases", "grants per second");
+  assertFigures(
+    results,
+    "5 ranges of 30 keys",
+    "slowest put at another member, ms",
+    "response, MB",
+  );
+  assertFigures(results, "30 watchers", "created per second");
+  assertFigures(results, "deleted, without --compact", "duration, s");
+  const rounds = results.filter(({ row }) => row === "puts with 30 watchers");
+  assert.deepEqual(
+    rounds.map(({ round }) => round),
+    [0, 1, 2],
+  );
+  if (!noProc) assertFigures(results, "30 leases", "memory before, MiB");
   const rows = [
     { args: ["put"], done: 40 },
     { args: ["put", "--val-size", "200000", "--generators", "2"], done: 40 },
@@ -112,8 +150,16 @@ test("etcd's txn-mixed line reads ranges at a fractional ratio", async () => {
 test("--compact allows compaction of an existing cluster", async () => {
   await using server = await Server.start({ members: 1 });
   const few = ["--count", "30", "--clients", "2", "--ms", "50", "--compact"];
-  const text = await bench("scale-compaction", "--endpoints", server.endpoint, ...few);
-  assert.match(text, /30 revisions compacted.*\nconcurrent puts, 2/);
+  const out = tempDir();
+  const args = ["--endpoints", server.endpoint, ...few, "--rounds=2", "--out", out];
+  const text = await bench("scale-compaction", ...args);
+  assert.match(text, /Medians of 2 runs.*\n +duration, s +- +\d/s);
+  const results = readResults(join(out, "scale-compaction.jsonl"));
+  assert.deepEqual(
+    results.map(({ round }) => round),
+    [0, 0, 0, 1, 1, 1],
+  );
+  assert.match(readFileSync(join(out, "scale-compaction.html"), "utf8"), /change of throughput/);
 });
 
 test("a new cluster is measured in threads, in processes and embedded", async () => {
@@ -142,47 +188,53 @@ test("--data-dir selects the disk, and the directory's contents stay unchanged",
   assert.deepEqual(readdirSync(folder), ["quorlet.json"]);
 });
 
-test("a restarted member catches up by log and by snapshot", async () => {
-  const few = ["--mib", "1", "--warmup", "20", "--ms", "100", "--clients", "2"];
-  const text = await bench("catch-up", ...few);
-  assert.match(text, /by snapshot: \d[\d.]* MiB\/s for .*\n.*puts per second \d+ before/);
-  assert.match(text, /elections \d+; slowest status request/);
+test("a restarted member catches up by snapshot", async () => {
+  const results = await experiments("catch-up --mib 1 --warmup 20 --ms 100 --clients 2".split(" "));
+  assertFigures(results, "1 MiB by snapshot", "speed, MiB/s", "leader's slowest status, ms");
+  assert.ok(Number(results[0]?.done) > 0, "puts ran meanwhile");
 });
 
 test("interference reports put latency for each expensive request", async () => {
   const few = ["--keys", "250", "--leased", "120", "--large", "2", "--times", "1", "--settle", "0"];
-  const text = await bench("beside", "--members", "1", "--after", "40", ...few);
-  const lines = text.split("\n").filter((line) => line.includes("slowest put"));
-  assert.ok(lines.length >= 20, text);
-  for (const line of lines) {
-    assert.match(line, /^[\w-]+ \(.*\): \d+ ms, .* MB; slowest put .*; no election$/);
+  const results = await experiments(["beside", "--members", "1", "--after", "40", ...few]);
+  assert.ok(results.length >= 40, `${results.length} requests`);
+  for (const { row, figures } of results) {
+    assertFigures(results, row, "request, ms", "slowest put, ms", "data, MB");
+    assert.equal(figures?.["new terms"], 0);
   }
+  const megabytes = (name: string) =>
+    results.find(({ row }) => row === name)?.figures?.["data, MB"];
+  for (const row of ["plain", "json", "ws", "delete-prev", "watched-prev"])
+    assert.ok(Number(megabytes(row)) > (250 * 256) / 1e6, `${row} returns all values`);
 });
 
 test("interference reports how many requests of a flood were served", async () => {
   const few = ["--keys=250", "--times=1", "--settle=0", "--after=0", "--members=1"];
   const text = await bench("interference", "flood-lists", "--flood-ms=1000", ...few);
-  assert.match(text, /flood-lists .*; \d+ served, 0 rejected; slowest put/);
+  assert.match(text, /\n +served +\d+\n +rejected +0\n/);
 });
 
 test("the scale benchmarks compare small and large key counts and histories", async () => {
-  const few = ["--memory", "--members", "1", "--base", "20", "--total", "40", "--rounds", "1"];
-  const text = await bench("scale-history", "--count", "150", "--clients", "3", ...few);
-  assert.match(text, /put, 20 keys, 150 revisions: \d[\d.]* µs of server CPU each/);
-  assert.match(text, /get: CPU relative to the baseline .*; median/);
+  const few = "--memory --members 1 --base 20 --total 40 --rounds 1 --count 150 --clients 3";
+  const results = await experiments(["scale-history", ...few.split(" ")]);
+  const rows = ["baseline of 20 keys", "150 revisions"];
+  assert.deepEqual(
+    results.map(({ row, done }) => `${row}: ${done}`),
+    [
+      ...["put", "get"].flatMap((kind) => rows.map((row) => `${kind}, ${row}: 40`)),
+      ...rows.map((row) => `${row}: 1`),
+    ],
+  );
 });
 
-test("the restart benchmark measures members that restart with their data", async () => {
-  const few = ["--keys", "150", "--rounds", "1", "--settle", "50"];
-  const text = await bench("scale-restart", ...few);
-  assert.match(text, /1 processes, 150 keys: ready after \d[\d.]* s, total CPU/);
-});
-
-test("the restart benchmark times each step of maintenance", async () => {
-  const few = ["--keys", "300", "--value-bytes", "1024", "--settle", "1"];
-  const text = await bench("scale-restart", "--maintenance", ...few);
+test("the restart benchmark measures restarts and each step of maintenance", async () => {
+  const results = await experiments(
+    "scale-restart --keys 150 --rounds 1 --settle 50".split(" "),
+    "scale-restart --maintenance --keys 300 --value-bytes 1024 --settle 1".split(" "),
+  );
+  assertFigures(results, "150 keys", "restart time, s");
   for (const step of ["restart a follower", "defragment", "save a snapshot", "replace a member"])
-    assert.match(text, new RegExp(`^ +${step} +\\d`, "m"));
+    assertFigures(results, step, "duration, s", "p99 of puts, ms", "disk space, MiB");
 });
 
 test("the apply benchmark runs on each store engine", async () => {

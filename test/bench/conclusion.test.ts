@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";
-import { CostComparison } from "../../bench/report/costComparison.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { runSteps } from "../../bench/report/progress.ts";
 import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
@@ -47,15 +46,6 @@ test("the verdict names a condition that could not be applied", () => {
   }));
   const cell = { condition: "disk-40mbps", load: "burst", isFixedRate: false, sides };
   assert.match(conclusionOfCells([cell], false).join(), /disk-40mbps could not be applied/);
-});
-
-test("in the verdict of a specialized command, the lower cost wins", (t) => {
-  const { mock } = t.mock.method(console, "log", () => {});
-  const comparison = new CostComparison();
-  comparison.add({ side: "a", name: "restart", costs: { time: 1, memory: 3 } });
-  comparison.add({ side: "b", name: "restart", costs: { time: 2, memory: 1 } });
-  comparison.printVerdict();
-  assert.match(`${mock.calls[0]?.arguments}`, /won in time \(0.50×\). It lost in memory \(3.00×\)/);
 });
 
 test("warnings that differ only in their numbers share a row", () => {

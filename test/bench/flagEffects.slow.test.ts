@@ -17,7 +17,7 @@ import { projectRoot } from "../support/paths.ts";
 
 const output = "report/output thresholds";
 const session = `${output} session run targets/ conditions/hardware load/goClient`;
-const scale = "scale/scale targets/";
+const scale = "report/output scale/scale targets/";
 /** The files and folders whose code runs for each command. */
 const sources: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
@@ -35,18 +35,18 @@ const sources: Readonly<Record<string, string>> = {
   compare: "cli",
   draw: "cli",
   merge: output,
-  interference: "interference/ targets/",
-  "catch-up": "catchUp/",
-  backup: "backup/",
+  interference: "report/output interference/ targets/",
+  "catch-up": "report/output catchUp/",
+  backup: "report/output backup/",
   "scale-leases": `${scale} scale/leases`,
   "scale-expiry": `${scale} scale/leases`,
   "scale-watchers": `${scale} scale/watchers`,
-  "scale-compaction": `${scale} scale/history`,
-  "scale-emptied": `${scale} scale/emptied`,
+  "scale-compaction": `${scale} scale/compaction`,
+  "scale-emptied": `${scale} scale/compaction`,
   "scale-range": `${scale} scale/ranges`,
-  "scale-keys": "scale/keys targets/started",
-  "scale-history": "scale/keys targets/started",
-  "scale-restart": "scale/restart",
+  "scale-keys": "report/output scale/keys targets/started",
+  "scale-history": "report/output scale/keys targets/started",
+  "scale-restart": "report/output scale/restart scale/largeStore",
 };
 
 /** Without comments, strings and the fields of types, which name options without reading them. */
@@ -194,7 +194,7 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
     "apply --workload kubernetes --val-size 8": "--val-size",
     "pipeline --transport ws --rounds 2 --peer commit": "",
     "pipeline --peer etcd": "--peer",
-    "backup --only scale --keys 10 --rounds 2": "--rounds",
+    "backup --only scale --keys 10 --rounds 2 --ms 1": "--ms",
     "scale-leases --warmup 1 --clients 2 --ms 1": "--clients --ms",
   };
   for (const [line, flags] of Object.entries(rows)) {

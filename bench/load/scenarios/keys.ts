@@ -36,8 +36,11 @@ export class Template {
   /** @param message encoded with `templateKey` wherever a key belongs, `templateEnd` where its end. */
   constructor(message: Uint8Array, keySize: number, prefix = "") {
     this.message = Buffer.from(message);
-    this.#keyOffsets = offsetsOf(this.message, templateKey(keySize, prefix));
-    this.#endOffsets = offsetsOf(this.message, templateEnd(keySize, prefix));
+    // The number is in the last 8 bytes. The bytes before are the same in all keys.
+    const numbersOf = (key: Uint8Array) =>
+      offsetsOf(this.message, key).map((at) => at + key.length - 8);
+    this.#keyOffsets = numbersOf(templateKey(keySize, prefix));
+    this.#endOffsets = numbersOf(templateEnd(keySize, prefix));
   }
 
   /** Writes one key number after the other. */
@@ -52,12 +55,10 @@ export class Template {
   }
 }
 
-// The number sits in the last 8 bytes, the bytes before are the same in all keys.
-function offsetsOf(message: Buffer, mark: Uint8Array): readonly number[] {
+export function offsetsOf(message: Buffer, mark: Uint8Array): readonly number[] {
   const offsets: number[] = [];
-  for (let at = message.indexOf(mark); at >= 0; at = message.indexOf(mark, at + 1)) {
-    offsets.push(at + mark.length - 8);
-  }
+  for (let at = message.indexOf(mark); at >= 0; at = message.indexOf(mark, at + 1))
+    offsets.push(at);
   return offsets;
 }
 

@@ -1,4 +1,5 @@
 // put, range, txn-put, mixed and txn-mixed: requests that are encoded once, apart from their keys.
+import { randomBytes } from "node:crypto";
 import {
   encodePutRequest,
   encodeRangeRequest,
@@ -12,7 +13,7 @@ import {
 } from "../../../src/protocol/proto/kv.ts";
 import type { ScenarioOptions } from "../../options.ts";
 import { paths, rangeRequest, verificationFailed, writer } from "../requests.ts";
-import { Template, templateEnd, templatePut } from "./keys.ts";
+import { offsetsOf, Template, templateEnd, templatePut } from "./keys.ts";
 import type { Scenario, ScenarioParts } from "./scenario.ts";
 
 export function kvScenario(parts: ScenarioParts): Scenario {
@@ -50,14 +51,30 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
     ? [paths.txn, encodeTxnRequest(writer, { compare, success, failure: [] })]
     : [paths.put, encodePutRequest(writer, request)];
   const template = new Template(message, scenario.keySize, scope.prefix);
+  const changeValues = scenario.randomValues ? randomValues(template, request.value) : undefined;
   // A transaction must not put a key twice, so its keys are consecutive.
   let key = 0;
   const consecutive = { next: () => key++ % scenario.keySpace };
   return {
     run(_client, caller, onReply) {
+      changeValues?.();
       if (!scenario.sequential) key = keys.next();
       caller.call(path, template.fill(scenario.sequential ? keys : consecutive), onReply);
     },
+  };
+}
+
+/** @returns a function that replaces each `value` in the message by text that compresses to three quarters. */
+function randomValues({ message }: Template, value: Uint8Array): () => void {
+  // Much longer than gzip's window, so that values do not repeat within it.
+  const text = Buffer.from(randomBytes(3 << 20).toString("base64"));
+  const offsets = offsetsOf(message, value);
+  let from = 0;
+  return () => {
+    for (const offset of offsets) {
+      from = (from + value.length) % (text.length - value.length);
+      text.copy(message, offset, from, from + value.length);
+    }
   };
 }
 

@@ -34,9 +34,7 @@ export async function makeHeavyCalls(
   const state = await fill(pick(endpoints), keys);
   const callOne = async (among: (heavy: HeavyRequest) => boolean): Promise<void> => {
     const [heavy, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
-    const { ms } = await makeHeavyCall(callOf(heavy, state, endpoint), () =>
-      GrpcConnection.open(endpoint),
-    );
+    const { ms } = await makeHeavyCall(callOf(heavy, state, endpoint));
     note(`${heavy.text} at ${endpoint} took ${Math.round(ms)} ms`);
   };
   await Promise.all(
@@ -53,8 +51,7 @@ async function fill(endpoint: string, keys: number): Promise<State> {
   const caller = await GrpcConnection.open(endpoint);
   try {
     const preparation = new Preparation(
-      caller,
-      [],
+      [caller],
       {
         keys,
         leased: Math.ceil(keys / 3),

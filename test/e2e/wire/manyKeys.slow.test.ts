@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { putOf } from "../../../bench/load/manyKeys.ts";
-import { callAll } from "../../../bench/scale/callers.ts";
+import { callAll } from "../../../bench/load/requests.ts";
 import { fillKeys } from "../../../bench/scale/fill.ts";
 import { surveyedBytesMin } from "../../../src/server/host/storeSurvey.ts";
 import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
@@ -22,7 +22,7 @@ test("a member restarts with a large store, and a watcher receives every event o
   {
     await using first = await Server.start({ members: 1, dataDir });
     const filler = await GrpcConnection.open(first.endpoints[0] ?? "");
-    await fillKeys([filler], { puts: keys, keys });
+    await fillKeys([filler], { keys });
     // A physical compaction completes when the store has everything, however slow the disk is.
     const messageOf = () => encodeMessage("CompactionRequest", { revision: 2, physical: true });
     await callAll([filler], { path: "/etcdserverpb.KV/Compact", count: 1, messageOf });
