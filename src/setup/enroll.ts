@@ -18,7 +18,7 @@ import { isAggregateError } from "../base/builtins.ts";
 import { supportedLevel } from "../base/features.ts";
 import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
-import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
 import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
@@ -82,7 +82,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
         await local.update({ joinId: newId(), replaces: undefined });
-      } else if (isAggregateError(error) ? error.errors.every(isFinal) : isFinal(error)) {
+      } else if (isAggregateError(error) ? areFinal(candidates, error.errors) : isFinal(error)) {
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;
@@ -92,6 +92,14 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
     }
   } while (performance.now() < deadlineMs);
   throw new StartError(`cannot join within --join-timeout: ${reason}`);
+}
+
+/** A URL of --server is tried as a peer port and as a tunnel, and at most one of them leads to a member. */
+function areFinal(urls: readonly string[], errors: readonly unknown[]): boolean {
+  const servers = urls.map((url) => url.replace(tunnelPrefix, ""));
+  return servers.every((server) =>
+    servers.some((one, at) => one === server && isFinal(errors[at])),
+  );
 }
 
 /** @returns settings for connections that accept only the members of the token's cluster. */

@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
@@ -72,6 +73,10 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       `no user is named ${JSON.stringify(name)}, so the cluster rejects this certificate${when}: check the spelling, or run quorlet user add`,
     );
   }
+  if (files.endpoints.split(",").some(isTunnelUrl))
+    printWarning(
+      "etcd's clients cannot use the tunnel+ endpoints: give them a member's client port",
+    );
   printVariables(files.path);
 }
 
