@@ -1,5 +1,7 @@
 // Flags of all commands, and the environment variables for them.
-import { Failure } from "./failure.ts";
+import { errorMessage } from "../base/builtins.ts";
+import { type ProxyRules, parseProxyOption } from "../protocol/net/proxyRules.ts";
+import { badArguments, Failure } from "./failure.ts";
 import { type FlagTable, type FlagValues, valueErrorOf, valuesOf } from "./flags/clientSyntax.ts";
 import { quoted } from "./output/goText.ts";
 import { formats } from "./output/report.ts";
@@ -23,6 +25,7 @@ export const globalFlags = {
   key: { kind: "text", help: "private key file for --cert" },
   "insecure-skip-tls-verify": { kind: "bool", help: "do not verify server certificates" },
   "insecure-transport": { kind: "bool", fallback: "true", help: "allow connections without TLS" },
+  "http-proxy": { kind: "text", help: "URL of an outgoing proxy, or env to use HTTPS_PROXY" },
   "command-timeout": { kind: "duration", fallback: "5s", help: "request timeout" },
   "dial-timeout": { kind: "duration", fallback: "2s", help: "timeout for connecting and login" },
   "keepalive-time": { kind: "duration", fallback: "2s", help: "idle time before a ping is sent" },
@@ -87,4 +90,16 @@ export function globalsOf(
       throw new Failure(`invalid value ${quoted(text)} of ${variable}: ${problem}`);
   }
   return valuesOf(globalFlags, all);
+}
+
+/** @throws {Failure} */
+export function proxyOfFlag(
+  text: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): ProxyRules | undefined {
+  try {
+    return parseProxyOption(text, "--http-proxy", environment);
+  } catch (error) {
+    throw badArguments(errorMessage(error));
+  }
 }

@@ -6,12 +6,15 @@ import { exactArguments } from "./input/processInput.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
 import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
+import { hideProxyPassword } from "./serve/processName.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   const stdout = new StandardOutput();
   let code: number;
   try {
-    code = await run({ ...line, args: exactArguments(line.args) }, processIo(stdout), {
+    const args = exactArguments(line.args);
+    hideProxyPassword();
+    code = await run({ ...line, args }, processIo(stdout), {
       exitsProcess: isKeyValueLine(line),
     });
   } catch (error) {

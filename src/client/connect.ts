@@ -1,5 +1,6 @@
 // Connects programs that run on Node to members in other processes.
 
+import { parseProxyOption } from "../protocol/net/proxyRules.ts";
 import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import { Client } from "./client.ts";
 import { asUser } from "./connection/authChannel.ts";
@@ -16,10 +17,13 @@ import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 export interface ConnectOptions extends SocketOptions {
   /** TLS options for members with https and wss. If set, addresses without a scheme use https. */
   readonly tls?: TlsOptions & TlsFileOptions;
+  /** The URL of an outgoing HTTP proxy, or "env" for that in `HTTPS_PROXY` or `HTTP_PROXY`. */
+  readonly httpProxy?: string | undefined;
 }
 
 const connectOptions: OptionsOf<ConnectOptions> = {
   ...socketOptions,
+  httpProxy: true,
   // These are passed to Node, so the less common options of `tls.connect` work too.
   tls: {
     caFile: true,
@@ -84,11 +88,12 @@ export function openChannel(
   method: string,
 ): SocketChannel {
   warnUnknownOptions(method, options, connectOptions);
+  const proxy = parseProxyOption(`${options.httpProxy ?? ""}`, "httpProxy", process.env);
   const tls = options.tls && new TlsSource(options.tls);
   const urls = splitAddresses(addresses).map((text) =>
     isTunnelUrl(text) ? text : memberUrl(text, { isSecure: tls !== undefined }),
   );
-  const dial: Dial = (url, listener) => dialNode(tls?.current())(url, listener);
+  const dial: Dial = (url, listener) => dialNode(tls?.current(), proxy)(url, listener);
   const channel = new SocketChannel(urls, dial, options);
   tls?.watch(channel, () => channel.reconnect());
   return channel;

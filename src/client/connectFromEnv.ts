@@ -9,7 +9,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
 /**
  * Like `connect`, with `ETCDCTL_ENDPOINTS`, `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`,
  * `ETCDCTL_USER` and `ETCDCTL_PASSWORD`, as `quorlet credentials` and `quorlet dev` print them.
- * Only the endpoints are required. Without a user, the client certificate identifies the user.
+ * `ETCDCTL_HTTP_PROXY` sets `httpProxy`. Only the endpoints are required. Without a user, the client certificate identifies the user.
  * The client uses renewed files without a restart.
  *
  * @param options take precedence over the variables.
@@ -21,6 +21,7 @@ export function connectFromEnv(options: ConnectOptions = {}, env: Variables = pr
   const tls = { ...tlsOf(env), ...options.tls };
   return connect(env.ETCDCTL_ENDPOINTS, {
     ...(options.user === undefined && credentialsOf(env, options.password)),
+    ...(env.ETCDCTL_HTTP_PROXY && { httpProxy: env.ETCDCTL_HTTP_PROXY }),
     ...options,
     ...(Object.keys(tls).length > 0 && { tls }),
   });

@@ -8,6 +8,7 @@ import { StartError } from "../base/startError.ts";
 import { shellWord } from "../base/text/shellWord.ts";
 import { isMarkedSecured } from "../cluster/securedDirectory.ts";
 import { directoryWaitMsMax } from "../cluster/solo.ts";
+import { alwaysDirect } from "../protocol/net/proxyRules.ts";
 import { fingerprintOf, PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
@@ -175,7 +176,8 @@ export class LocalMember {
     const found = await inspectDataDir(this.dataDir).catch(() => undefined);
     const forMember = found?.kind === "ours" ? found.marker.members[0]?.id.toString(16) : undefined;
     const forCluster = found?.kind === "ours" ? found.marker.clusterId.toString(16) : undefined;
-    return send(this.target(url), operation, { ...body, forMember, forCluster }).catch((cause) => {
+    const target = { ...this.target(url), proxy: alwaysDirect };
+    return send(target, operation, { ...body, forMember, forCluster }).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
       const message = `the member in ${this.dataDir} must be running, but ${url} does not respond`;
       throw new StartError(`${message}: ${reasonOf(cause)}`, { cause });

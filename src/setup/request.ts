@@ -3,6 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
 import { httpRequest } from "../protocol/net/httpRequest.ts";
+import type { ProxyRules } from "../protocol/net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../protocol/net/tunnelUrl.ts";
 import {
   EnrollmentError,
@@ -21,11 +22,12 @@ export interface Target
   extends Pick<ConnectionOptions, "ca" | "cert" | "key" | "ALPNProtocols" | "rejectUnauthorized"> {
   readonly url: string;
   readonly timeoutMs?: number;
+  readonly proxy?: ProxyRules;
 }
 
 /** @throws {EnrollmentError} if the member rejects the request; other errors if none responds. */
 export async function send(
-  { url, timeoutMs = enrollmentMsMax, ...credentials }: Target,
+  { url, timeoutMs = enrollmentMsMax, proxy, ...credentials }: Target,
   operation: Operation,
   body: Json = {},
 ): Promise<Json> {
@@ -39,10 +41,15 @@ export async function send(
     checkServerIdentity: () => undefined,
     ...credentials,
   };
+  let timeoutMessage = "the request timed out";
+  const onStep = (message: string): void => {
+    timeoutMessage = message;
+  };
+  const tunnel = tunnelTo("peer", url);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    httpRequest(target, { method: "POST", tls, signal, tunnel: tunnelTo("peer", url) })
+    httpRequest(target, { method: "POST", tls, signal, tunnel, proxy, onStep })
       .on("response", resolve)
-      .on("error", (error) => reject(signal.aborted ? new Error("the request timed out") : error))
+      .on("error", (error) => reject(signal.aborted ? new Error(timeoutMessage) : error))
       .end(JSON.stringify(body));
   });
   const { statusCode = Status.unavailable } = response;

@@ -1,4 +1,5 @@
 // Opens the destination that a location names. The libraries for S3 and encryption load on first use.
+import { defaultProxy, type ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
 import { plain } from "./plain.ts";
@@ -12,6 +13,8 @@ export interface DestinationOptions {
   readonly keyFile?: string | undefined;
   /** The variables that configure S3. Without keys in them, the SDK reads those of the process. */
   readonly environment?: Environment;
+  /** Replaces the proxy that the variables name. Default: that of the server. */
+  readonly proxy?: ProxyRules | undefined;
   /** Its signal ends the waiting for an S3 server. Writers ignore it, to store their last changes. */
   readonly interrupted?: () => AbortSignal;
 }
@@ -35,10 +38,10 @@ async function openStorage(location: string, options: DestinationOptions): Promi
 
 async function openByScheme(
   location: string,
-  { write = false, environment = {}, interrupted }: DestinationOptions,
+  { write = false, environment = {}, proxy = defaultProxy(), interrupted }: DestinationOptions,
 ): Promise<Destination> {
   if (/^s3:/i.test(location)) {
-    const settings = s3SettingsOf(location, environment);
+    const settings = { ...s3SettingsOf(location, environment), ...(proxy && { proxy }) };
     const signal = write ? undefined : interrupted?.();
     return await (await import("./s3.ts")).S3Destination.open(settings, { write, signal });
   }

@@ -13,6 +13,7 @@ import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
+import { proxyOfFlag } from "../globals.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 /** Without a terminal, progress is printed as a line at this interval. */
@@ -24,7 +25,7 @@ export const keyFileFlag = {
 
 /** Opens the location in `--to` for writing, or the one in `--from` for reading. */
 export async function openLocation(
-  { line, words, io }: Pick<Call, "line" | "words" | "io">,
+  { line, words, io, globals }: Pick<Call, "line" | "words" | "io" | "globals">,
   flag: "from" | "to",
 ): Promise<Destination> {
   const location = line.given.get(flag);
@@ -35,6 +36,7 @@ export async function openLocation(
     write: flag === "to",
     keyFile,
     environment: io.environment,
+    proxy: proxyOfFlag(globals()["http-proxy"], io.environment),
     interrupted: () => io.interrupted(),
   });
 }

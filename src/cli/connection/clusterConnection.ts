@@ -16,6 +16,7 @@ import type { Dial, TransportListener } from "../../client/connection/transport.
 import { messagesOf } from "../../client/messages.ts";
 import { timeoutMsOf, timerMsMax } from "../../client/numbers.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
+import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { Certificates } from "./certificates.ts";
 import type { ClusterIdentity } from "./clusterIdentity.ts";
@@ -31,6 +32,7 @@ export interface ClusterSettings {
   /** Whether endpoints without a scheme use https. */
   readonly isSecure: boolean;
   readonly tls: TlsOptions;
+  readonly proxy?: ProxyRules | undefined;
   /** Reads the certificates again. */
   readonly reloadTls?: (() => Promise<TlsOptions>) | undefined;
   /** Time without a response after which reads and streams move to another connection. */
@@ -71,6 +73,8 @@ export class ClusterConnection {
   readonly #firstConnection: Promise<void>;
   #onConnected = (): void => {};
   #sockets: SocketChannel | undefined;
+  /** By endpoint: the error for a timeout, while a connection attempt is in progress. */
+  readonly #steps = new Map<string, string>();
   #channel: Channel | undefined;
   /** The channel's own timers do not keep the process running while it reconnects. */
   #keepRunning: NodeJS.Timeout | undefined;
@@ -282,7 +286,8 @@ export class ClusterConnection {
     const tlsError = this.#tlsError();
     if (tlsError) return new Failure(tlsError.message);
     const { readPage } = await import("./page.ts");
-    return await readPage(endpoint, path, { ...limits, tls: await this.#certificates.current() });
+    const tls = await this.#certificates.current();
+    return await readPage(endpoint, path, { ...limits, tls, proxy: this.#settings.proxy });
   }
 
   close(): void {
@@ -305,8 +310,10 @@ export class ClusterConnection {
         this.#parsed.get(text) ?? unreachable("not an endpoint");
       if (this.#needsConfirmation) await this.#confirm(text, listener.signal);
       const tls = await this.#certificates.current();
+      const onStep = (message: string): void => void this.#steps.set(text, message);
+      const route = { socketPath, tunnel, proxy: this.#settings.proxy };
       if (!listener.signal.aborted)
-        dialGrpc(origin, listener, { socketPath, tunnel, tls, timeoutMs, filter });
+        dialGrpc(origin, listener, { ...route, tls, timeoutMs, filter, onStep });
     };
     const dial: Dial = (text, listener) =>
       void open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
@@ -326,9 +333,16 @@ export class ClusterConnection {
 
   /** The last connection error of each endpoint; "" if there was none. */
   get connectionErrors(): string {
+    return this.#errors({ isLate: false });
+  }
+
+  #errors(options: { readonly isLate: boolean }): string {
+    const probe = this.#probe;
     const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
       const reason = endpoint
-        ? this.#probe?.connectionErrors || this.#sockets?.errors.get(text)
+        ? (probe ? probe.#errors(options) : "") ||
+          this.#sockets?.errors.get(text) ||
+          (options.isLate && this.#steps.get(text))
         : "an endpoint must be host:port or an http, https, unix or unixs URL";
       if (!reason) return [];
       return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
@@ -340,7 +354,7 @@ export class ClusterConnection {
     for (const [endpoint, reason] of this.#sockets?.errors ?? [])
       this.#settings.failures?.set(endpoint, reason);
     if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
-    const detail = lastError?.message ?? this.connectionErrors;
+    const detail = lastError?.message ?? this.#errors({ isLate: true });
     const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;
     return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
   }

@@ -1,10 +1,11 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 
 import type { Credentials } from "../../client/connection/channel.ts";
+import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import type { Tool } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments } from "../failure.ts";
-import { type Globals, globalFlags, variableOf } from "../globals.ts";
+import { type Globals, globalFlags, proxyOfFlag, variableOf } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
 import type { ClusterSettings } from "./clusterConnection.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
@@ -13,6 +14,13 @@ import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 export interface LocalFlags {
   readonly dataDir: string;
   readonly given: ReadonlyMap<string, string>;
+}
+
+interface Access {
+  readonly endpoints: ClusterSettings["endpoints"];
+  readonly tls: ClusterSettings["tls"] | undefined;
+  /** This host's member. It is reached directly, and the others in the way that it reaches them. */
+  readonly own?: { readonly address: string; readonly httpProxy: string };
 }
 
 interface SettingsContext {
@@ -27,17 +35,20 @@ export async function settingsOf(
 ): Promise<ClusterSettings> {
   if (globals.debug) {
     for (const name of Object.keys(globalFlags).sort()) {
-      io.writeError(`${variableOf(name)}=${globals[name as keyof Globals]}`);
+      const text = `${globals[name as keyof Globals]}`;
+      io.writeError(`${variableOf(name)}=${name === "http-proxy" ? withoutLogin(text) : text}`);
     }
   }
-  const { endpoints, tls } = local
+  const { endpoints, tls, own }: Access = local
     ? await localConnection(globals, local)
     : { endpoints: await endpointsOf(globals), tls: await tlsOf(globals) };
+  const proxy = proxyOfFlag(globals["http-proxy"] || (own?.httpProxy ?? ""), io.environment);
   const isSecure = tls !== undefined;
   const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
   return {
     endpoints,
     isSecure,
+    proxy: proxy && { ...proxy, exceptions: `${proxy.exceptions},${own?.address ?? ""}` },
     tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
     reloadTls: async () => {
       const current = local ? (await localConnection(globals, local)).tls : await tlsOf(globals);
@@ -55,10 +66,7 @@ export async function settingsOf(
 }
 
 /** The directory overrides ETCDCTL_ variables, which may describe another cluster. */
-async function localConnection(
-  globals: Globals,
-  { dataDir, given }: LocalFlags,
-): Promise<Pick<ClusterSettings, "endpoints" | "tls">> {
+async function localConnection(globals: Globals, { dataDir, given }: LocalFlags): Promise<Access> {
   if (dataDir === "") throw badArguments("--data-dir must not be empty");
   const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);

@@ -1,8 +1,8 @@
 // Reads a page that a member serves besides gRPC, such as /metrics.
 import { TLSSocket } from "node:tls";
 import { minOf } from "../../base/collections/extremes.ts";
-import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { timerMsMax } from "../../client/numbers.ts";
+import type { DialOptions } from "../../protocol/net/dial.ts";
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import { remoteChain } from "../../server/tls/remoteCertificate.ts";
 import { Failure } from "../failure.ts";
@@ -31,12 +31,12 @@ export interface PageLimits {
 export function readPage(
   { origin, socketPath, tunnel }: Endpoint,
   path: string,
-  { tls, timeoutMs, connectMs }: PageLimits & { readonly tls: TlsOptions },
+  { tls, proxy, timeoutMs, connectMs }: PageLimits & Pick<DialOptions, "tls" | "proxy">,
 ): Promise<Page | Failure> {
   return new Promise((resolve) => {
     const sentMs = Date.now();
     const ended = new AbortController();
-    const options = { tls, socketPath, tunnel, timeoutMs: connectMs, signal: ended.signal };
+    const options = { tls, socketPath, tunnel, proxy, timeoutMs: connectMs, signal: ended.signal };
     const request = httpRequest(new URL(path, origin), options);
     const late = setTimeout(() => fail("the request timed out"), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {
@@ -47,7 +47,8 @@ export function readPage(
     request.on("response", (response) => {
       const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
-      const chain = socket instanceof TLSSocket ? remoteChain(socket) : [];
+      const chain =
+        socket instanceof TLSSocket && origin.startsWith("https") ? remoteChain(socket) : [];
       const certificateExpiryMs = minOf(chain.map(({ validTo }) => Date.parse(validTo)));
       let text = "";
       response.setEncoding("utf8");

@@ -2,6 +2,7 @@
 // the command that prints them, since the default endpoint may lead to another one.
 import { assert } from "../../base/assert.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import type { CommandIo } from "../environment.ts";
 import type { ParsedLine } from "../flags/clientSyntax.ts";
 
@@ -32,10 +33,12 @@ export function shellArgument(arg: string): string {
 
 /** A password is left out, so the command prompts for it. A token must come from its variable. */
 export function connectionFlags({ given }: ParsedLine): readonly string[] {
-  const repeated = /^(endpoints|data-dir|cacert|cert|key|user|insecure-.*|discovery-.*)$/;
+  const repeated =
+    /^(endpoints|data-dir|cacert|cert|key|user|http-proxy|insecure-.*|discovery-.*)$/;
   return [...given]
     .filter(([name]) => repeated.test(name))
     .map(([name, value]) => {
+      if (name === "http-proxy") return `--${name}=${withoutLogin(value)}`;
       const isWithPassword = name === "user" && !given.has("password");
       // Repeated lists are stored with quotes around each item, which few items need.
       const text = name === "endpoints" ? value.replaceAll(/"([^",]+)"/g, "$1") : value;

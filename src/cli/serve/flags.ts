@@ -188,6 +188,7 @@ const extensions = {
     "import an etcd snapshot or data directory; with the data directory itself, convert it in place",
   ),
   ui: choice(uiModes, "serve the dashboard at /ui/; write allows changes"),
+  "http-proxy": flag("", "URL of a proxy for outgoing connections, or env to use HTTPS_PROXY"),
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),
   "user-limits-file": flag("", "JSON file with limits per user; it is read again when it changes"),

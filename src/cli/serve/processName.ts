@@ -1,17 +1,38 @@
-// Names a server's process after its command, so that pgrep, pidof and killall find it.
+// Sets the title of the process: pgrep, pidof and killall must find a server by its command, and ps must
+// not show the password of a proxy.
 import { readFileSync, writeFileSync } from "node:fs";
+import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import { programName } from "../clientLine.ts";
+
+let hasTitle = false;
 
 export function nameProcess(): void {
   const name = programName(process.argv);
-  if (name !== "etcd" && name !== "quorlet") return;
+  if (name === "etcd" || name === "quorlet") setTitle(name);
+}
+
+export function hideProxyPassword(): void {
+  const { argv } = process;
+  if (argv.some((arg, i) => shown(arg, i, argv) !== arg)) setTitle(programName(argv) ?? "quorlet");
+}
+
+function shown(arg: string, i: number, args: readonly string[]): string {
+  if (!arg.includes("@")) return arg;
+  if (/^--?http-proxy$/.test(args[i - 1] ?? "")) return withoutLogin(arg);
+  return arg.replace(/(?<=^--?http-proxy=).*/s, withoutLogin);
+}
+
+function setTitle(name: string): void {
+  if (hasTitle) return;
+  hasTitle = true;
   // The title replaces the command line, in which scripts also search for flags, and cannot be
   // longer than it. The absolute path in `process.argv` would therefore cut off the last flags.
-  if (process.platform === "darwin") process.title = [name, ...process.argv.slice(2)].join(" ");
+  if (process.platform === "darwin")
+    process.title = [name, ...process.argv.slice(2).map(shown)].join(" ");
   if (process.platform !== "linux") return;
   try {
     const typed = readFileSync("/proc/self/cmdline", "utf8").split("\0");
-    process.title = typed.slice(-process.argv.length, -1).join(" ");
+    process.title = typed.slice(-process.argv.length, -1).map(shown).join(" ");
     writeFileSync("/proc/self/comm", name);
   } catch {
     // /proc is missing or read-only.

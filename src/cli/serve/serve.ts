@@ -13,6 +13,7 @@ import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { ConfigError } from "./configError.ts";
 import { featureGates } from "./featureGates.ts";
 import { electionMsMax } from "./flags.ts";
+import { proxyOf } from "./httpProxy.ts";
 import { logOutputs } from "./logging.ts";
 import { peerTlsOf } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
@@ -83,6 +84,7 @@ export function serveConfig(
       auth: authSettings(settings),
       accessLog: accessLog(settings),
       userLimitsFile: settings.text("user-limits-file") || undefined,
+      proxy: proxyOf(settings, sources.environment),
       coldStore: settings.choice("cold-store"),
       tracing: tracingOf(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",

@@ -14,6 +14,7 @@ import { isSecured } from "../../cluster/securedDirectory.ts";
 import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
+import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
@@ -45,7 +46,7 @@ import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, helpOf } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
-import { nameProcess } from "./processName.ts";
+import { hideProxyPassword, nameProcess } from "./processName.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
 
@@ -102,6 +103,7 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
   if (container) await chooseDirectories(settings, container);
   const secured = await openSecured(settings);
   const config = serveConfig(sources, settings);
+  setDefaultProxy(config.settings.proxy);
   checkBitnamiImport(config, { settings, container });
   if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
@@ -315,6 +317,7 @@ function printVersions(): void {
 
 /** @param line the arguments after the name of the program. */
 export async function runServer(line: readonly string[]): Promise<void> {
+  hideProxyPassword();
   const isPlainEtcd = line.length === 0 && programName(process.argv) === "etcd";
   const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
   // Continue if the reader of the output has exited.

@@ -6,6 +6,8 @@ import { autojoinRecoveryFlags, recoveryFlags } from "./recoveryFlags.ts";
 
 const directory = { "data-dir": flag("", "data directory of the member on this host") };
 
+const proxy = { "http-proxy": flag("", "URL of an outgoing proxy, or env to use HTTPS_PROXY") };
+
 /** For `credentials` without a data directory. The ETCDCTL_ variables can also set them. */
 export const connectionFlags = {
   credentials: flag("", "connect with a directory from quorlet credentials, instead of --data-dir"),
@@ -14,6 +16,7 @@ export const connectionFlags = {
   cert: flag("", "with --endpoints: client certificate file"),
   key: flag("", "with --endpoints: private key file for --cert"),
   user: flag("", "with --endpoints: NAME or NAME:PASSWORD, instead of the certificate's user"),
+  ...proxy,
 };
 
 const anyMember = { ...directory, ...connectionFlags };
@@ -159,6 +162,7 @@ export const setupCommands = {
         "keep running, and renew after two thirds of the lifetime or a CA rotation",
       ),
       exec: flag("", "shell command to run after each renewal"),
+      ...proxy,
     },
   },
   "credentials revoke": {

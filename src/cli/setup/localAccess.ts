@@ -14,6 +14,10 @@ import type { ClusterSettings } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
 
+interface LocalAccess extends Pick<ClusterSettings, "endpoints" | "tls"> {
+  readonly own: { readonly address: string; readonly httpProxy: string };
+}
+
 const defaultUrl = "https://127.0.0.1:2379";
 const handshakeMsMax = 5_000;
 
@@ -36,9 +40,7 @@ export async function servesDefaultEndpoint(dataDir: string): Promise<boolean> {
 }
 
 /** The CA's key gives full access anyway, so the certificate is for root. It is not stored. */
-export async function localAccess(
-  dataDir: string,
-): Promise<Pick<ClusterSettings, "endpoints" | "tls">> {
+export async function localAccess(dataDir: string): Promise<LocalAccess> {
   const local = new LocalMember(dataDir);
   try {
     await local.localUrl();
@@ -50,8 +52,11 @@ export async function localAccess(
       .filter((url) => /^https:\/\/(127\.0\.0\.1|localhost|\[::1\]):/.test(url));
     const hosts = [...values("client-cert-allowed-hostname"), localCommandHost];
     const pair = local.pki.issueClientCertificate("root", yearMs, hosts);
+    const endpoints = [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1);
+    const address = endpoints[0]?.split("/")[2] ?? "";
     return {
-      endpoints: [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1),
+      endpoints,
+      own: { address, httpProxy: config?.flags["http-proxy"] ?? "" },
       tls: { ...pair, ca: readTextFile(local.pki.file("client-ca.crt")) },
     };
   } catch (cause) {

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
@@ -117,7 +118,7 @@ interface ValidFlags {
   readonly member: ConfiguredMember & RecoveredMember;
 }
 
-/** Writes nothing, and works while the member is running. */
+/** Also selects the proxy of this thread. It writes nothing, and works while the member is running. */
 export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   const { args, config } = memberFlags(line);
   const command = { args, environment: process.env };
@@ -125,6 +126,7 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   const settings = gatherSettings(sources);
   applyStoredSettings(settings, config.flags, local);
   const server = serveConfig(sources, settings);
+  setDefaultProxy(server.settings.proxy);
   const other = [...server.listenPeers, ...server.advertisePeerUrls].find(
     ({ text }) => !isHttpsUrl(text),
   );

@@ -14,7 +14,9 @@ import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { withoutHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { proxyOfFlag } from "../globals.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
+import { setupCommands } from "./commandTable.ts";
 import { openRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
@@ -40,12 +42,13 @@ class Holder {
   readonly certificate: X509Certificate;
   readonly #files: CredentialFiles;
   readonly #endpoints: string | undefined;
+  readonly #httpProxy: string;
   readonly #listed: string;
   readonly #warning = new RepeatedWarning(printWarning);
   #remote: RemoteCredentials | undefined;
 
   /** @param endpoints replace those that the directory lists. */
-  constructor(files: CredentialFiles, endpoints: string | undefined) {
+  constructor(files: CredentialFiles, endpoints: string | undefined, httpProxy: string) {
     const [certificate] = readCertificates(files.file("cert"));
     if (certificate === undefined) throw new StartError(`${files.file("cert")} has no certificate`);
     if (!endpoints && files.endpoints === "") {
@@ -54,6 +57,7 @@ class Holder {
     this.certificate = certificate;
     this.#files = files;
     this.#endpoints = endpoints;
+    this.#httpProxy = httpProxy;
     this.#listed = files.endpoints;
   }
 
@@ -126,6 +130,7 @@ class Holder {
       cacert: files.file("ca"),
       cert: files.file("cert"),
       key: files.file("key"),
+      "http-proxy": this.#httpProxy,
     };
     // The other variables, such as a user, do not describe this certificate.
     const { ETCDCTL_COMMAND_TIMEOUT } = process.env;
@@ -140,11 +145,15 @@ export async function renewCredentials({
   given,
   settings,
 }: SetupLine): Promise<void> {
-  const unused = [...given.keys()].find((flag) => !["endpoints", "daemon", "exec"].includes(flag));
+  const unused = [...given.keys()].find(
+    (flag) => !(flag in setupCommands["credentials renew"].flags),
+  );
   if (unused !== undefined) throw usageError(`--${unused} cannot be used with credentials renew`);
   const files = new CredentialFiles(directory);
+  const httpProxy = given.get("http-proxy") || (process.env.ETCDCTL_HTTP_PROXY ?? "");
+  proxyOfFlag(httpProxy, process.env);
   const open = (): Holder =>
-    new Holder(files, given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS);
+    new Holder(files, given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS, httpProxy);
   const command = given.get("exec") ?? "";
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
   const holder = open();

@@ -127,6 +127,14 @@ async function checkService(line: SetupLine): Promise<void> {
       `${environmentFile} sets ${conflict}: remove it, since init and join store the member's name and addresses in ${dataDir}`,
     );
   }
+  if (line.settings.text("http-proxy") === "env") {
+    const others = [await property("Environment"), await systemctl("show-environment")];
+    if (![variables, ...others].some((text) => /^[^#\n]*\bhttps_proxy=/im.test(text))) {
+      throw usageError(
+        `${unit} does not inherit this shell's variables: for --http-proxy env, set HTTPS_PROXY in ${environmentFile}, or pass the proxy's URL`,
+      );
+    }
+  }
   if (isInUse(dataDir) && !(await isSecured(dataDir)) && (await isRunning())) {
     throw new StartError(
       `${unit} already runs a member that init or join did not create: to discard its data, run systemctl stop quorlet and empty ${dataDir}`,

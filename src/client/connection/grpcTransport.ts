@@ -50,32 +50,38 @@ export function dialGrpc(
   {
     socketPath,
     tunnel,
+    proxy,
+    onStep: reportStep,
     tls,
     timeoutMs = handshakeMsDefault,
     filter = (outcome) => outcome,
   }: GrpcOptions = {},
   upgradeStatus?: number,
 ): void {
-  const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), timeoutMs);
+  let timeoutMessage = "";
+  const onStep = (message: string): void => {
+    timeoutMessage = message;
+    reportStep?.(message);
+  };
+  const onTimeout = (): void => listener.onClose(timeoutMessage || connectTimeoutMessage);
+  const timer = quietTimer(onTimeout, timeoutMs);
   whenClosed(listener, timer.stop);
   const origin = new URL(url);
   const { signal } = listener;
   const onEarlyClose = async (reason: string): Promise<void> => {
     if (signal.aborted) return;
     const { explainEarlyClose } = await import("./tlsMismatch.ts");
-    listener.onClose(await explainEarlyClose(origin, reason, { socketPath, tls, signal }));
+    listener.onClose(await explainEarlyClose(origin, reason, { socketPath, proxy, tls, signal }));
   };
   const onHttp1 = (status: string): void =>
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
-  dial(origin, { socketPath, tunnel, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
-    (socket) =>
-      new GrpcTransport(
-        socket,
-        origin,
-        listener,
-        { onOpen: timer.stop, onEarlyClose, onHttp1 },
-        filter,
-      ),
+  const options = { socketPath, tunnel, proxy, onStep, signal };
+  dial(origin, { ...options, tls: { ALPNProtocols: ["h2"], ...tls } }).then(
+    (socket) => {
+      onStep("");
+      const events = { onOpen: timer.stop, onEarlyClose, onHttp1 };
+      return new GrpcTransport(socket, origin, listener, events, filter);
+    },
     (error) => listener.onClose(reasonOf(error)),
   );
 }
@@ -270,8 +276,12 @@ class GrpcTransport implements Transport {
   }
 }
 
-const reasonOf = ({ code = "", message }: NodeJS.ErrnoException): string =>
-  code in systemErrors ? `${systemErrors[code]} (${code})` : message;
+const reasonOf = ({
+  code = "",
+  message,
+  note = "",
+}: Error & { code?: string; note?: string }): string =>
+  code in systemErrors ? `${systemErrors[code]} (${code})${note}` : message;
 
 const systemErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",

@@ -2,6 +2,7 @@
 // embedded cluster start without them.
 
 import { errorMessage } from "../../base/builtins.ts";
+import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
@@ -12,7 +13,7 @@ import type { Dial } from "./transport.ts";
  * server does not support it.
  */
 export const dialNode =
-  (tls: TlsOptions | undefined): Dial =>
+  (tls: TlsOptions | undefined, proxy?: ProxyRules): Dial =>
   async (address, listener) => {
     try {
       const [url, tunnel] = [innerUrl(address), tunnelTo("client", address)];
@@ -21,17 +22,23 @@ export const dialNode =
       const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, {
         tls,
         tunnel,
+        proxy,
       });
       if (error === undefined) return;
       if (isWebSocketOnly) {
         if (!("code" in error) || error.code !== "ECONNRESET") throw error;
         const { explainEarlyClose } = await import("./tlsMismatch.ts");
-        const options = { tls, signal: listener.signal };
+        const options = { tls, proxy, signal: listener.signal };
         throw new Error(await explainEarlyClose(new URL(url), error.message, options));
       }
       const { dialGrpc } = await import("./grpcTransport.ts");
       const status = /^Unexpected server response: (\d+)/.exec(error.message)?.[1];
-      dialGrpc(url, listener, { tls, tunnel }, status === undefined ? undefined : Number(status));
+      dialGrpc(
+        url,
+        listener,
+        { tls, tunnel, proxy },
+        status === undefined ? undefined : Number(status),
+      );
     } catch (error) {
       listener.onClose(errorMessage(error));
     }

@@ -25,8 +25,12 @@ export async function openWebSocket(
   listener: TransportListener,
   options: DialOptions,
 ): Promise<Error | undefined> {
-  const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), handshakeMsDefault);
-  const socket = await dial(new URL(url), { ...options, signal: listener.signal }).finally(
+  let timeoutMessage = connectTimeoutMessage;
+  const onStep = (message: string): void => {
+    timeoutMessage = message;
+  };
+  const timer = quietTimer(() => listener.onClose(timeoutMessage), handshakeMsDefault);
+  const socket = await dial(new URL(url), { ...options, onStep, signal: listener.signal }).finally(
     timer.stop,
   );
   whenClosed(listener, () => socket.destroy());

@@ -10,7 +10,7 @@ const probeMsMax = 1_000;
 export async function explainEarlyClose(
   url: URL,
   reason: string,
-  { socketPath, tls, signal }: DialOptions,
+  { socketPath, proxy, tls, signal }: DialOptions,
 ): Promise<string> {
   if (url.protocol === "https:" || url.protocol === "wss:") {
     const expiredAt = expiryOf(tls?.cert);
@@ -21,7 +21,13 @@ export async function explainEarlyClose(
       : `${reason}; it may require a client certificate`;
   }
   // The probe sends neither credentials nor a request, so the server need not be verified.
-  const options = { socketPath, signal, tls: { rejectUnauthorized: false }, timeoutMs: probeMsMax };
+  const options = {
+    socketPath,
+    proxy,
+    signal,
+    tls: { rejectUnauthorized: false },
+    timeoutMs: probeMsMax,
+  };
   const port = url.port || 80;
   const usesTls = await dial(new URL(`https://${url.hostname}:${port}`), options).then(
     (socket) => {

@@ -8,10 +8,12 @@ import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errorCode, errorMessage, isError } from "../../base/builtins.ts";
 import { validityDetail } from "./certificateDates.ts";
 import {
+  defaultProxy,
   hostOf,
   ignoredProxyNote,
   type ProxyRules,
   portOf,
+  proxyErrorText,
   proxyFor,
   usesTls,
 } from "./proxyRules.ts";
@@ -47,20 +49,28 @@ export interface DialOptions {
   readonly tunnel?: TunnelRoute | undefined;
 }
 
-let threadProxy: ProxyRules | undefined;
-
-/** Sets the default of `DialOptions.proxy` in this thread. */
-export function setDefaultProxy(rules: ProxyRules | undefined): void {
-  threadProxy = rules;
-}
-
 /**
  * @param url with the scheme http, https, ws or wss.
- * @throws an AggregateError with the code of the first error if several addresses fail.
+ * @throws an AggregateError with the code of the first error if several addresses fail. If a proxy is
+ * ignored, the error's message ends with its `note`.
  */
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
   const { tunnel } = options;
   if (tunnel?.isFallback === false) return await dialTunnel(url, tunnel, options);
+  const note = options.socketPath ? "" : ignoredProxyNote(url, options.proxy ?? defaultProxy());
+  if (note === "") return await dialServer(url, options);
+  const onStep = (text: string): void => options.onStep?.(withNote(text, note));
+  return await dialServer(url, { ...options, onStep }).catch((error: Error) => {
+    if (error === options.signal?.reason) throw error;
+    throw Object.assign(error, { message: withNote(error.message, note), note });
+  });
+}
+
+/** A tunnel's own connection may have added it, or another caller of the same lookup. */
+const withNote = (text: string, note: string): string => (text.includes(note) ? text : text + note);
+
+async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
+  const { tunnel } = options;
   const socket = await openStream(url, options);
   if (!usesTls(url)) return socket;
   return await startTls(socket, url, options).catch(async (direct: Error) => {
@@ -112,41 +122,38 @@ async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<Tun
 }
 
 /** Opens a byte stream to the URL's host and port, directly or through the outgoing proxy. */
-export async function openStream(url: URL, options: DialOptions = {}): Promise<Socket> {
+async function openStream(url: URL, options: DialOptions = {}): Promise<Socket> {
   options.signal?.throwIfAborted();
-  if (options.socketPath) return await connectDirectly(url, options, "");
-  const rules = options.proxy ?? threadProxy;
+  if (options.socketPath) return await connectDirectly(url, options);
+  const rules = options.proxy ?? defaultProxy();
   const proxy = rules && proxyFor(url, rules);
-  if (proxy !== undefined) return await connectThrough(proxy, url, options);
-  const note = ignoredProxyNote(url, rules);
-  return await connectDirectly(url, options, note).catch((error: Error) => {
-    if (error === options.signal?.reason || error.message.endsWith(note)) throw error;
-    // The resolver may pass the same error to several callers.
-    throw Object.assign(new Error(`${error.message}${note}`), error);
-  });
+  return await (proxy ? connectThrough(proxy, url, options) : connectDirectly(url, options));
 }
 
-async function connectDirectly(url: URL, options: DialOptions, note: string): Promise<Socket> {
+async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> {
   const { socketPath, resolve = resolveWithSystem } = options;
   const host = hostOf(url);
   const lookUp = isIP(host) || socketPath ? undefined : () => resolve(host).then(interleave);
   const addresses = lookUp
-    ? await limit(lookUp(), `the lookup of ${host} timed out${note}`, options)
+    ? await limit(lookUp(), `the lookup of ${host} timed out`, options)
     : [host];
   const targetOf = (host: string): NetConnectOpts =>
     socketPath ? { path: socketPath } : { host, port: portOf(url) };
-  return await connectToFirst(addresses, targetOf, lookUp, note, options);
+  return await connectToFirst(addresses, targetOf, lookUp, options);
 }
 
 /** The proxy resolves the name. Its errors have no code, since they say nothing about the server. */
 async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promise<Socket> {
-  const prefix = `through the proxy ${proxy.origin}: `;
-  const own = { ...options, tls: {}, onStep: (text: string) => options.onStep?.(prefix + text) };
+  const prefix = `${proxyErrorText}${proxy.origin}: `;
+  const own = { ...options, onStep: (text: string) => options.onStep?.(prefix + text) };
   let socket: Socket | undefined;
   try {
     const { requestConnect } = await import("./proxyConnect.ts");
-    socket = await connectDirectly(proxy, own, "");
-    if (usesTls(proxy)) socket = await startTls(socket, proxy, own);
+    socket = await connectDirectly(proxy, own);
+    if (usesTls(proxy)) {
+      const { outerTls } = await import("./tunnelRequest.ts");
+      socket = await startTls(socket, proxy, { ...own, tls: outerTls() });
+    }
     return await limit(requestConnect(socket, proxy, url), "the CONNECT request timed out", own);
   } catch (error) {
     socket?.destroy();
@@ -155,7 +162,7 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
 }
 
 /** Performs the TLS handshake with the URL's host on an open stream, and destroys it on failure. */
-export async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise<Socket> {
+async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise<Socket> {
   const { tls } = options;
   const host = hostOf(url);
   try {
@@ -200,7 +207,6 @@ async function connectToFirst(
   addresses: readonly string[],
   targetOf: (address: string) => NetConnectOpts,
   lookUpAgain: (() => Promise<readonly string[]>) | undefined,
-  note: string,
   options: DialOptions,
 ): Promise<Socket> {
   const queued = [...addresses];
@@ -242,7 +248,7 @@ async function connectToFirst(
   });
   let winner: Socket | undefined;
   try {
-    winner = await limit(connected, connectTimeoutMessage + note, options);
+    winner = await limit(connected, connectTimeoutMessage, options);
     return winner;
   } finally {
     isOver = true;

@@ -23,5 +23,5 @@ export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
     headers,
     signal,
     ...viaDial(url, options),
-  });
+  }).on("socket", () => options.onStep?.("the request timed out"));
 }

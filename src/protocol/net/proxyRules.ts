@@ -1,6 +1,5 @@
 // Selects the outgoing HTTP proxy for a URL, by the rules of Go's programs such as etcd.
-// The URL of a proxy may contain a password, so no message shows more than its origin.
-import net from "node:net";
+// The URL of a proxy may contain a password, which no message may show.
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -14,6 +13,22 @@ export interface ProxyRules {
 }
 
 const loopback = ["localhost", "127.0.0.0/8", "::1"];
+
+/** Precedes the origin of a proxy that has failed. */
+export const proxyErrorText = "through the proxy ";
+
+const noProxy: ProxyRules = { http: undefined, https: undefined, exceptions: "" };
+/** Overrides the default. */
+export const alwaysDirect: ProxyRules = { ...noProxy, exceptions: "*" };
+
+let threadRules: ProxyRules | undefined;
+
+/** The rules of this thread for connections without their own. Only a server sets them. */
+export const defaultProxy = (): ProxyRules | undefined => threadRules;
+
+export function setDefaultProxy(rules: ProxyRules | undefined): void {
+  threadRules = rules;
+}
 
 /** The host of a URL, without the brackets of an IPv6 address. */
 export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, "");
@@ -36,6 +51,31 @@ export function proxyVariables(env: Variables): ProxyRules {
   };
 }
 
+/**
+ * @param text the value of --http-proxy: a URL, "env", or empty for no proxy.
+ * @param source its name in errors.
+ * @throws {TypeError}
+ */
+export function parseProxyOption(
+  text: string,
+  source: string,
+  env: Variables,
+): ProxyRules | undefined {
+  const value = text.trim();
+  if (value === "") return undefined;
+  const rules = proxyVariables(env);
+  if (value === "env") {
+    if (rules.http) parseProxy(rules.http, nameIn(env, "http_proxy"));
+    if (rules.https) parseProxy(rules.https, nameIn(env, "https_proxy"));
+    return rules;
+  }
+  if (!value.includes(":"))
+    throw new TypeError(`${source} must be env or a URL; received ${withoutLogin(value)}`);
+  // For a proxy on another host, loopback would be that host.
+  const includesLoopback = isExempt(parseProxy(value, source), noProxy);
+  return { ...rules, http: value, https: value, includesLoopback };
+}
+
 /** @throws {TypeError} if the variable that applies is invalid. */
 export function proxyFor(target: URL, rules: ProxyRules): URL | undefined {
   const proxy = usesTls(target) ? rules.https : rules.http;
@@ -43,22 +83,30 @@ export function proxyFor(target: URL, rules: ProxyRules): URL | undefined {
   return parseProxy(proxy, usesTls(target) ? "HTTPS_PROXY" : "HTTP_PROXY");
 }
 
-/** @returns the end of an error message, which is empty unless a variable names an unused proxy. */
+/** @returns the end of an error message; empty unless the URL was probably meant to have a proxy. */
 export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): string {
   const { env } = process;
   const names = usesTls(target) ? ["https_proxy", "http_proxy"] : ["http_proxy", "https_proxy"];
   const [own, other] = names.map((name) => nameIn(env, name));
   const name = [own, other].find((one) => one && env[one]?.trim());
-  if (name === undefined || isExempt(target, rules ?? proxyVariables(env))) return "";
-  return rules === undefined
-    ? ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`
-    : ` (${name} is ignored, because ${own} applies to this URL)`;
+  if (!(name || rules) || isExempt(target, rules ?? proxyVariables(env))) return "";
+  if (rules && proxyFor(target, rules)) return "";
+  if (rules === undefined)
+    return ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`;
+  return ` (no proxy is used, because ${own} is not set${name ? `; ${name} does not apply` : ""})`;
 }
 
+export const withoutLogin = (text: string): string => text.replace(/^(\w+:\/\/)?.*@/s, "$1***@");
+
 function parseProxy(text: string, source: string): URL {
-  const url = text.includes("://") ? text : `http://${text}`;
-  if (/^https?:/i.test(url) && URL.canParse(url)) return new URL(url);
-  throw new TypeError(`${source} must be a URL such as http://proxy:3128`);
+  const full = text.includes("://") ? text : `http://${text}`;
+  const url = /^https?:/i.test(full) && URL.canParse(full) ? new URL(full) : undefined;
+  // With a slash in the password, its first part would be taken for the port.
+  if (url && !(url.pathname + url.search + url.hash).includes("@")) return url;
+  const hint = text.includes("@") ? ", with a percent-encoded user and password" : "";
+  throw new TypeError(
+    `${source} must be a URL such as http://proxy:3128${hint}; received ${withoutLogin(text)}`,
+  );
 }
 
 function isExempt(target: URL, { exceptions, includesLoopback }: ProxyRules): boolean {
@@ -70,6 +118,7 @@ function isExempt(target: URL, { exceptions, includesLoopback }: ProxyRules): bo
 }
 
 function matches(entry: string, host: string, port: string): boolean {
+  const net = process.getBuiltinModule("node:net");
   if (entry === "*") return true;
   const [, name = entry, entryPort = port] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(entry) ?? [];
   if (name === "" || entryPort !== port) return false;
@@ -80,6 +129,7 @@ function matches(entry: string, host: string, port: string): boolean {
 
 /** @param range an address, or a network such as 10.0.0.0/8. */
 function containsAddress(range: string, address: string): boolean {
+  const net = process.getBuiltinModule("node:net");
   const [family, bitsMax] =
     net.isIP(address) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
   const [, network = "", bits = bitsMax] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];

@@ -5,6 +5,7 @@ import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import { type Overrides, withDefaults } from "../../base/withDefaults.ts";
 import { defaultMemberSettings, type MemberSettings } from "../../member/settings.ts";
+import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
 import type { ColdStoreMode } from "../../storage/engine.ts";
 import type { TracingSettings } from "../tracing/traceRecord.ts";
 
@@ -12,6 +13,8 @@ export interface ServerSettings extends MemberSettings {
   readonly auth: AuthSettings;
   readonly accessLog: AccessLogSettings | undefined;
   readonly userLimitsFile: string | undefined;
+  /** May contain a password. */
+  readonly proxy: ProxyRules | undefined;
   /** The memory of the whole process; 0: the limit of its control group or machine. */
   readonly memoryBudgetBytes: number;
   readonly coldStore: ColdStoreMode;
@@ -31,6 +34,7 @@ const defaults: ServerSettings = {
   auth: {},
   accessLog: undefined,
   userLimitsFile: undefined,
+  proxy: undefined,
   memoryBudgetBytes: 0,
   coldStore: "auto",
   tracing: undefined,

@@ -22,13 +22,18 @@ export function fetchMembers(
 ): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
   const url = `${unix?.origin ?? innerUrl(peerUrl).replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
+  const signal = AbortSignal.timeout(timeoutMs);
+  let timeoutMessage = "the request timed out";
   return new Promise((resolve, reject) => {
     const request = httpRequest(new URL(url), {
       socketPath: unix?.path,
       tunnel: tunnelTo("peer", peerUrl),
       tls: tls?.callOptions(),
       resolve: peerNames.resolve,
-      signal: AbortSignal.timeout(timeoutMs),
+      signal,
+      onStep: (message) => {
+        timeoutMessage = message;
+      },
       headers: { [protocolHeader]: versionsText(ownVersions), [levelHeader]: `${supportedLevel}` },
     });
     request.on("response", (response) => {
@@ -45,6 +50,8 @@ export function fetchMembers(
         else reject(new Error(rejectionOf(response)));
       });
     });
-    request.on("error", reject).end();
+    request
+      .on("error", (error) => reject(signal.aborted ? new Error(timeoutMessage) : error))
+      .end();
   });
 }

@@ -7,6 +7,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { isAggregateError } from "../../base/builtins.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../protocol/net/httpRequest.ts";
+import { usesTls } from "../../protocol/net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
@@ -115,7 +116,7 @@ export class PeerDialler {
     socket.on("upgrade", (response) => {
       answer = response;
       reason =
-        tls?.admitOutgoing(response.socket) ??
+        (usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined) ??
         checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });

@@ -1,4 +1,5 @@
 // Likely causes of connection errors, for the `hint` field of log lines. The first match applies.
+import { proxyErrorText } from "../../protocol/net/proxyRules.ts";
 import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 
 type Hints = readonly (readonly [error: RegExp, hint: string])[];
@@ -57,6 +58,15 @@ const outgoing: Hints = [
     "the URL requires TLS, but the peer's port does not use it",
   ],
   [
+    /TLS handshake timed out/,
+    "the peer's host is up: a VPN or firewall on the way may drop large packets, so check its MTU, or the peer's process is frozen",
+  ],
+  [
+    /is ignored without --http-proxy|no proxy is used/,
+    "the peer is down, or this host can reach it only through a proxy",
+  ],
+  [/lookup of \S+ timed out/, "the DNS server does not respond"],
+  [
     /ECONNREFUSED/,
     "the peer is not running, listens on another address, or a firewall rejects its port",
   ],
@@ -103,7 +113,7 @@ type Hint = { readonly hint?: string };
 
 function find(hints: Hints, error: string, isEnrolled = false): Hint {
   // These errors state their own cause, which is neither the peer nor its certificate.
-  if (error.includes(tunnelErrorText)) return {};
+  if (error.includes(tunnelErrorText) || error.includes(proxyErrorText)) return {};
   const all = [...(isEnrolled ? enrolled : []), ...atBothEnds, ...hints];
   const hint = all.find(([pattern]) => pattern.test(error))?.[1];
   return hint === undefined ? {} : { hint };

@@ -1,0 +1,17 @@
+// Reads --http-proxy of a server.
+import { errorMessage } from "../../base/builtins.ts";
+import { type ProxyRules, parseProxyOption } from "../../protocol/net/proxyRules.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import type { SettingSources, Settings } from "./settings.ts";
+
+export function proxyOf(
+  settings: Settings,
+  environment: SettingSources["environment"],
+): ProxyRules | undefined {
+  const source = settings.sourceOf("http-proxy");
+  try {
+    return parseProxyOption(settings.text("http-proxy"), source, environment);
+  } catch (error) {
+    throw usageError(errorMessage(error));
+  }
+}
