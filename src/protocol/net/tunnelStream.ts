@@ -13,13 +13,23 @@ export const tunnelSocketOptions = { maxPayload: 256 << 10, perMessageDeflate: f
 /** RFC 6455, section 7.4.1. */
 const CloseCode = { normal: 1000, tooLarge: 1009 } as const;
 
+export type Schedule = (run: () => void) => void;
+
 export class TunnelStream extends Duplex {
   /** The connection with the proxy. */
   readonly outer: Socket;
   readonly #webSocket: WebSocket;
 
-  /** @param remote names the other end in errors. */
-  constructor(webSocket: WebSocket, outer: Socket, remote: string) {
+  /**
+   * @param remote names the other end in errors.
+   * @param schedule may delay the delivery of received bytes, but must keep their order.
+   */
+  constructor(
+    webSocket: WebSocket,
+    outer: Socket,
+    remote: string,
+    schedule: Schedule = (run) => run(),
+  ) {
     super();
     this.outer = outer;
     this.#webSocket = webSocket;
@@ -29,16 +39,20 @@ export class TunnelStream extends Duplex {
     webSocket.on("error", ({ message }) => fail(message));
     webSocket.on("message", (bytes: Buffer, isBinary) => {
       if (!isBinary) fail("received a text message");
-      else if (!this.destroyed && !this.push(bytes)) webSocket.pause();
+      else schedule(() => this.#deliver(bytes));
     });
     webSocket.on("close", (code) => {
-      if (code === CloseCode.normal) this.push(null);
+      if (code === CloseCode.normal) schedule(() => this.#deliver(null));
       else if (code !== CloseCode.tooLarge) this.destroy();
       else
         fail(
           `the proxy closed the connection for the size of a message (status 1009): it must accept ${sentBytesMax >> 10} KiB`,
         );
     });
+  }
+
+  #deliver(bytes: Buffer | null): void {
+    if (!this.destroyed && !this.push(bytes)) this.#webSocket.pause();
   }
 
   override _read(): void {

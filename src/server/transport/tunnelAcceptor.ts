@@ -4,7 +4,11 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { Server, Socket } from "node:net";
 import { type WebSocket, WebSocketServer } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
-import { TunnelStream, tunnelSocketOptions } from "../../protocol/net/tunnelStream.ts";
+import {
+  type Schedule,
+  TunnelStream,
+  tunnelSocketOptions,
+} from "../../protocol/net/tunnelStream.ts";
 import { tunnelProtocols } from "../../protocol/net/tunnelUrl.ts";
 
 /** What a caller may send before it is authenticated. A join request needs a tenth of each. */
@@ -42,6 +46,7 @@ export function acceptTunnels(server: Server, options: TunnelOptions): void {
     if (socket.writable) socket.end(notATunnel, () => socket.destroy());
     else socket.destroy();
   };
+  const turns = new AnonymousTurns();
   const http = createServer(refuse);
   http.on("upgrade", (request, _, head) => {
     const { socket: outer, headers } = request;
@@ -49,7 +54,10 @@ export function acceptTunnels(server: Server, options: TunnelOptions): void {
     // Refuse pages in browsers.
     if (accept === undefined || headers.origin !== undefined) return refuse(request);
     webSockets.handleUpgrade(request, outer, head, (webSocket) => {
-      accept(new TunnelStream(webSocket, outer, `the proxy at ${remoteHostOf(outer)}`));
+      const schedule = turns.scheduleFor(() => options.isAuthenticated(outer));
+      const remote = `the proxy at ${remoteHostOf(outer)}`;
+      const stream = new TunnelStream(webSocket, outer, remote, schedule);
+      schedule(() => stream.destroyed || accept(stream));
       limitAnonymous(webSocket, outer, options);
     });
   });
@@ -62,6 +70,32 @@ export function acceptTunnels(server: Server, options: TunnelOptions): void {
       socket.resume();
     });
   });
+}
+
+/**
+ * Serves one anonymous tunnel per turn of the event loop. Hundreds of TLS handshakes in one turn would
+ * delay the member's heartbeats.
+ */
+class AnonymousTurns {
+  /** The waiting work of each tunnel, oldest first. */
+  readonly #waiting = new Set<(() => void)[]>();
+
+  scheduleFor(isAuthenticated: () => boolean): Schedule {
+    const work: (() => void)[] = [];
+    return (run) => {
+      if (work.length === 0 && isAuthenticated()) return run();
+      work.push(run);
+      if (this.#waiting.size === 0) setImmediate(this.#serve);
+      this.#waiting.add(work);
+    };
+  }
+
+  readonly #serve = (): void => {
+    const [work = []] = this.#waiting;
+    this.#waiting.delete(work);
+    if (this.#waiting.size > 0) setImmediate(this.#serve);
+    for (const run of work.splice(0)) run();
+  };
 }
 
 /** Empty messages and pings cost time without advancing the TLS handshake. */

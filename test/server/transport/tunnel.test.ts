@@ -100,8 +100,11 @@ async function serve(t: TestContext, onRequest: RequestListener): Promise<string
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-async function openAnonymous(address: string): Promise<WebSocket> {
-  const socket = new WebSocket(`ws://${address}/`, tunnelProtocols.peer);
+async function openAnonymous(
+  address: string,
+  protocol: string = tunnelProtocols.peer,
+): Promise<WebSocket> {
+  const socket = new WebSocket(`ws://${address}/`, protocol);
   await once(socket, "open");
   return socket.on("error", () => {});
 }
@@ -261,6 +264,19 @@ test("an anonymous tunnel is closed after its time, its bytes or its messages", 
     abuse(socket);
     await new Promise((resolve) => socket.on("close", resolve));
   }
+});
+
+test("anonymous tunnels that send at once are served in separate turns", async (t) => {
+  let turn = 0;
+  const turns: number[] = [];
+  const tunnels = { acceptTunnel: (stream: Duplex) => stream.on("data", () => turns.push(turn)) };
+  const address = await listen(t, idle, { tunnels });
+  const open = () => openAnonymous(address, tunnelProtocols.client);
+  const sockets = await Promise.all(Array.from({ length: 10 }, open));
+  for (const socket of sockets) socket.send(Buffer.of(1));
+  for (; turns.length < sockets.length; turn++) await new Promise(setImmediate);
+  assert.equal(new Set(turns).size, sockets.length);
+  for (const socket of sockets) socket.terminate();
 });
 
 test("anonymous callers at one address displace neither a link nor a new connection", async (t) => {
