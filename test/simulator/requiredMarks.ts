@@ -94,6 +94,7 @@ export const rareMarks: readonly string[] = [
 /** What happens beside crashes and the kinds of seedConfig.ts; each is counted under its name. */
 const otherSites = [
   "network.partitioned",
+  "network.closed",
   "network.duplicate",
   "network.loss",
   "network.reorder",
