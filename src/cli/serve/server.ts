@@ -243,7 +243,9 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   } catch (error) {
     if (shutdown.signal.aborted || member.failed) return;
     await shutdown.beforeExit();
-    throw error;
+    if (!member.isExcluded) throw error;
+    printError(errorMessage(error));
+    process.exit(excludedStatus);
   }
 }
 

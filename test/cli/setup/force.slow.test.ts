@@ -77,6 +77,7 @@ test("the members that a force has left behind fail, keep their keys, and resume
   for (const host of [a, b]) {
     const again = start(host);
     await fails(again, /stop m3, delete the file/);
+    assert.equal(again.ending, "ended with 78");
     await expect(host, "doctor", /refuses to start/);
     const [, file = ""] = /delete the file (.+?), start/.exec(again.output) ?? [];
     rmSync(file);
