@@ -24,6 +24,7 @@ const themes = [
   ["importTwo", "import", "wipe", "putBack"],
   ["import", "import", "wipe", "putBack"],
   ["force", "force", "clone"],
+  ["forceSurvivor", "force"],
   ["clone", "clone", "force"],
   ["importUnused", "putBack"],
   ["restoreAndForce", "force", "correct"],
@@ -174,6 +175,9 @@ class Sequence {
       case "rollBackMembers":
         return yield* this.#rollBackMembers(host, others);
       case "force":
+        return yield* this.#force(host);
+      case "forceSurvivor":
+        for (const one of others) yield* operator.stop(one);
         return yield* this.#force(host);
       case "clone":
         return yield* this.#clone(host);
