@@ -5,6 +5,7 @@ import fsPromises from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { convertEtcd } from "../../src/restore/convertEtcd.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
 import { findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { type Host, MixedCluster, waitMsMax } from "./mixedCluster.ts";
 import { contentOf, UserSession } from "./movedCluster.ts";
@@ -47,6 +48,24 @@ async function assertFails(host: Host, pattern: RegExp): Promise<void> {
   assert.match(host.child.output, pattern);
 }
 
+async function assertExplainsWait(waiting: Host, other: Host): Promise<void> {
+  const reason =
+    /until 2 of the 3 voters are converted from etcd and running; waiting for m\d, m\d/;
+  for (const path of ["livez", "metrics", "health", "readyz"]) {
+    const response = await fetch(`http://${waiting.endpoint}/${path}`);
+    const text = await response.text();
+    assert.equal(response.status, /livez|metrics/.test(path) ? 200 : 503, path);
+    if (!response.ok) assert.match(text, reason);
+  }
+  for (const { endpoint } of [waiting, other]) {
+    const args = ["doctor", `--endpoints=${endpoint}`, "--command-timeout=60s"];
+    const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+    assert.match(stdout.replace(/\s+/g, " "), reason);
+    assert.doesNotMatch(stdout, /replace|unreachable/);
+    assert.equal(code, 1);
+  }
+}
+
 test("a converted minority serves nothing, and can return to etcd", options, async () => {
   await using cluster = await MixedCluster.start(layout);
   const [a, b] = threeOf(cluster);
@@ -54,10 +73,14 @@ test("a converted minority serves nothing, and can return to etcd", options, asy
   await convert(a);
   await a.says(/"waiting-for":"m[23], m[23]".*serving no clients until 2 of the 3 voters/);
   await a.says(/the peer still runs etcd/);
+  await assertExplainsWait(a, b);
   using early = new UserSession(a.endpoint);
   const read = early.call("KV/Range", { key: Buffer.from("after"), serializable: true });
+  const body = JSON.stringify({ key: btoa("after"), serializable: true });
+  const json = fetch(`http://${a.endpoint}/v3/kv/range`, { method: "POST", body });
   await put(b, "after");
   await convert(b);
+  assert.match(await (await json).text(), /"count":"1"/);
   assert.equal(`${(await read).count}`, "1", "the read has waited until the member caught up");
 
   await using other = await MixedCluster.start(layout);

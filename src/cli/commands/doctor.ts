@@ -6,12 +6,13 @@ import { agreementNotes, isComparing } from "../doctor/agreement.ts";
 import { authenticationNotes } from "../doctor/authentication.ts";
 import { backupNotes } from "../doctor/backup.ts";
 import type { Problem } from "../doctor/comparison.ts";
+import { ConversionWait, conversionProblem } from "../doctor/conversion.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { Inquiry } from "../doctor/inquiry.ts";
 import { memoryNotes } from "../doctor/memory.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { policyProblems } from "../doctor/policies.ts";
-import { reportLines } from "../doctor/report.ts";
+import { problemLines, reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
 import { type SurveyedCluster, survey } from "../doctor/survey.ts";
@@ -43,8 +44,25 @@ export const doctor = command(flags, async (call) => {
     return failOn(stopped.problems);
   }
   const inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
-  await checkCluster(call, inquiry).finally(() => inquiry.close());
+  try {
+    await checkCluster(call, inquiry);
+  } catch (error) {
+    if (!(error instanceof ConversionWait)) throw error;
+    await reportWait(call, error);
+  } finally {
+    inquiry.close();
+  }
 });
+
+/** No endpoint lists the members. */
+async function reportWait(call: Call, { reasons }: ConversionWait): Promise<void> {
+  const problems = [...reasons].map(([url, reason]) => conversionProblem(url, reason));
+  await call.print({
+    simple: () => problemLines(problems).slice(1),
+    json: () => ({ members: [], failuresTolerated: -1, problems, notes: [], skipped: [] }),
+  });
+  failOn(problems);
+}
 
 async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const { skipped } = inquiry;

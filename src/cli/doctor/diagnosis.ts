@@ -6,6 +6,7 @@ import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { conversionProblem } from "./conversion.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
@@ -74,7 +75,10 @@ export function diagnose(
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
       remedy: voters.some(
-        (voter) => (voter.status && cannotVote(voter.status)) || isStuck(voter, members),
+        (voter) =>
+          voter.awaitsConversion ||
+          (voter.status && cannotVote(voter.status)) ||
+          isStuck(voter, members),
       )
         ? "Resolve the problems of the voters below."
         : quorumRemedy,
@@ -200,6 +204,10 @@ function* memberProblems(
   { commandText, freeSpace, hasQuorum }: RemedyContext,
 ): Generator<Problem> {
   const { name, status, error } = member;
+  if (member.awaitsConversion) {
+    yield conversionProblem(name, error ?? "");
+    return;
+  }
   if (status === undefined) {
     if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
     const unreachableRemedy = hasQuorum

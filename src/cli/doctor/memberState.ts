@@ -110,6 +110,8 @@ export type MemberState = {
   readonly status?: Status;
   /** Set if several instances of this member respond: one URL of each. */
   readonly copyUrls?: readonly string[];
+  /** It was converted from etcd, and serves no clients yet. */
+  readonly awaitsConversion?: true;
   /** Why there is no status. */
   readonly error?: string;
 };

@@ -16,6 +16,7 @@ import { slowedClientsOf } from "../metrics/slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
 import { agreementOf } from "./agreement.ts";
 import { clientExpiriesOf } from "./clientCertificates.ts";
+import { ConversionWait, unlessWaiting } from "./conversion.ts";
 import { disksOf } from "./disks.ts";
 import type { Inquiry, Skipped } from "./inquiry.ts";
 import {
@@ -47,12 +48,12 @@ interface Sample extends Pages {
 }
 
 /** By URL: its sample, or why there is none. */
-type Samples = Map<string, Sample | string>;
+type Samples = Map<string, Sample | Failure>;
 
 /**
  * Works without a quorum.
  * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to several.
- * @throws {EtcdError | Failure} if no endpoint lists the members.
+ * @throws {ConversionWait | EtcdError | Failure} if no endpoint lists the members.
  */
 export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
   const { cluster, skipped } = inquiry;
@@ -67,11 +68,13 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
     dropForeignLoopbackUrls(list, samples, inquiry);
   };
-  const first = await memberList(cluster);
+  const first = await unlessWaiting(inquiry, cluster.endpoints, memberList(cluster));
+  if (first instanceof ConversionWait) throw first;
   await sampleAll(first);
   const groups = groupByCluster(samples);
   // With missing permissions, for example, nothing can be said about the quorum.
-  if (groups.length === 0) throw new Failure([...new Set(samples.values())].join("; "));
+  if (groups.length === 0)
+    throw new Failure([...new Set([...samples.values()].map(({ message }) => message))].join("; "));
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
     const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
@@ -85,20 +88,21 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
   }
   for (const [url, { clusterId, historyId }] of inquiry.otherClusters) {
-    const reason = samples.get(url);
+    const sample = samples.get(url);
     const ids = { clusterId, historyId };
-    if (typeof reason !== "string" || clusters.some((one) => !differ(one, ids))) continue;
+    if (!(sample instanceof Failure) || clusters.some((one) => !differ(one, ids))) continue;
     skipped.push({
       checks: `the members of the cluster at ${url}`,
-      reason: `${reason} (it receives credentials only if it is in --endpoints)`,
+      reason: `${sample.message} (it receives credentials only if it is in --endpoints)`,
     });
     clusters.push({ ...ids, urls: [url], members: [] });
   }
   // An unreachable member explains an endpoint that fails. Otherwise it may lead to another cluster.
   if (clusters.every(({ members }) => members.every((one) => one.status || one.isArbiter))) {
     for (const url of cluster.endpoints) {
-      const reason = samples.get(url);
-      if (typeof reason === "string") skipped.push({ checks: `the endpoint ${url}`, reason });
+      const sample = samples.get(url);
+      if (sample instanceof Failure)
+        skipped.push({ checks: `the endpoint ${url}`, reason: sample.message });
     }
   }
   return clusters;
@@ -109,7 +113,7 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
   const { cluster, otherClusters, skipped } = inquiry;
   const namedIds = cluster.endpoints
     .map((url) => samples.get(url))
-    .flatMap((sample) => (typeof sample === "object" ? [headerOf(sample.message)] : []))
+    .flatMap((sample) => (!sample || sample instanceof Failure ? [] : [headerOf(sample.message)]))
     .filter(({ clusterId }) => clusterId === headerOf(list).clusterId)
     .map(({ memberId }) => memberId);
   for (const member of list.parts("members").filter((one) => namedIds.includes(one.id("ID")))) {
@@ -117,7 +121,7 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
       const isLocal = URL.canParse(url) && isLoopback(new URL(url).hostname);
       if (!isLocal || !otherClusters.delete(url)) continue;
       const reason = "on this host, it leads to another cluster";
-      samples.set(url, `${url}: ${reason}`);
+      samples.set(url, new Failure(`${url}: ${reason}`));
       skipped.push({ checks: `the advertised URL ${url}`, reason });
     }
   }
@@ -126,11 +130,10 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
 const memberList = async (cluster: ClusterConnection): Promise<Message> =>
   (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
 
-async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | string> {
-  const status = await inquiry.at(url, (one) =>
-    callMethod(one, "/etcdserverpb.Maintenance/Status"),
-  );
-  if (status instanceof Failure) return status.message;
+async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | Failure> {
+  const request = inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Maintenance/Status"));
+  const status = await unlessWaiting(inquiry, [url], request);
+  if (status instanceof Failure) return status;
   const { message, encoded } = status;
   const { clusterId, memberId } = headerOf(message);
   return {
@@ -145,7 +148,7 @@ async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | string>
 /** A member that reports no history ID belongs to the first group with its cluster ID. */
 function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample[]])[] {
   const groups: [Sample, ...Sample[]][] = [];
-  const responded = [...samples.values()].filter((sample) => typeof sample !== "string");
+  const responded = [...samples.values()].flatMap((one) => (one instanceof Failure ? [] : one));
   for (const sample of responded.sort((a, b) => Number(!a.historyId) - Number(!b.historyId))) {
     const group = groups.find(([other]) => !differ(other, sample));
     if (group === undefined) groups.push([sample]);
@@ -185,7 +188,7 @@ function statesOf(
   const errorAt = (url: string | undefined): string => {
     if (!url) return "it has never started, or is an arbiter that no member reaches";
     const sample = samples.get(url);
-    return typeof sample === "string" ? sample : `${url} leads to another member`;
+    return sample instanceof Failure ? sample.message : `${url} leads to another member`;
   };
   const reachesLeader = (id: string): boolean =>
     [...statuses].some(
@@ -212,6 +215,8 @@ function statesOf(
         !url &&
         !status && { isUnchecked: true }),
       ...(status ? { status } : { error: errorAt(url) }),
+      ...(!status &&
+        samples.get(url ?? "") instanceof ConversionWait && { awaitsConversion: true }),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });

@@ -68,6 +68,8 @@ export class Http1Server {
   readonly #waiting = new WeakMap<Duplex, number>();
   /** Sockets that serve only metrics and health. */
   readonly #metricsOnlySockets = new WeakSet<Duplex>();
+  /** Sockets that are closed after their first response. */
+  readonly #singleUseSockets = new WeakSet<Duplex>();
   #onEmpty: (() => void) | undefined;
 
   constructor({ gateway, upgrades, memory }: Http1Options) {
@@ -117,8 +119,9 @@ export class Http1Server {
    * Serves HTTP/1 on the paused socket; `first` was already read from it.
    *
    * @param options.pagesOnly serve only metrics and health.
+   * @param options.isSingleUse close the connection after one response.
    */
-  accept(socket: Socket, first: Buffer, { pagesOnly = false } = {}): void {
+  accept(socket: Socket, first: Buffer, { pagesOnly = false, isSingleUse = false } = {}): void {
     if (this.#onEmpty !== undefined) {
       socket.destroy();
       return;
@@ -129,6 +132,7 @@ export class Http1Server {
       if (this.#sockets.size === 0) this.#onEmpty?.();
     });
     if (pagesOnly) this.#metricsOnlySockets.add(socket);
+    if (isSingleUse) this.#singleUseSockets.add(socket);
     this.#passToHttpServer(socket, first);
   }
 
@@ -214,7 +218,8 @@ export class Http1Server {
 
   #onRequest(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
-    if (this.#onEmpty !== undefined) response.shouldKeepAlive = false;
+    if (this.#onEmpty !== undefined || this.#singleUseSockets.has(socket))
+      response.shouldKeepAlive = false;
     this.#lastReplies.set(socket, response);
     response.once("close", () => {
       if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);

@@ -2,40 +2,55 @@
 // majority. Before that, the remaining etcd members may accept writes of which it knows nothing.
 
 import type { Member } from "../../member/member.ts";
+import { leaderWaitText, quorumWaitText } from "../../protocol/conversionText.ts";
 import { isConverted } from "../../state/apply/restoredState.ts";
 import type { HostResources } from "./resources.ts";
 
 const checkEveryMs = 20;
 
+/** The first leader's opening entry follows all of etcd's entries. */
+export function awaitsConversion({ internals: { applier } }: Member): boolean {
+  return isConverted(applier.restored) && applier.historyId === undefined;
+}
+
+/** @returns undefined if the member does not wait. */
+export function conversionWaitOf(member: Member, host: HostResources): string | undefined {
+  if (!awaitsConversion(member)) return undefined;
+  const missing = missingQuorumOf(member, host);
+  return missing ? `${missing.message}; waiting for ${missing.names}` : leaderWaitText;
+}
+
 /**
  * Calls back, within the call or later.
  * @returns a function that ends the wait.
  */
-export function whenConverted(
-  { internals }: Member,
-  host: HostResources,
-  done: () => void,
-): () => void {
+export function whenConverted(member: Member, host: HostResources, done: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   let reported = "";
   const check = (): void => {
-    // The first leader's opening entry follows all of etcd's entries.
-    const { restored, historyId } = internals.applier;
-    if (!isConverted(restored) || historyId !== undefined) {
+    if (!awaitsConversion(member)) {
       done();
       return;
     }
-    const voters = internals.directory.list().filter(({ isLearner }) => !isLearner);
-    const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));
-    const names = absent.map(({ id, name }) => name || id.toString(16)).join(", ");
-    const quorum = Math.floor(voters.length / 2) + 1;
-    if (names !== reported && voters.length - absent.length < quorum) {
-      const message = `serving no clients until ${quorum} of the ${voters.length} voters are converted from etcd and running`;
-      host.log.warn(message, { "waiting-for": names });
-      reported = names;
+    const missing = missingQuorumOf(member, host);
+    if (missing !== undefined && missing.names !== reported) {
+      host.log.warn(missing.message, { "waiting-for": missing.names });
+      reported = missing.names;
     }
     timer = setTimeout(check, checkEveryMs);
   };
   check();
   return () => clearTimeout(timer);
+}
+
+function missingQuorumOf(
+  { internals }: Member,
+  host: HostResources,
+): { readonly message: string; readonly names: string } | undefined {
+  const voters = internals.directory.list().filter(({ isLearner }) => !isLearner);
+  const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));
+  const quorum = Math.floor(voters.length / 2) + 1;
+  if (voters.length - absent.length >= quorum) return undefined;
+  const names = absent.map(({ id, name }) => name || id.toString(16)).join(", ");
+  return { message: quorumWaitText(quorum, voters.length), names };
 }

@@ -30,6 +30,8 @@ export interface HealthSource {
   readonly counters: HealthCounters;
   /** Why a write through this member would not commit, if there is a sign of that. */
   readonly writeObstacle: () => string | undefined;
+  /** Why the member serves no clients yet (conversionWait.ts). */
+  readonly conversionWait?: () => string | undefined;
 }
 
 /** Time for the quorum read, so that a probe gets its response within a second. */
@@ -50,7 +52,9 @@ const anyKey: RangeRequest = {
   keysOnly: true,
 };
 
-const serializableRead: Check = ({ member }, done) => {
+const serializableRead: Check = ({ member, conversionWait }, done) => {
+  const wait = conversionWait?.();
+  if (wait !== undefined) return done(wait);
   try {
     member.as(internalCaller).state.range(anyKey);
     done(undefined);
@@ -60,10 +64,10 @@ const serializableRead: Check = ({ member }, done) => {
   }
 };
 
-/** A member rejects reads while it is repaired or isolated. A restart would not help in either case. */
+/** A member rejects reads while it is repaired, is isolated or waits. A restart would not help then. */
 const alive: Check = (source, done) => {
   const { isRepairing, isolationReason } = source.member.status();
-  if (isRepairing || isolationReason !== undefined) done(undefined);
+  if (isRepairing || (isolationReason ?? source.conversionWait?.()) !== undefined) done(undefined);
   else serializableRead(source, done);
 };
 
@@ -84,7 +88,8 @@ const linearizableRead: Check = (source, done) => {
 
 /** Heartbeats confirm reads even when nothing commits, so a read alone proves too little. */
 const consensus: Check = (source, done) => {
-  const obstacle = source.member.status().leader === noMember ? undefined : source.writeObstacle();
+  const hasLeader = source.member.status().leader !== noMember;
+  const obstacle = source.conversionWait?.() ?? (hasLeader ? source.writeObstacle() : undefined);
   if (obstacle === undefined) linearizableRead(source, done);
   else done(obstacle);
 };
@@ -147,7 +152,9 @@ function healthPage(source: HealthSource): Page {
     const obstacle = isLocal ? undefined : source.writeObstacle();
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     const { isolationReason } = source.member.status();
+    const wait = source.conversionWait?.();
     if (isolationReason !== undefined) response(`HISTORY DIFFERS: ${isolationReason}`);
+    else if (wait !== undefined) response(`WAITING: ${wait}`);
     else if (alarm !== undefined) response(`ALARM ${alarm}`);
     else if (!isLocal && source.member.status().leader === noMember) response("RAFT NO LEADER");
     else if (obstacle !== undefined && !isTolerated) response(obstacle.toUpperCase());

@@ -13,7 +13,7 @@ import { DiskUsage } from "../metrics/diskUsage.ts";
 import { MetricsPage, type MetricsSources } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
 import type { MemberFolders, MeshEndpoint } from "./control.ts";
-import { HealthCounters, healthPages } from "./health.ts";
+import { HealthCounters, type HealthSource, healthPages } from "./health.ts";
 
 export class MemberPages {
   readonly stats: GrpcStats;
@@ -55,16 +55,25 @@ export class MemberPages {
   open(
     member: Member,
     folders: MemberFolders | undefined,
-    more: Pick<
-      MetricsSources,
-      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
-    >,
+    {
+      conversionWait,
+      ...more
+    }: Required<Pick<HealthSource, "conversionWait">> &
+      Pick<
+        MetricsSources,
+        "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
+      >,
   ): ReadonlyMap<string, Page> {
     const { id } = member;
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;
     const pages = new Map(
-      healthPages({ member: member.service, counters: this.#health, writeObstacle }),
+      healthPages({
+        member: member.service,
+        counters: this.#health,
+        writeObstacle,
+        conversionWait,
+      }),
     );
     if (link === undefined) return pages;
     const usage = folders && new DiskUsage(folders);

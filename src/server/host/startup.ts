@@ -33,7 +33,7 @@ import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import type { ToMember } from "./control.ts";
-import { whenConverted } from "./conversionWait.ts";
+import { awaitsConversion, conversionWaitOf, whenConverted } from "./conversionWait.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { checkForce } from "./forceCheck.ts";
 import { accessOf } from "./listeners/clientListeners.ts";
@@ -346,6 +346,7 @@ function serve(
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, start.message.folders, {
     settings,
+    conversionWait: () => conversionWaitOf(member, host),
     clientMemory: host.clientMemory,
     peerInstances: () => host.peers.instances.recent,
     expiringClients: () =>
@@ -364,9 +365,11 @@ function serve(
     limits: host.limits.gateway,
     memory: host.socketMemory,
   };
+  const early = awaitsConversion(member) ? openHttpFrontend(frontend) : undefined;
+  if (early !== undefined) host.listener.serveHealth(early);
   const serveClients = (): void => {
     if (lifecycle.isEnding) return;
-    host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
+    host.listener.serve(dashboard.withInspectMethods(methods), early ?? openHttpFrontend(frontend));
     host.embedded.serve(methods);
   };
   member.internals.whenChecked(() => {

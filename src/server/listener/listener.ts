@@ -94,6 +94,7 @@ type Serves = "all" | "grpc" | "http" | "metrics";
 /** Three bytes are enough to recognize HTTP/2; with fewer, wait for more. */
 const http2Mark = connectionPreface.subarray(0, 3);
 const http1Start = /^[A-Za-z]{1,20}( |$)/;
+const healthRequestStart = /^(GET|HEAD) \/(health|livez|readyz|metrics)\b/;
 const http1Rejection =
   "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
   "content-type: text/plain\r\nconnection: close\r\ncontent-length: 27\r\n\r\n" +
@@ -112,8 +113,8 @@ export class Listener {
   readonly #clients: SharedBudget;
   readonly #rejections: RateLimitedLog;
   readonly #servers: Server[] = [];
-  /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
-  readonly #pending = new Map<Socket, PendingConnection>();
+  /** Accepted connections that wait for `serve`. */
+  readonly #waiting = new Map<Socket, ConnectionSetup>();
   /** All sockets that are not closed. */
   readonly #sockets = new Set<Socket>();
   readonly #tlsSockets = new Set<Socket>();
@@ -228,7 +229,23 @@ export class Listener {
       timers,
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });
-    for (const [socket, { setup }] of [...this.#pending]) this.#begin(socket, setup);
+    this.#resumeWaiting();
+  }
+
+  /**
+   * Answers requests for health and metrics in HTTP/1 before `serve`. Other connections continue to
+   * wait. Without an HTTP/2 handshake, gRPC clients send their calls to other members.
+   */
+  serveHealth(http: HttpFrontend): void {
+    this.#http1 = http.http1;
+    this.#resumeWaiting();
+  }
+
+  #resumeWaiting(): void {
+    for (const [socket, setup] of [...this.#waiting]) {
+      this.#waiting.delete(socket);
+      this.#begin(socket, setup);
+    }
   }
 
   get connectionCount(): number {
@@ -344,39 +361,41 @@ export class Listener {
 
   // Handles a readable socket, either plain or after its handshake.
   #register(socket: Socket, setup: ConnectionSetup): void {
-    this.#pending.set(socket, { first: Buffer.alloc(0), setup });
     socket.on("error", () => socket.destroy());
-    socket.once("close", () => this.#pending.delete(socket));
-    if (this.#http2 !== undefined) this.#begin(socket, setup);
+    socket.once("close", () => this.#waiting.delete(socket));
+    this.#begin(socket, setup);
   }
 
   #begin(socket: Socket, setup: ConnectionSetup): void {
-    if (setup.secure === undefined || setup.allowsPlain) this.#sniff(socket, setup);
-    else this.#startTls(socket, setup.secure);
+    const mayAskForHealth = this.#http1 !== undefined && setup.serves !== "grpc";
+    if (this.#http2 === undefined && !mayAskForHealth) this.#waiting.set(socket, setup);
+    else if (setup.secure === undefined || setup.allowsPlain) this.#sniff(socket, setup);
+    else this.#startTls(socket, setup);
   }
 
-  #startTls(socket: Socket, server: ClientTlsServer): void {
-    this.#pending.delete(socket);
+  #startTls(socket: Socket, { secure, serves }: ConnectionSetup): void {
     // Close at once if the client leaves during the handshake.
     socket.allowHalfOpen = false;
-    server.accept(socket);
+    secure?.accept(socket, { prefersHttp1: serves === "metrics" || this.#http2 === undefined });
   }
 
   #sniff(socket: Socket, setup: ConnectionSetup): void {
     const cancelDeadline = this.#timers.after(this.#http2Limits.handshakeMsMax, () =>
       socket.destroy(),
     );
+    let first = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
-      const first = Buffer.concat([this.#pending.get(socket)?.first ?? Buffer.alloc(0), chunk]);
+      first = Buffer.concat([first, chunk]);
       const kind = kindOf(first);
-      this.#pending.set(socket, { first, setup });
       if (kind === "unknown") return;
       cancelDeadline();
       socket.off("data", onData).off("end", onEnd);
-      this.#pending.delete(socket);
       if (setup.secure !== undefined && first[0] === tlsHandshakeRecord) {
         socket.pause().unshift(first);
-        this.#startTls(socket, setup.secure);
+        this.#startTls(socket, setup);
+      } else if (this.#http2 === undefined && !isForHealth(first, setup)) {
+        socket.pause().unshift(first);
+        this.#waiting.set(socket, setup);
       } else this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
     };
     const onEnd = (): void => void socket.destroy();
@@ -399,7 +418,10 @@ export class Listener {
       socket.destroy();
     } else if (this.#http1 !== undefined) {
       socket.pause();
-      this.#http1.accept(socket, first, { pagesOnly: setup.serves === "metrics" });
+      const isForMetrics = setup.serves === "metrics";
+      // The next request on this connection could be a call, which must wait.
+      const isSingleUse = this.#http2 === undefined && !isForMetrics;
+      this.#http1.accept(socket, first, { pagesOnly: isForMetrics || isSingleUse, isSingleUse });
     } else {
       socket.end(http1Rejection, () => socket.destroy());
     }
@@ -420,6 +442,9 @@ interface PendingConnection {
   readonly first: Buffer;
   readonly setup: ConnectionSetup;
 }
+
+const isForHealth = (first: Buffer, { serves }: ConnectionSetup): boolean =>
+  serves === "metrics" || healthRequestStart.test(first.toString("latin1", 0, 16));
 
 function isServed(kind: "http2" | "http1" | "garbage", { serves }: ConnectionSetup): boolean {
   if (serves === "metrics") return kind === "http1";

@@ -17,6 +17,8 @@ const protocols = ["h2", "http/1.1"];
 /** Turns accepted sockets into secure ones, or closes them. */
 export class ClientTlsServer {
   readonly #server: Server;
+  readonly #open: (protocols: string[]) => Server;
+  #http1Server: Server | undefined;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor({ handshakeMsMax, onSecure, ...options }: ClientTlsServerOptions) {
@@ -24,20 +26,27 @@ export class ClientTlsServer {
     // As in etcd, names count only with clientCertAuth, not if another rule requires the
     // certificate.
     const namesUsers = "clientCertAuth" in options.settings && options.settings.clientCertAuth;
-    this.#server = createServer({
-      ...gate.serverOptions,
-      ALPNProtocols: protocols,
-      handshakeTimeout: handshakeMsMax,
-    });
-    gate.guard(this.#server);
-    this.#server.on("secureConnection", (socket) => {
-      if (!socket.destroyed)
-        onSecure(socket, namesUsers ? commonNameOf(remoteFields(socket)?.subject) : undefined);
-    });
+    this.#open = (ALPNProtocols) => {
+      const server = createServer({
+        ...gate.serverOptions,
+        ALPNProtocols,
+        handshakeTimeout: handshakeMsMax,
+      });
+      gate.guard(server);
+      return server.on("secureConnection", (socket) => {
+        if (!socket.destroyed)
+          onSecure(socket, namesUsers ? commonNameOf(remoteFields(socket)?.subject) : undefined);
+      });
+    };
+    this.#server = this.#open(protocols);
   }
 
-  /** Takes over the paused socket. */
-  accept(socket: Socket): void {
-    this.#server.emit("connection", socket);
+  /**
+   * Takes over the paused socket.
+   * @param options.prefersHttp1 select HTTP/1.1 if the client offers both protocols.
+   */
+  accept(socket: Socket, { prefersHttp1 = false } = {}): void {
+    if (prefersHttp1) this.#http1Server ??= this.#open(protocols.toReversed());
+    (prefersHttp1 ? this.#http1Server : this.#server)?.emit("connection", socket);
   }
 }
