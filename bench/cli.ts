@@ -18,6 +18,7 @@ import { addFailover } from "./failover/command.ts";
 import { actsOn, addSharedRules, ignores, ignoresIf, warnIfGiven } from "./flagEffects.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
+import { eachLoad, takeLists, withLists } from "./lists.ts";
 import { mergeResults } from "./merge.ts";
 import {
   type ApplyOptions,
@@ -41,19 +42,18 @@ import {
   requestFlags,
   type Thresholds,
   thresholdFlags,
-  type Variant,
-  withLists,
 } from "./options.ts";
+import { comparisons, type RowComparison } from "./pairs.ts";
 import { applyCommand, isBuild, pipelineCommand } from "./path/builds.ts";
 import { runLayers } from "./path/layers.ts";
 import { fitDefaults } from "./plannedWrites.ts";
+import { measurePoints } from "./points.ts";
 import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
-import { conclusionLines } from "./report/conclusion.ts";
+import { answerLines, answerOf } from "./report/answer.ts";
 import { explanationTables } from "./report/explanationTables.ts";
 import { htmlReport } from "./report/html.ts";
-import { checkWritable, reportResults } from "./report/output.ts";
+import { checkWritable, failIfViolated, reportResults, showsAnswerOnly } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
-import { conclusionOfRuns } from "./report/runConclusion.ts";
 import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
@@ -61,8 +61,7 @@ import { type OnResult, operationsPerClientMin } from "./result.ts";
 import { addKeys } from "./scale/keys.ts";
 import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
-import { Session } from "./session.ts";
-import { separateBySettings } from "./sides.ts";
+import { peerPairsOf, separateBySettings } from "./sides.ts";
 import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
 import {
   existingClusterFlags,
@@ -77,6 +76,7 @@ import { loadWorkload } from "./workloads/file.ts";
 
 const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For example:
 
+  quorlet bench put --clients 1,10,100,1000 --val-size 256,4096 --out results
   quorlet bench layers
   quorlet bench put --members 1,3,5
   quorlet bench headline --quick --peer etcd
@@ -102,7 +102,7 @@ const requestEffects: Readonly<Record<RequestKind, string>> = {
   "lease-keepalive": "",
 };
 const pipelineEffects =
-  "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max json report out label";
+  "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max time-limit json verbose report out label";
 /** A warm server can complete the default total in less than a second, which is too short to trust. */
 const warmRunMs = 3_000;
 
@@ -161,6 +161,7 @@ export function benchCommand(commandLine: string): Command {
     return command.action(() => {
       takeLists(command);
       adjustToComparison(command);
+      planAddedRounds(command);
       if (command.getOptionValue("explain")) prepareForProfiling();
       const options = command.opts<Options>();
       return reportResults({ name, commandLine }, options, async (onResult) => {
@@ -172,9 +173,15 @@ export function benchCommand(commandLine: string): Command {
   const runLoad =
     (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
       const isDefault = (name: string): boolean => command.getOptionValueSource(name) !== "cli";
-      const options = withWarmUp(fitDefaults(kind, withDefaults(given), isDefault), command);
-      await using session = new Session(options);
-      await session.alternate(kind, options, onResult);
+      const options = withDefaults(given);
+      // Each rate of a list gets the same time.
+      const hasRates = given.loadVariants?.[0]?.rate !== undefined && isDefault("total");
+      const loads = eachLoad(options)
+        .map((load) =>
+          hasRates && load.rate > 0 ? { ...load, total: (load.rate * warmRunMs) / 1000 } : load,
+        )
+        .map((load) => withWarmUp(fitDefaults(kind, load, isDefault), command));
+      await measurePoints(kind, options, loads, onResult);
     };
   const workload = workloadFlag("").default(loadWorkload("ycsb-a"), "ycsb-a");
   const onlyRows = new Option("--only <text>", "run only the rows whose name contains this text");
@@ -191,9 +198,16 @@ export function benchCommand(commandLine: string): Command {
     "measure the state machine and the store, without network or log",
     [
       workloadFlag("apply the writes of a workload instead of puts: ").implies({ total: 100_000 }),
-      ...applyFlags(),
+      ...withLists(applyFlags()),
     ],
-    (options: ApplyOptions, onResult) => applyCommand(options, onResult),
+    (options: ApplyOptions, onResult, command) => {
+      const isBare = !options.wanted && command.getOptionValueSource("store") === "default";
+      if (isBare && !options.json)
+        console.error(
+          "No disk store or responses; for all: quorlet bench apply --store lmdb --wanted",
+        );
+      return applyCommand(options, onResult);
+    },
   );
   apply.on("option:workload", (text: string) => apply.setOptionValue("workloadSource", text));
   ignoresIf<ApplyOptions>(apply, [
@@ -213,7 +227,7 @@ export function benchCommand(commandLine: string): Command {
       count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),
       ...timedFlags(
         { duration: "5s", rounds: 2, transport: "ws", label: "quorlet" },
-        "clients conns rate embedded memory start-at",
+        "clients conns rate embedded memory start-at time-limit",
       ),
     ],
     (options: SuiteOptions, onResult) => runHeadline(withDefaults(options), onResult),
@@ -232,7 +246,11 @@ export function benchCommand(commandLine: string): Command {
       count("--steps <n>", "maximum number of rates to try", 15),
       ...describeWarmUp(
         withLists(
-          timedFlags({ duration: "5s", p99: "10ms" }, "rate rounds loss-max profile start-at"),
+          timedFlags(
+            { duration: "5s", p99: "10ms" },
+            "rate rounds loss-max time-limit profile start-at",
+          ),
+          "members transport rtt",
         ),
       ),
     ],
@@ -266,7 +284,7 @@ export function benchCommand(commandLine: string): Command {
       onlyRows,
       count("--scale <n>", "multiply the length of each run", 1),
       count("--start-keys <n>", "keys for the restart rows; 0 omits them", 10_000_000, 0),
-      ...allFlags("put").filter((flag) => flag.name() !== "start-at"),
+      ...allFlags("put").filter((flag) => !["start-at", "time-limit"].includes(flag.name())),
     ],
     runSuite,
   );
@@ -326,7 +344,7 @@ const layerFlags = (): readonly Option[] =>
     dataDirFlag(),
     duration("--duration <time>", "length of each run").default(2_000, "2s"),
     count("--rounds <n>", "runs per layer", 3),
-    ...only(outputFlags(), "json report out"),
+    ...only(outputFlags(), "json verbose report out"),
   ].map((flag) => flag.helpGroup("Options:"));
 
 /** It has always accepted most flags of `put`. */
@@ -340,25 +358,13 @@ function pipelineFlags(): readonly Option[] {
   return withLists(flags);
 }
 
-/** Replaces each list by its first value, and records all combinations if there are several. */
-function takeLists(command: Command): void {
-  let variants: readonly Variant[] = [{}];
-  for (const name of ["members", "transport"]) {
-    const values: unknown = command.getOptionValue(name);
-    if (!Array.isArray(values)) continue;
-    command.setOptionValueWithSource(name, values[0], "cli");
-    if (values.length > 1)
-      variants = variants.flatMap((one) => values.map((value) => ({ ...one, [name]: value })));
-  }
-  if (variants.length > 1) command.setOptionValue("variants", variants);
-}
-
 /** The members of an existing cluster may be what keeps this machine busy. */
 async function checkMachine(command: Command): Promise<void> {
   const options = command.opts<BenchOptions>();
   const isLong =
     options.peer ||
     options.variants ||
+    options.loadVariants ||
     ["headline", "suite", "capacity", "run", "layers"].includes(command.name());
   if (!isLong || usesExisting(options) || !(await warnIfBusy())) return;
   // A repeated run would be disturbed as well.
@@ -368,13 +374,42 @@ async function checkMachine(command: Command): Promise<void> {
 
 /** Sets the defaults that depend on the other side of a comparison. */
 function adjustToComparison(command: Command): void {
-  const { peer, against, variants, endpoints = [], label } = command.opts<Partial<BenchOptions>>();
+  const {
+    peer,
+    against,
+    variants,
+    loadVariants,
+    endpoints = [],
+    label,
+  } = command.opts<Partial<BenchOptions>>();
   const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
-  const isComparison = peer || against || variants || command.name() === "layers";
+  const isComparison = peer || against || variants || loadVariants || command.name() === "layers";
   if (!isComparison && isDefault("rounds")) command.setOptionValue("rounds", 1);
+  if (loadVariants && command.getOptionValue("startAt"))
+    throw new Error("--start-at cannot be used with a list of values: each value has its own runs");
   // These servers run each member as a process.
   if (/^(etcd|zookeeper)/.test(peer ?? "") && endpoints.length === 0 && isDefault("transport"))
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
+}
+
+/** Keeps the time limit only if it applies. Further rounds would add to the writes to an existing cluster. */
+function planAddedRounds(command: Command): void {
+  const options = command.opts<BenchOptions>();
+  const { lossMax, peer, timeLimit } = options;
+  if (timeLimit === undefined) return;
+  if (
+    lossMax &&
+    peer &&
+    !usesExisting(options) &&
+    command.getOptionValueSource("rounds") !== "cli"
+  ) {
+    // An even number gives each side the same positions. These two commands start a process for each run.
+    command.setOptionValue("rounds", ["apply", "pipeline"].includes(command.name()) ? 2 : 6);
+  } else {
+    const reason = "with --rounds, on an existing cluster, or without --loss-max and --peer";
+    warnIfGiven(command, only(command.options, "time-limit"), reason);
+    command.setOptionValue("timeLimit", undefined);
+  }
 }
 
 /** Selects the warm-up until the speed is steady, unless a flag gives its length. */
@@ -388,7 +423,9 @@ function withWarmUp<Options extends BenchOptions>(options: Options, command: Com
   const isTimed =
     !isGiven("total") && duration === undefined && rate === 0 && !usesExisting(options);
   const totalMin = Math.min(total, operationsPerClientMin * clients);
-  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration: warmRunMs, totalMin }) };
+  // Shorter turns leave time for more clusters.
+  const runMs = options.timeLimit ? warmRunMs / 3 : warmRunMs;
+  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration: runMs, totalMin }) };
 }
 
 /** Makes the help show the defaults of `withWarmUp`. */
@@ -449,22 +486,42 @@ function addWorkloads(program: Command): void {
     );
 }
 
+const jsonOf = ({ first: after, second: before, differences, ...row }: RowComparison): string =>
+  JSON.stringify({
+    ...row,
+    before,
+    after,
+    differences: differences.map(({ name, first, second }) => ({
+      name,
+      before: second,
+      after: first,
+    })),
+  });
+
 function addCompare(program: Command): void {
-  program
+  const compare = program
     .command("compare <before> <after>")
     .description("compare two result files; each ratio is after divided by before")
-    .option("--report <file.html>", "write an HTML report")
-    .action((first: string, second: string, { report }: { report?: string }) => {
-      const results = sidesOfFiles(first, second);
+    .action((first: string, second: string, options: OutputOptions & Thresholds) => {
+      const { report, json, p99, minRate, lossMax } = options;
+      const results = sidesOfFiles(first, second, (text) => console.error(wrap(text).join("\n")));
       if (report !== undefined) checkWritable("--report", report);
-      console.log(
-        [...explanationTables(results), ...summaryTables(results)]
-          .flatMap(textTable)
-          .concat(conclusionLines(conclusionOfRuns(results)))
-          .join("\n"),
-      );
-      if (report !== undefined) writeOutput(report, htmlReport(results));
+      const details = [...explanationTables(results), ...summaryTables(results)].flatMap(textTable);
+      const lines = json
+        ? peerPairsOf(results).flatMap((pair) => comparisons(...pair).map((row) => jsonOf(row)))
+        : [
+            ...(showsAnswerOnly(options) ? [] : [...details, ""]),
+            ...answerLines(answerOf(results, options)),
+          ];
+      console.log(lines.join("\n"));
+      if (report !== undefined) writeOutput(report, htmlReport(results, options));
+      if (p99 || minRate || lossMax) failIfViolated(results, options);
     });
+  for (const flag of only(
+    [...thresholdFlags(), ...outputFlags()],
+    "p99 min-rate loss-max json verbose report",
+  ))
+    compare.addOption(flag);
 }
 
 function addResultCommands(program: Command, commandLine: string): void {
@@ -477,13 +534,16 @@ function addResultCommands(program: Command, commandLine: string): void {
       const invocation = { name: "merge", commandLine, machine: merged.machine };
       return reportResults(invocation, options, async (onResult) => onResult(merged));
     });
-  for (const flag of only([...thresholdFlags(), ...outputFlags()], "p99 min-rate json report out"))
+  for (const flag of only(
+    [...thresholdFlags(), ...outputFlags()],
+    "p99 min-rate json verbose report out",
+  ))
     merge.addOption(flag);
   program
     .command("draw <files...>")
     .description("create an HTML report or a chart from result files")
     .option("--report <file.html>", "write an HTML report")
-    .option("--picture <file.svg>", "write the comparison chart")
+    .option("--picture <file.svg>", "write the chart of the curve or the comparison")
     .action(
       (files: readonly string[], { report, picture }: { report?: string; picture?: string }) => {
         if (report === undefined && picture === undefined)

@@ -4,31 +4,57 @@ import { basename } from "node:path";
 import { namingFile } from "../src/base/fileError.ts";
 import { decodeText } from "../src/base/text/text.ts";
 import type { BenchResult } from "./result.ts";
-import { separateBySettings, sidesOf } from "./sides.ts";
+import { differencesOf } from "./settings.ts";
+import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./sides.ts";
 
 /**
- * The results of two files as the two sides of a comparison. The first file is the baseline, so it
- * becomes the side by which ratios are divided. A file that holds a comparison contributes its first
- * side. Sides with the same name are named after their files.
+ * The results of two files as the sides of a comparison. The first file is the baseline, by which ratios
+ * are divided. A file contributes its first server, with each value of its lists, but not its peers.
+ * Servers with the same name are named after their files.
  */
-export function sidesOfFiles(first: string, second: string): readonly BenchResult[] {
-  const [a = [], b = []] = [first, second].map(
-    (file) => sidesOf(separateBySettings(readResults(file)))[0],
+export function sidesOfFiles(
+  first: string,
+  second: string,
+  warn = (_text: string): void => {},
+): Side {
+  const files = [first, second].map((file) => sidesOf(separateBySettings(readResults(file))));
+  const isLayers = files.flat(2).every(({ section }) => section === "layers");
+  const [a = [], b = []] = files.map((sides) =>
+    sides.filter((side) => isLayers || serverOf(side) === serverOf(sides[0] ?? [])),
   );
-  const rowsOf = (side: typeof a) => [...new Set(side.map(({ row }) => row))];
-  if (!rowsOf(a).some((row) => rowsOf(b).includes(row)))
+  const textOf = ([run]: Side): string | undefined => (isLayers ? run?.name : run?.varied?.text);
+  const all = b.flatMap((after) => a.map((before): Pair => [after, before]));
+  const same = all.filter(([after, before]) => textOf(after) === textOf(before));
+  // A single cluster is compared with the value of a list that resembles it most.
+  const closest = all.toSorted((x, y) => differencesOf(...x).length - differencesOf(...y).length);
+  const pairs = same.length > 0 ? same : closest.slice(0, 1);
+  const rowsOf = (side: Side) => [...new Set(side.map(({ row }) => row))];
+  if (!pairs.some(([x, y]) => rowsOf(x).some((row) => rowsOf(y).includes(row))))
     throw new Error(
-      `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a).join("; ")}\n${second}: ${rowsOf(b).join("; ")}`,
+      `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a.flat()).join("; ")}\n${second}: ${rowsOf(b.flat()).join("; ")}`,
     );
+  for (const [at, file] of [...new Set([first, second])].entries()) {
+    const omitted = files[at]?.filter((side) => !pairs.flat().includes(side)) ?? [];
+    if (omitted.length > 0)
+      warn(`Left out of ${file}: ${omitted.map(([run]) => run?.name).join("; ")}`);
+  }
   const candidates = [
-    [a[0]?.name, b[0]?.name],
+    [a, b].map(([side = []]) => serverOf(side)),
     [basename(first), basename(second)],
     [first, second],
   ];
   const [one = "first", two = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
-  const named = (side: typeof a, name: string): typeof a =>
-    side.map(({ varied: _, ...run }) => ({ ...run, name }));
-  return [...named(b, two), ...named(a, one)];
+  const named = (side: Side, name: string): Side => {
+    const text = pairs.length > 1 || same.length > 0 ? textOf(side) : undefined;
+    return side.map(({ varied, ...run }) => ({
+      ...run,
+      ...(isLayers && { section: undefined }),
+      ...(text
+        ? { name: `${name} (${text})`, varied: { settings: varied?.settings ?? [], text } }
+        : { name }),
+    }));
+  };
+  return pairs.flatMap(([after, before]) => [...named(after, two), ...named(before, one)]);
 }
 
 /** An indented object or array, as jq prints it, or else a line. */

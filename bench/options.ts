@@ -59,7 +59,10 @@ export interface ClusterOptions extends ConditionOptions {
 }
 
 /** One combination of the values of the flags that take lists. */
-export type Variant = Partial<Pick<ClusterOptions, "members" | "transport">>;
+export type Variant = Partial<
+  Pick<BenchOptions, "members" | "transport" | "rtt" | "clients" | "valSize" | "rate"> &
+    Pick<ApplyOptions, "batch">
+>;
 
 /** The hardware that such a cluster appears to run on. The flags' help describes each field. */
 interface ConditionOptions {
@@ -95,7 +98,7 @@ export interface TargetOptions extends ClusterOptions {
   readonly against?: readonly string[];
   readonly againstPids?: readonly number[];
   readonly againstLabel?: string;
-  /** Only if --members or --transport has several values. Each replaces those options. */
+  /** Only if a setting of the cluster has several values. Each replaces those options. */
   readonly variants?: readonly Variant[];
 }
 
@@ -103,6 +106,7 @@ export interface OutputOptions {
   readonly json?: boolean;
   readonly report?: string;
   readonly out?: string;
+  readonly verbose?: boolean;
 }
 
 export interface Thresholds {
@@ -131,6 +135,10 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly targetLeader?: boolean;
   readonly goClient?: string;
   readonly rounds: number;
+  /** Milliseconds. Sets of `rounds` rounds are measured until --loss-max is decided or this time has passed. */
+  readonly timeLimit?: number | undefined;
+  /** Only if a setting of the load has several values. Each replaces those options. */
+  readonly loadVariants?: readonly Variant[] | undefined;
   /** Unix time in milliseconds at which the measurement starts. */
   readonly startAt?: number;
   /** Whether the run is a fixed number of first requests, which a longer run would not measure. */
@@ -144,7 +152,10 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
 type PathOptions = OutputOptions &
   Thresholds &
   Pick<ScenarioOptions, "keySize" | "valSize" | "keySpace"> &
-  Pick<BenchOptions, "total" | "duration" | "warmupTime" | "rounds" | "seed"> &
+  Pick<
+    BenchOptions,
+    "total" | "duration" | "warmupTime" | "rounds" | "seed" | "loadVariants" | "timeLimit"
+  > &
   Pick<TargetOptions, "dataDir" | "explain" | "label" | "peer">;
 
 export type PipelineOptions = PathOptions &
@@ -233,20 +244,6 @@ export function clusterFlags(): readonly Option[] {
   ]);
 }
 
-/** Lets --members and --transport take several values. The options then hold arrays. */
-export function withLists(flags: readonly Option[]): readonly Option[] {
-  for (const flag of only(flags, "members transport")) {
-    const parse = flag.parseArg?.bind(flag);
-    flag.description += `, or a list to compare, such as ${flag.argChoices ?? "1,3,5"}`;
-    flag.argParser((text) => {
-      const values = text.split(",").map((value) => parse?.(value, undefined));
-      if (new Set(values).size === values.length) return values;
-      throw new InvalidArgumentError("Each value must occur only once.");
-    });
-  }
-  return flags;
-}
-
 export function conditionFlags(): readonly Option[] {
   return inGroup("Conditions of a new cluster (each implies --transport ws):", [
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
@@ -287,18 +284,23 @@ export function thresholdFlags(): readonly Option[] {
     count("--min-rate <n>", "minimum operations per second", undefined),
     count(
       "--loss-max <percent>",
-      "maximum increase in CPU per operation over --peer",
+      "maximum increase in CPU per operation over the other side",
       undefined,
       0,
     ),
+    duration(
+      "--time-limit <time>",
+      "with --loss-max and without --rounds: add rounds for at most this long",
+    ).default(180_000, "3m"),
   ]);
 }
 
 export function outputFlags(): readonly Option[] {
   return inGroup("Output:", [
     new Option("--json", "print JSON lines instead of tables"),
+    new Option("--verbose", "also print the details at a terminal"),
     new Option("--report <file.html>", "write an HTML report"),
-    new Option("--out <dir>", "directory for results, tables, chart and report"),
+    new Option("--out <dir>", "directory for results, CSV, tables, chart and report"),
     new Option("--label <text>", "name of the cluster in the results"),
   ]);
 }
@@ -322,7 +324,7 @@ export function applyFlags(): readonly Option[] {
     buildFlag(),
     count("--rounds <n>", "runs per build; without --peer, 1 by default", 3),
     explainFlag("show the CPU time by module and function"),
-    ...only(thresholdFlags(), "loss-max"),
+    ...only(thresholdFlags(), "loss-max time-limit"),
     ...outputFlags(),
   ];
 }

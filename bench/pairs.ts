@@ -1,18 +1,8 @@
-// Compares two sides: the ratio of their medians, and the range of the ratios of their rounds.
+// Compares two sides: the medians and the ratios of each row that both have.
 import { verdictOf } from "./failures.ts";
+import { pairedRatio, pairedRoundsMin, type Ratio, spreadOf, unpairedRatio } from "./ratio.ts";
 import { type BenchResult, type MemoryFigure, memoryFigureOf } from "./result.ts";
 import { type Difference, differencesOf } from "./settings.ts";
-
-export interface Spread {
-  readonly median: number;
-  readonly min: number;
-  readonly max: number;
-}
-
-export interface Ratio extends Spread {
-  /** Whether the medians of the sides differ by no more than the runs of one side do. */
-  readonly isNoise: boolean;
-}
 
 export interface RowComparison {
   readonly row: string;
@@ -71,18 +61,6 @@ export function comparisons(
   });
 }
 
-/** A line for each row in which the first side needs more than `percentMax` more CPU for a call. */
-export function losses(rows: readonly RowComparison[], percentMax: number): readonly string[] {
-  if (rows.length === 0) return ["--loss-max has nothing to compare with: add --peer"];
-  return rows.flatMap(({ row, cpu, second }) => {
-    if (cpu === undefined) return [`${row}: the CPU time of one side is unknown`];
-    const percent = 100 * (cpu.median - 1);
-    return percent > percentMax
-      ? [`${row}: ${percent.toFixed(1)} % more CPU than ${second.name}`]
-      : [];
-  });
-}
-
 function comparison(
   row: string,
   first: readonly BenchResult[],
@@ -90,18 +68,7 @@ function comparison(
   memory: MemoryFigure,
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
-  const ratio = (figure: Figure): Ratio | undefined => {
-    const [dividends = [], divisors = []] = [first, second].map((side) =>
-      side.flatMap((result) => figure(result) ?? []),
-    );
-    if (dividends.length < first.length || divisors.length < second.length) return undefined;
-    const [ours, theirs] = [dividends, divisors].map((side) => spreadOf(side.map(Math.log)));
-    const spread = ratioOfMedians(dividends, divisors);
-    if (!spread || !ours || !theirs) return undefined;
-    const noise = Math.max(ours.max - ours.min, theirs.max - theirs.min);
-    const hasRounds = first.length + second.length > 2;
-    return { ...spread, isNoise: hasRounds && Math.abs(ours.median - theirs.median) <= noise };
-  };
+  const ratio = (figure: Figure): Ratio | undefined => ratioOf(first, second, figure);
   return {
     row,
     pairs,
@@ -109,7 +76,10 @@ function comparison(
       .map((run) => verdictOf(run) ?? (run.isPartial ? "PARTIAL" : undefined))
       .find(Boolean),
     hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
-    differences: differencesOf(first, second),
+    // This takes longer than all the rest, and thresholds do not need it.
+    get differences() {
+      return differencesOf(first, second);
+    },
     first: mediansOf(first, memory),
     second: mediansOf(second, memory),
     perSec: ratio(figures.perSec),
@@ -120,24 +90,32 @@ function comparison(
   };
 }
 
-/** The n-th value of one side divided by the n-th of the other. */
-export const pairedRatios = (
-  dividends: readonly number[],
-  divisors: readonly number[],
-): readonly number[] =>
-  dividends.slice(0, divisors.length).map((dividend, at) => dividend / (divisors[at] ?? 0));
-
-/** Tables show each side's median, with which the median of the paired ratios would not agree. */
-export function ratioOfMedians(
-  dividends: readonly number[],
-  divisors: readonly number[],
-): Spread | undefined {
-  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
-  if (!dividend || !divisor || divisor.min === 0) return undefined;
-  const median = dividend.median / divisor.median;
-  // With unequal numbers of runs, it can lie outside the range of the pairs.
-  const range = spreadOf([median, ...pairedRatios(dividends, divisors)]);
-  return range && { ...range, median };
+/** Undefined if a run lacks the figure. */
+export function ratioOf(
+  first: readonly BenchResult[],
+  second: readonly BenchResult[],
+  figure: Figure,
+): Ratio | undefined {
+  const [dividends = [], divisors = []] = [first, second].map((side) =>
+    side.flatMap((result) => figure(result) ?? []),
+  );
+  if (dividends.length < first.length || divisors.length < second.length) return undefined;
+  // All results of a command have the same date.
+  const tookTurns = ({ row, round, machine }: BenchResult, at: number): boolean =>
+    row === second[at]?.row &&
+    round === second[at].round &&
+    machine.date === second[at].machine.date;
+  const isPaired =
+    first.length >= pairedRoundsMin && first.length === second.length && first.every(tookTurns);
+  if (!isPaired || [...dividends, ...divisors].includes(0))
+    return unpairedRatio(dividends, divisors);
+  const ratios = dividends.map((dividend, at) => dividend / (divisors[at] ?? 0));
+  const sets = [...new Set(first.map(({ set }) => set))];
+  return pairedRatio(
+    sets.length > 1
+      ? sets.map((set) => ratios.filter((_, at) => first[at]?.set === set))
+      : ratios.map((ratio) => [ratio]),
+  );
 }
 
 export function mediansOf(
@@ -157,13 +135,4 @@ export function mediansOf(
     memoryMiB: median(({ server }) => server?.[memory]),
     writtenBytes: median(figures.writtenBytes),
   };
-}
-
-/** Of the two in the middle the mean; undefined for nothing. */
-export function spreadOf(values: readonly number[]): Spread | undefined {
-  const sorted = values.toSorted((a, b) => a - b);
-  const [min, max] = [sorted[0], sorted.at(-1)];
-  if (min === undefined || max === undefined) return undefined;
-  const [low = min, high = min] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
-  return { median: (low + high) / 2, min, max };
 }

@@ -1,6 +1,6 @@
 // What a run has to write before it starts, and how much it writes in all.
 
-import { minOf } from "../src/base/collections/extremes.ts";
+import { maxOf, minOf } from "../src/base/collections/extremes.ts";
 import { spentOf } from "../src/cli/commands/check/allowance.ts";
 import {
   type Footprint,
@@ -22,6 +22,8 @@ export interface PlannedWrites {
   readonly isOpenEnded: boolean;
   /** The most that the default warm-up adds. */
   readonly warmUpBytes?: number;
+  /** Whether it is a part of a plan that the user has already seen. */
+  readonly isAnnounced?: boolean;
 }
 
 /** What the default warm-up may write, and its share of each limit that the runs leave free. */
@@ -80,6 +82,29 @@ export function plannedWrites(
   ];
   return { footprint: parts.reduce(plus), isOpenEnded };
 }
+
+/** The sum of several runs. They use the same keys, which are written again when their size changes. */
+export function writesOfRuns(
+  verb: LoadKind,
+  runs: readonly BenchOptions[],
+  scope: Keys & { readonly mayCompact: boolean },
+): PlannedWrites {
+  const plans = runs.map((options, at) => {
+    const isNeeded = options.workload !== undefined || needsKeys(verb, options);
+    const isFilled = !isNeeded || keysOf(runs[at - 1]) === keysOf(options);
+    return plannedWrites(verb, options, { ...scope, isFilled });
+  });
+  const parts = plans.map(({ footprint }) => footprint);
+  const sum = parts.reduce(plus);
+  const keys = runs[0]?.workload
+    ? sum.keys
+    : Math.min(sum.keys, maxOf(runs.map(({ keySpace }) => keySpace)));
+  return { footprint: { ...sum, keys }, isOpenEnded: plans.some(({ isOpenEnded }) => isOpenEnded) };
+}
+
+/** Identifies the keys that a run needs. */
+export const keysOf = (options: BenchOptions | undefined): string =>
+  options?.workload?.name ?? `${options?.keySize} ${options?.valSize} ${options?.keySpace}`;
 
 /**
  * The limit of the default warm-up.

@@ -18,7 +18,7 @@ export interface BenchResult {
   readonly row: string;
   readonly verb: LoadKind | "apply" | "pipeline" | "start" | "idle";
   /** Absent for throughput rows. */
-  readonly section?: "cost" | "capacity" | "layers" | "experiment";
+  readonly section?: "cost" | "capacity" | "layers" | "experiment" | undefined;
   /** What an experiment measures. Each name ends with its unit, after a comma. */
   readonly figures?: Readonly<Record<string, number>>;
   /** The names of the figures that a verdict compares. Lower is better. */
@@ -40,6 +40,8 @@ export interface BenchResult {
   readonly operations?: readonly OperationResult[];
   /** From 0. */
   readonly round: number;
+  /** From 0, if rounds were added in sets, each on new clusters. */
+  readonly set?: number;
   readonly clients: number;
   readonly conns: number;
   readonly done: number;

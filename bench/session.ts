@@ -1,13 +1,21 @@
 // The targets and generator threads of one command. Several targets are measured alternately, so that
 // changes in the machine's speed affect all.
 import { setTimeout as delay } from "node:timers/promises";
+import { plus, times } from "../src/cli/commands/check/footprint.ts";
 import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import { needsKeys, plannedWrites, warmUpWrites } from "./plannedWrites.ts";
+import {
+  keysOf,
+  needsKeys,
+  type PlannedWrites,
+  plannedWrites,
+  warmUpWrites,
+  writesOfRuns,
+} from "./plannedWrites.ts";
 import type { BenchResult, OnResult, WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
@@ -35,8 +43,16 @@ export class Session implements AsyncDisposable {
   /** In the order of the targets. */
   #warmUps: readonly WarmUp[] | undefined;
   #repeatsLeft: number;
+  readonly #firstRound: number;
+  /** Whether the targets start, warm up and run in reverse order, so that no side is always the first. */
+  readonly #isReversed: boolean;
+  /** The writes of all runs, if several loads share the targets. */
+  #plan: PlannedWrites | undefined;
 
-  constructor(options: BenchOptions) {
+  /** @param firstRound the number of rounds that earlier sessions have measured. */
+  constructor(options: BenchOptions, firstRound = 0) {
+    this.#firstRound = firstRound;
+    this.#isReversed = (firstRound / options.rounds) % 2 === 1;
     this.#repeatsLeft = options.repeatsMax ?? 0;
     this.openers = targetsOf(options);
     if (options.workload?.compactEvery && usesExisting(options) && !options.compact)
@@ -49,19 +65,58 @@ export class Session implements AsyncDisposable {
   async targets(): Promise<readonly Target[]> {
     // Quorlet starts last: waiting for the other server would give it time to warm up.
     if (this.#targets.length === 0)
-      for (const open of this.openers.toReversed()) this.#targets.unshift(await open());
+      for (const open of this.#isReversed ? this.openers : this.openers.toReversed())
+        this.#targets.unshift(await open());
     return this.#targets;
   }
 
-  async alternate(verb: LoadKind, options: BenchOptions, onResult: OnResult): Promise<void> {
-    for (const [round, target] of alternating(await this.targets(), options.rounds)) {
+  alternate(verb: LoadKind, options: BenchOptions, onResult: OnResult): Promise<void> {
+    return this.alternateLoads(verb, [options], onResult);
+  }
+
+  /** Measures each load on each target in every round. */
+  async alternateLoads(
+    verb: LoadKind,
+    loads: readonly BenchOptions[],
+    onResult: OnResult,
+  ): Promise<void> {
+    const targets = await this.targets();
+    const sides = loads.flatMap((options) => targets.map((target) => ({ options, target })));
+    const runs = [...alternating(sides, loads[0]?.rounds ?? 0)];
+    if (loads.length > 1)
+      await this.#prepareLoads(
+        verb,
+        runs.map(([, side]) => side),
+      );
+    for (const [at, [round, { options, target }]] of runs.entries()) {
+      // A side that runs twice in a row would otherwise be charged for the end of its previous run.
+      if (sides.length > 1 && runs[at - 1]?.[1].target === target) await untilIdle(target.pids);
       const isWarm = round > 0 && options.warmupTime !== undefined;
-      const plan = { verb, target, round };
+      const plan = { verb, target, round: this.#firstRound + round };
       const warm = { ...options, warmupTime: 0 };
       let result = await this.run({ ...plan, options: isWarm ? warm : options });
       while (this.repeats(result)) result = await this.run({ ...plan, options: warm });
-      onResult(result);
+      onResult(options.timeLimit ? { ...result, set: this.#firstRound / options.rounds } : result);
     }
+  }
+
+  /** Checks the limits for the sum of the runs, and warms up with a load that their order does not select. */
+  async #prepareLoads(
+    verb: LoadKind,
+    runs: readonly Pick<RunPlan, "options" | "target">[],
+  ): Promise<void> {
+    for (const target of this.#targets) {
+      const own = runs.flatMap((run) => (run.target === target ? run.options : []));
+      this.#plan = writesOfRuns(verb, own, target.scope);
+      await target.admit?.(this.#plan);
+    }
+    const rateOf = ({ rate }: BenchOptions): number => rate || Number.MAX_VALUE;
+    const [fastest] = runs.toSorted(
+      ({ options: a }, { options: b }) =>
+        rateOf(b) - rateOf(a) || b.clients - a.clients || a.valSize - b.valSize,
+    );
+    if (fastest?.options.autoWarmup)
+      this.#warmUps = await this.#warmUp({ ...fastest, verb, round: 0 });
   }
 
   /** Decides whether to repeat a run that other work disturbed. A failure is never discarded. */
@@ -89,7 +144,9 @@ export class Session implements AsyncDisposable {
 
   async #warmUp({ verb, options, target: { scope } }: RunRequest): Promise<readonly WarmUp[]> {
     const targets = await this.targets();
-    const free = await Promise.all(targets.flatMap((target) => target.free?.() ?? []));
+    const free = (await Promise.all(targets.flatMap((target) => target.free?.() ?? []))).map(
+      (all) => (this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all),
+    );
     const writes = warmUpWrites(verb, options, { ...scope, free });
     // A low rate would take minutes to warm up a server, but it protects the users of an existing one.
     const rate = usesExisting(options) ? options.rate : 0;
@@ -127,13 +184,14 @@ export class Session implements AsyncDisposable {
   /** Checks the limits. The caller must run the plan, because its keys count as written. */
   async #admit(request: RunRequest, warmUpBytes = 0): Promise<RunPlan> {
     const { verb, options, target } = request;
-    const { workload, keySize, valSize, keySpace } = options;
-    const keys = workload?.name ?? `${keySize} ${valSize} ${keySpace}`;
+    const { workload } = options;
+    const keys = keysOf(options);
     const isNeeded = workload !== undefined || needsKeys(verb, options);
     const isFilled = request.isFilled ?? (!isNeeded || this.#filled.get(target) === keys);
     await target.admit?.({
       ...plannedWrites(verb, options, { ...target.scope, isFilled }),
       warmUpBytes,
+      isAnnounced: this.#plan !== undefined,
     });
     if (isNeeded) this.#filled.set(target, keys);
     // The run may overwrite the keys with values of another size.

@@ -1,8 +1,8 @@
 // Divides results into the sides of a comparison, and selects the sides to compare with each other.
-import type { Variant } from "./options.ts";
+import { listFlags, variantText } from "./lists.ts";
+import { flagOf, type Variant } from "./options.ts";
 import type { BenchResult } from "./result.ts";
 import { identityOf } from "./settings.ts";
-import { counted } from "./targets/setup.ts";
 
 export type Side = readonly BenchResult[];
 /** Ratios divide the first by the second. */
@@ -11,14 +11,17 @@ export type Pair = readonly [Side, Side];
 export type Label = Pick<BenchResult, "name" | "varied">;
 
 export function labelOf(name: string, variant: Variant | undefined): Label {
-  if (variant === undefined) return { name };
-  const { members, transport } = variant;
-  const text = [members && counted(members, "member"), transport].filter(Boolean).join(", ");
-  const settings = ["topology", ...Object.keys(variant).map((flag) => `--${flag}`)];
+  const text = variantText(variant ?? {});
+  if (variant === undefined || text === "") return { name };
+  const settings = ["topology", ...Object.keys(variant).map(flagOf)];
+  if (variant.rtt !== undefined) settings.push("settings");
   return { name: `${name} (${text})`, varied: { settings, text } };
 }
 
-function groupsOf<Item>(items: readonly Item[], keyOf: (item: Item) => unknown): readonly Item[][] {
+export function groupsOf<Item>(
+  items: readonly Item[],
+  keyOf: (item: Item) => unknown,
+): readonly Item[][] {
   return [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
 }
 
@@ -31,7 +34,7 @@ export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
   groupsOf(sidesOf(results), ([run]) => run?.varied?.text);
 
 /** The name without the varied settings. */
-const serverOf = ([run]: Side): string | undefined =>
+export const serverOf = ([run]: Side): string | undefined =>
   run?.varied ? run.name.slice(0, -` (${run.varied.text})`.length) : run?.name;
 
 /** Whether one side has all varied settings of the other, and more, such as its server's version. */
@@ -118,7 +121,8 @@ function labelsOf(side: Side): readonly (readonly [BenchResult, Label])[] {
 /** A short text that tells this value of a setting from the others. */
 function textOf(setting: string, value: string, values: readonly string[]): string {
   const sizeOf = (topology: string): string => /\d+ members?/.exec(topology)?.[0] ?? topology;
-  if (setting === "--members") return counted(Number(value), "member");
+  const [, flag] = Object.entries(listFlags).find(([name]) => flagOf(name) === setting) ?? [];
+  if (flag && Number(value) > 0) return flag.text(value);
   if (setting === "topology")
     return new Set(values.map(sizeOf)).size === values.length ? sizeOf(value) : value;
   if (setting !== "settings") return `${setting} ${value}`;

@@ -1,10 +1,12 @@
 // Decides the exit code: failed operations, and limits on latency, throughput and CPU.
 import { verificationFailed } from "./load/requests.ts";
 import type { ScenarioOptions, Thresholds } from "./options.ts";
-import { comparisons, losses } from "./pairs.ts";
+import { comparisons, type RowComparison } from "./pairs.ts";
+import { decides } from "./ratio.ts";
 import { digits } from "./report/table.ts";
 import { type BenchResult, capacityOf } from "./result.ts";
 import { peerPairsOf, variantsOf } from "./sides.ts";
+import { counted } from "./targets/setup.ts";
 
 export type Limits = Thresholds & Pick<ScenarioOptions, "workload">;
 
@@ -38,6 +40,41 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
   }
   const rows = peerPairsOf(loads).flatMap((pair) => comparisons(...pair));
   return lossMax > 0 ? [...found, ...losses(rows, lossMax)] : found;
+}
+
+/** A line for each row in which the first side needs more than `percentMax` more CPU per operation. */
+function losses(rows: readonly RowComparison[], percentMax: number): readonly string[] {
+  if (rows.length === 0) return ["--loss-max has nothing to compare with: add --peer"];
+  return rows.flatMap((row) => {
+    if (row.cpu === undefined) return [`${row.row}: the CPU time of one side is unknown`];
+    return row.cpu.estimate > 1 + percentMax / 100 ? lossText(row, percentMax) : [];
+  });
+}
+
+/** A line for each row that meets --loss-max only by its estimate. */
+export function inconclusivePasses(
+  results: readonly BenchResult[],
+  { lossMax = 0 }: Limits,
+): readonly string[] {
+  const limit = 1 + lossMax / 100;
+  return peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"))
+    .flatMap((pair) => comparisons(...pair))
+    .filter(({ cpu }) => cpu && cpu.estimate <= limit && !decides(cpu, limit))
+    .flatMap((row) => lossText(row, lossMax));
+}
+
+function lossText(
+  { row, cpu, second, pairs }: RowComparison,
+  percentMax: number,
+): readonly string[] {
+  if (cpu === undefined) return [];
+  const percent = (ratio: number): string => (100 * (ratio - 1)).toFixed(1);
+  const doubt = decides(cpu, 1 + percentMax / 100)
+    ? ""
+    : `inconclusive after ${counted(pairs, "round")}: `;
+  const range = cpu.interval ? ` (${cpu.interval.map(percent).join(" to ")} %)` : "";
+  const change = `${percent(cpu.estimate).replace("-", "")} % ${cpu.estimate < 1 ? "less" : "more"}`;
+  return [`${row}: ${doubt}${change} CPU than ${second.name}${range}`];
 }
 
 export function latencyViolations(

@@ -1,7 +1,7 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
 import { minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
-import { pairedRatios, ratioOfMedians, type Spread, spreadOf } from "../pairs.ts";
+import { type Spread, spreadOf } from "../ratio.ts";
 import { type BenchResult, generatorBusyMax } from "../result.ts";
 import { wasDisturbed } from "../warnings.ts";
 
@@ -64,6 +64,20 @@ export const memoryRatioOf = (cell: Cell, peer: Side): Spread | undefined =>
   ratioOfMedians(...operands(cell, peer, peaksOf));
 
 type Operands = readonly [dividends: readonly number[], divisors: readonly number[]];
+
+/** The n-th value of one side divided by the n-th of the other. */
+const pairedRatios = (...[dividends, divisors]: Operands): readonly number[] =>
+  dividends.slice(0, divisors.length).map((dividend, at) => dividend / (divisors[at] ?? 0));
+
+/** With the range of the rounds' ratios. */
+function ratioOfMedians(...[dividends, divisors]: Operands): Spread | undefined {
+  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
+  if (!dividend || !divisor || divisor.min === 0) return undefined;
+  const median = dividend.median / divisor.median;
+  // With unequal numbers of runs, it can lie outside the range of the pairs.
+  const range = spreadOf([median, ...pairedRatios(dividends, divisors)]);
+  return range && { ...range, median };
+}
 
 const operands = (
   { sides: [own] }: Cell,

@@ -1,5 +1,5 @@
 // Finds the modules and functions whose cost per operation differs most between two builds.
-import { spreadOf } from "../pairs.ts";
+import { spreadOf } from "../ratio.ts";
 import { moduleOf } from "./cpu.ts";
 import type { CpuBreakdown, FunctionCost } from "./explanation.ts";
 

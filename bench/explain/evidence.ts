@@ -1,5 +1,5 @@
 // What is known about a run when its limit is chosen.
-import { spreadOf } from "../pairs.ts";
+import { spreadOf } from "../ratio.ts";
 import type { CpuBreakdown, MemberEvidence, StageBreakdown } from "./explanation.ts";
 
 export interface Evidence {

@@ -6,9 +6,9 @@ import { type Program, programsOf } from "../harness/programs.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
-import { spreadOf } from "../pairs.ts";
-import type { Answer } from "../report/answers.ts";
+import { spreadOf } from "../ratio.ts";
 import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
+import type { Card } from "../report/html.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
 import { runSteps, showProgress } from "../report/progress.ts";
@@ -202,7 +202,7 @@ function conclusionOfTrials(
 }
 
 /** The outage of each server after the first fault. */
-function answersOf(trials: readonly Trial[], servers: readonly string[]): readonly Answer[] {
+function answersOf(trials: readonly Trial[], servers: readonly string[]): readonly Card[] {
   const { fault = "" } = trials[0] ?? {};
   return servers.flatMap((name) => {
     const side = trials.filter((one) => one.fault === fault && one.name === name);

@@ -4,6 +4,7 @@ import { threadLimits } from "../../src/cluster/memberThread.ts";
 import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
 import { withProfiles } from "../explain/profiles.ts";
 import type { ApplyOptions } from "../options.ts";
+import { showProgress } from "../report/progress.ts";
 import type { BenchResult } from "../result.ts";
 import type { ApplyResult } from "./apply.ts";
 
@@ -23,6 +24,7 @@ export async function applyInThread(options: ApplyOptions, round: number): Promi
     resourceLimits: threadLimits(memoryBudgetOf(1)),
   });
   try {
+    using _ = showProgress("measuring apply");
     const [result, profile] = await pool.run({ options, round });
     return profile === undefined ? result : withProfiles(result, [profile], options);
   } finally {

@@ -1,8 +1,11 @@
 // Runs `apply` and `pipeline` for each side of a comparison: this build, another one, and each value of a list.
 
 import { type Program, quorlet } from "../harness/programs.ts";
+import { eachLoad, variantText } from "../lists.ts";
 import type { ApplyOptions, PipelineOptions, Variant } from "../options.ts";
+import { runPoints } from "../report/progress.ts";
 import type { OnResult } from "../result.ts";
+import { measureUntilDecided } from "../rounds.ts";
 import { alternating } from "../session.ts";
 import { labelOf } from "../sides.ts";
 import { programOf } from "../targets/openTarget.ts";
@@ -11,16 +14,19 @@ import { applyInThread } from "./applyPool.ts";
 import { type Flags, resultsOfProcess } from "./otherProcess.ts";
 import { pipelineRow, runPipeline } from "./pipeline.ts";
 
+/** For the estimate of the time: the start of a process, and a run of the default length. */
+const typicalMs = { start: 1_000, run: 3_000 };
+
 /** Only Quorlet has these commands. */
 export const isBuild = (peer: string): boolean => /^(commit|build)(=|$)/.test(peer);
 
 export async function applyCommand(options: ApplyOptions, onResult: OnResult): Promise<void> {
-  const { workload, store, batch, wanted, newKeys, peer } = options;
+  const { workload, store, batch, wanted, newKeys, peer, loadVariants } = options;
   if (workload?.operations.every(({ type }) => readOnlyTypes.includes(type)))
     throw new Error(`--workload must have an operation that writes; ${workload.name} only reads`);
   if (store === "none" && workload?.keys.some(({ watchers, prevKv }) => watchers > 0 && prevKv))
     throw new Error(`--store none cannot be used with ${workload.name}: its watchers need prevKv`);
-  if (peer === undefined) {
+  if (peer === undefined && loadVariants === undefined) {
     for (let round = 0; round < options.rounds; round++)
       onResult(await applyInThread(options, round));
     return;
@@ -31,7 +37,7 @@ export async function applyCommand(options: ApplyOptions, onResult: OnResult): P
 
 export async function pipelineCommand(options: PipelineOptions, onResult: OnResult): Promise<void> {
   const { clients, members, transport, memory, warmup, warmupTime, peer, variants } = options;
-  if (peer === undefined && variants === undefined) return await runPipeline(options, onResult);
+  if (!peer && !variants && !options.loadVariants) return await runPipeline(options, onResult);
   const flags = {
     clients,
     members,
@@ -41,7 +47,9 @@ export async function pipelineCommand(options: PipelineOptions, onResult: OnResu
   };
   await compare("pipeline", options, flags, (result) =>
     // The sides of a list share a row.
-    onResult(variants ? { ...result, row: pipelineRow({ clients, memory }) } : result),
+    onResult(
+      variants ? { ...result, row: pipelineRow({ clients: result.clients, memory }) } : result,
+    ),
   );
 }
 
@@ -61,12 +69,31 @@ async function compare(
     ...ownFlags,
   };
   const programs = [{ ...quorlet, name: options.label ?? quorlet.name }, ...peersOf(options.peer)];
-  const variants: readonly (Variant | undefined)[] =
-    "variants" in options && options.variants ? options.variants : [undefined];
+  const variants: readonly Variant[] = ("variants" in options && options.variants) || [{}];
   const sides = variants.flatMap((variant) => programs.map((program) => ({ program, variant })));
-  for (const [round, { program, variant }] of alternating(sides, options.rounds))
-    for (const result of await resultsOfProcess(program, command, { ...flags, ...variant }))
-      onResult({ ...result, round, ...labelOf(program.name, variant) });
+  const steps = eachLoad(options).map((limits, at) => {
+    const load = options.loadVariants?.[at] ?? {};
+    // The name of a side has the settings that its row omits.
+    const { [command === "apply" ? "valSize" : "clients"]: _, ...named } = load;
+    const measure = async (first: number, report: OnResult): Promise<void> => {
+      for (const [round, { program, variant }] of alternating(sides, options.rounds)) {
+        const label = labelOf(program.name, { ...named, ...variant });
+        for (const result of await resultsOfProcess(program, command, {
+          ...flags,
+          ...load,
+          ...variant,
+        }))
+          report({ ...result, round: first + round, ...label });
+      }
+    };
+    const runMs = typicalMs.start + (warmupTime ?? 0) + (duration ?? typicalMs.run);
+    return {
+      title: variantText(load) || command,
+      plannedMs: limits.timeLimit ?? sides.length * options.rounds * runMs,
+      run: () => measureUntilDecided(limits, onResult, measure),
+    };
+  });
+  await runPoints(steps.length * variants.length, steps);
 }
 
 function peersOf(peer: string | undefined): readonly Program[] {

@@ -5,6 +5,7 @@ import { execFile } from "node:child_process";
 import type { Program } from "../harness/programs.ts";
 import { interrupted } from "../interrupt.ts";
 import { flagOf } from "../options.ts";
+import { showProgress } from "../report/progress.ts";
 import type { BenchResult } from "../result.ts";
 
 const outputBytesMax = 256 << 20;
@@ -12,7 +13,7 @@ const outputBytesMax = 256 << 20;
 /** By the names of their options. Durations need their unit. */
 export type Flags = Readonly<Record<string, string | number | boolean | undefined>>;
 
-export function resultsOfProcess(
+export async function resultsOfProcess(
   program: Program,
   command: string,
   flags: Flags,
@@ -21,7 +22,8 @@ export function resultsOfProcess(
     if (value === undefined || value === false) return [];
     return value === true ? flagOf(name) : `${flagOf(name)}=${value}`;
   });
-  return new Promise((resolve, reject) => {
+  using _ = showProgress(`measuring ${command} on ${program.name}`);
+  return await new Promise((resolve, reject) => {
     execFile(
       process.execPath,
       [program.path, "bench", command, ...args, "--json"],

@@ -11,6 +11,7 @@ import { freePorts } from "../harness/ports.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { ownVersion } from "../measure/machine.ts";
 import type { PipelineOptions } from "../options.ts";
+import { showProgress } from "../report/progress.ts";
 import type { OnResult } from "../result.ts";
 import { startedSetup } from "../targets/setup.ts";
 import { lengthOf, type Measurement, measure, type RunLength } from "./measurement.ts";
@@ -23,6 +24,7 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
   try {
     const leader = await electLeader(members, options);
     const load = async (length: RunLength): Promise<Measurement> => {
+      using _ = showProgress(`running ${pipelineRow(options)}`);
       leader.post({ kind: "load", load: { ...options, ...length } });
       return (await leader.received("done")).measurement;
     };

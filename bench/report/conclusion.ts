@@ -1,4 +1,5 @@
 // The verdict with which a comparison ends: where the first side won, where it lost, and what is in doubt.
+import type { Ratio } from "../ratio.ts";
 import { digits, wrap } from "./table.ts";
 
 export interface Measure {
@@ -13,6 +14,8 @@ export interface CaseRatio {
   readonly name: string;
   /** The first side divided by the second. */
   readonly ratio: number;
+  /** Without it, a difference must be at least 5%. */
+  readonly interval?: Ratio["interval"];
   readonly isNoise?: boolean;
   /** The report marks it as doubtful, so it is neither a win nor a loss. */
   readonly isInconclusive?: boolean;
@@ -32,7 +35,6 @@ export interface Comparison {
 
 export const singleRunsDoubt = "the noise of single runs is unknown";
 
-/** A smaller difference is neither a win nor a loss, even if the rounds agree. */
 const factorMin = 1.05;
 const namedCasesMax = 2;
 
@@ -48,11 +50,20 @@ export function conclusionOf({ first, second, measures, failures, doubts }: Comp
     return `${side} failed in ${names.length > namedCasesMax ? `${names.length} cases` : listed(names)}`;
   });
   const reasons = [...failed, ...doubts].filter(Boolean).join("; ");
-  const sentences = measures.some(({ ratios }) => ratios.length > 0)
+  const clear = [wins && `won in ${wins}`, losses && `lost in ${losses}`].filter(Boolean);
+  const all = listed(measures.flatMap(rangeText));
+  const claims =
+    clear.length > 0
+      ? clear
+      : [
+          open
+            ? `measured ${all}, but the result is inconclusive`
+            : `had no clear difference in ${all}`,
+        ];
+  const sentences = all
     ? [
-        `Against ${second}, ${first} ${wins ? `won in ${wins}` : "had no clear win"}.`,
-        losses ? `It lost in ${losses}.` : "It had no clear loss in the compared figures.",
-        ...(open ? [`Inconclusive: ${open}.`] : []),
+        `Against ${second}, ${first} ${claims.join(". It ")}.`,
+        ...(open && clear.length > 0 ? [`Inconclusive: ${open}.`] : []),
       ]
     : [`No figure of ${first} could be compared with ${second}.`];
   return [...sentences, ...(reasons ? [`Caution: ${reasons}.`] : [])].join(" ");
@@ -66,11 +77,20 @@ function clearCases({ better, ratios }: Measure, outcome: "win" | "loss"): reado
   const factorOf = ({ ratio }: CaseRatio): number =>
     (better === "higher") === (outcome === "win") ? ratio : 1 / ratio;
   return ratios
-    .filter((one) => !one.isNoise && !one.isInconclusive && factorOf(one) >= factorMin)
+    .filter(
+      (one) =>
+        !one.isNoise && !one.isInconclusive && factorOf(one) >= (one.interval ? 1 : factorMin),
+    )
     .sort((a, b) => factorOf(b) - factorOf(a));
 }
 
 const ratioText = ({ ratio, text }: CaseRatio): string => text ?? `${digits(ratio)}×`;
+
+function rangeText({ name, ratios }: Measure): readonly string[] {
+  const sorted = ratios.toSorted((a, b) => a.ratio - b.ratio);
+  const ends = new Set([...sorted.slice(0, 1), ...sorted.slice(-1)].map(ratioText));
+  return ends.size > 0 ? [`${name} (${[...ends].join(" to ")})`] : [];
+}
 
 /** The differences that would otherwise count. */
 function inconclusiveText({ name, ratios }: Measure): readonly string[] {

@@ -1,6 +1,6 @@
 // The tables and the verdict of the specialized commands, whose results have their own figures.
 import { failedCount } from "../failures.ts";
-import { spreadOf } from "../pairs.ts";
+import { spreadOf } from "../ratio.ts";
 import type { BenchResult } from "../result.ts";
 import { pairsOf, rowsOf, type Side, sidesOf } from "../sides.ts";
 import { conclusionOf, type Measure, singleRunsDoubt } from "./conclusion.ts";

@@ -1,21 +1,15 @@
-// A self-contained HTML report: the verdict, failures, the main figures, and then the details.
+// A self-contained HTML report: the answer and its charts, and then the details.
 
+import { curveOf } from "../curve.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
-import { sidesOf } from "../sides.ts";
+import { serverOf, sidesOf } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
-import type { Limits } from "../thresholds.ts";
-import { type Answer, answersOf, thresholdAnswers } from "./answers.ts";
-import {
-  hasOverviewChart,
-  latencyChart,
-  latencyOverTimeChart,
-  rateChart,
-  summaryChart,
-} from "./charts.ts";
+import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
+import { answerOf } from "./answer.ts";
+import { detailCharts, summaryCharts } from "./charts.ts";
 import { explanationSections } from "./explanationHtml.ts";
-import { conclusionOfRuns } from "./runConclusion.ts";
 import {
   failureTables,
   figureTables,
@@ -24,7 +18,15 @@ import {
   setupTables,
   warningTables,
 } from "./summaryTables.ts";
+import { type Chart, chartWidth } from "./svg.ts";
 import { escapeHtml, htmlTable, machineLine, type Table } from "./table.ts";
+
+/** A figure that is shown in large type. */
+export interface Card {
+  readonly label: string;
+  readonly value: string;
+  readonly detail: string;
+}
 
 interface Page {
   readonly title: string;
@@ -32,7 +34,9 @@ interface Page {
   readonly commands: readonly string[];
   readonly conclusions: readonly string[];
   readonly failures: readonly Table[];
-  readonly answers: readonly Answer[];
+  /** HTML that follows the verdict. */
+  readonly lead?: readonly string[];
+  readonly answers: readonly Card[];
   readonly body: readonly string[];
 }
 
@@ -41,19 +45,20 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
   const rows = unique(results.map(({ row }) => row));
   const sides = unique(results.map(({ name }) => name));
+  const servers = unique(sidesOf(results).flatMap((side) => serverOf(side) ?? []));
   const isLayers = results.every(({ section }) => section === "layers");
-  const names = isLayers ? "Layers" : sides.join(sides.length > 2 ? "; " : " compared with ");
-  // The answers already contain the ratio of a single row.
-  const hasChart = rows.length > 1 || results.some(({ step }) => step) || hasOverviewChart(results);
+  const names = isLayers ? "Layers" : servers.join(servers.length > 2 ? "; " : " compared with ");
+  const { tables, sentences } = answerOf(results, limits);
+  const load = curveOf(results)?.load ?? (rows.length === 1 ? rows[0] : undefined);
   return htmlPage({
-    title: rows.length === 1 ? `${names}: ${rows[0]}` : names,
+    title: load ? `${names}: ${load}` : names,
     machine: results[0]?.machine,
     commands: unique(results.flatMap(({ command }) => command ?? [])),
-    conclusions: conclusionOfRuns(results),
+    conclusions: sentences,
     failures: failureTables(results),
-    answers: [...answersOf(results), ...thresholdAnswers(results, limits)],
+    lead: [chartsHtml(summaryCharts(results)), ...tables.map(htmlTable)],
+    answers: thresholdCards(results, limits),
     body: [
-      hasChart ? `<figure>${summaryChart(results)}</figure>` : "",
       ...warningTables(results).map((table) => `<div class="warning">${htmlTable(table)}</div>`),
       ...setupTables(results).map(htmlTable),
       ...figureTables(results).map(htmlTable),
@@ -68,16 +73,38 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   });
 }
 
+const chartsHtml = (charts: readonly Chart[]): string =>
+  `<div class="charts${charts.length === 4 ? " four" : ""}">${charts.map(({ height, body }) => `<svg viewBox="0 0 ${chartWidth} ${height}" role="img">\n${body}\n</svg>`).join("")}</div>`;
+
+/** Whether the results meet their thresholds. The target of a capacity search is not one. */
+function thresholdCards(results: readonly BenchResult[], limits: Limits): readonly Card[] {
+  const { p99, minRate, lossMax, workload } = limits;
+  const given = [
+    p99 && !results[0]?.step && `p99 ≤ ${p99} ms`,
+    minRate && `at least ${minRate}/s`,
+    lossMax && `at most ${lossMax}% more CPU`,
+    ...(workload?.operations ?? []).map(({ name, p99Ms }) => p99Ms && `${name} p99 ≤ ${p99Ms} ms`),
+  ].filter(Boolean);
+  if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return [];
+  const missed = violations(results, limits);
+  const [value, lines] =
+    missed.length > 0
+      ? ["missed", missed]
+      : ["met", [...given, ...inconclusivePasses(results, limits)]];
+  return [{ label: "Thresholds", value, detail: [...new Set(lines)].join("\n") }];
+}
+
 export function htmlPage({
   title,
   machine,
   commands,
   conclusions,
   failures,
+  lead = [],
   answers,
   body,
 }: Page): string {
-  const answer = ({ label, value, detail }: Answer): string =>
+  const answer = ({ label, value, detail }: Card): string =>
     `<div><dt>${escapeHtml(label)}</dt><dd><b>${escapeHtml(value)}</b>${escapeHtml(detail)}</dd></div>`;
   return `<!doctype html>
 <html lang="en">
@@ -90,6 +117,7 @@ export function htmlPage({
 ${conclusions.map((text) => `<p class="verdict">${escapeHtml(text)}</p>`).join("")}
 ${failures.map((table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`).join("")}
 <dl>${answers.map(answer).join("\n")}</dl>
+${lead.join("\n")}
 <p class="lines">${machine ? escapeHtml(machineLine(machine)) : ""}</p>
 ${commands.map((command) => `<p><code>${escapeHtml(command)}</code></p>`).join("\n")}
 ${body.join("\n")}
@@ -109,7 +137,7 @@ function rowSection(runs: readonly BenchResult[], names: readonly string[]): str
   const details = `<details${runs.length === 1 ? " open" : ""}><summary>Details of each run</summary>
 ${tables.join("\n")}</details>`;
   return `<section><h2>${escapeHtml(runs[0]?.row ?? "")}</h2><p>${escapeHtml(loadText(runs))}</p>
-<div class="charts">${rateChart(sides)}${latencyOverTimeChart(sides)}${latencyChart(sides)}</div>
+${chartsHtml(detailCharts(sides))}
 ${tables.length > 0 ? details : ""}</section>`;
 }
 
@@ -135,7 +163,7 @@ const style = `
   :root { --ink: #e6e8eb; --soft: #9aa3af; --line: #343a42; --paper: #14171b; --card: #1e2329; }
 }
 body { margin: 0; background: var(--paper); color: var(--ink); font: 14px/1.5 system-ui, sans-serif; }
-main { max-width: 1120px; margin: 0 auto; padding: 24px; }
+main { max-width: 1120px; margin: 0 auto; padding: 24px min(24px, 3vw); }
 h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
 h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
 p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
@@ -155,7 +183,9 @@ td:first-child { width: 28%; } .table { overflow-x: auto; } summary { cursor: po
 .heat table { width: auto; } .heat :is(th, td) { width: 116px; padding: 7px 8px; border: 2px solid var(--paper); white-space: nowrap; }
 .heat :is(th, td):not(:first-child) { text-align: center; } .heat td + td { background: var(--card); }
 figure { margin: 28px 0 0; }
-.charts { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(480px, 100%), 1fr)); gap: 16px; }
-svg { max-width: 100%; height: auto; } svg text { fill: var(--soft); font: 11px system-ui, sans-serif; }
+@media (max-width: 480px) { table { font-size: 11px; } th, td { padding: 4px 3px; } }
+.charts { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(320px, 100%), 1fr)); gap: 16px; align-items: start; }
+@media (min-width: 1100px) { .four { grid-template-columns: repeat(4, 1fr); } .four svg text { font-size: 14px; } }
+svg { max-width: 100%; height: auto; } svg text { fill: var(--soft); font: 12px system-ui, sans-serif; }
 svg .title { fill: var(--ink); font-weight: 600; } svg .axis { stroke: var(--line); stroke-width: 1; }
 `;

@@ -13,18 +13,19 @@ import { dirname, join } from "node:path";
 import { fileErrorReason } from "../../src/base/fileError.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { type MachineFacts, machineFacts } from "../measure/machine.ts";
-import type { OutputOptions } from "../options.ts";
+import type { BenchOptions, OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { type Limits, violations } from "../thresholds.ts";
-import { summaryChart } from "./charts.ts";
+import { type Answer, answerLines, answerOf } from "./answer.ts";
+import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
+import { csvOf } from "./csv.ts";
 import { explanationTables } from "./explanationTables.ts";
-import { experimentConclusions } from "./figures.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
-import { conclusionOfRuns } from "./runConclusion.ts";
 import { briefLines, detailLines } from "./runText.ts";
 import { setupTables, summaryTables } from "./summaryTables.ts";
+import type { Chart } from "./svg.ts";
 import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
 import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
 
@@ -34,6 +35,8 @@ interface Invocation {
   readonly commandLine: string;
   /** Where the results were measured. Default: this machine. */
   readonly machine?: MachineFacts;
+  /** Whether only the answer is printed. */
+  readonly isAnswerOnly?: boolean;
 }
 
 interface Report {
@@ -42,7 +45,10 @@ interface Report {
   /** One for each peer. */
   readonly conclusions: readonly string[];
   readonly html: string;
-  readonly chart?: string;
+  readonly charts?: readonly Chart[];
+  readonly csv?: string;
+  /** Replaces the conclusions. */
+  readonly answer?: Answer;
 }
 
 export class Output {
@@ -60,18 +66,23 @@ export class Output {
     if (report !== undefined) checkWritable("--report", report);
     if (out !== undefined)
       for (const type of outputTypes) checkWritable("--out", join(out, `${name}.${type}`));
-    if (!json) console.log(machineLine(machine));
+    if (!json && !invocation.isAnswerOnly) console.log(machineLine(machine));
   }
 
   print(record: object, lines: readonly string[]): void {
-    console.log(this.#options.json ? JSON.stringify(record) : lines.join("\n"));
+    if (this.#options.json) console.log(JSON.stringify(record));
+    else if (!this.#invocation.isAnswerOnly) console.log(lines.join("\n"));
   }
 
-  finish({ records, tables, conclusions, html, chart }: Report, printed = tables): void {
+  finish(
+    { records, tables, conclusions, html, charts = [], csv, answer }: Report,
+    printed = tables,
+  ): void {
     const { json, report, out } = this.#options;
-    const { name, commandLine } = this.#invocation;
-    if (!json && printed.length > 0)
-      console.log([...printed.flatMap(textTable), ...conclusionLines(conclusions)].join("\n"));
+    const { name, commandLine, isAnswerOnly } = this.#invocation;
+    const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);
+    const lines = isAnswerOnly ? ending.slice(1) : [...printed.flatMap(textTable), ...ending];
+    if (!json && lines.length > 0) console.log(lines.join("\n"));
     if (out !== undefined) keepEarlierOutput(out, name);
     if (report !== undefined) writeOutput(report, html);
     if (out === undefined) return;
@@ -80,15 +91,17 @@ export class Output {
       jsonl: records.map((record) => `${JSON.stringify(record)}\n`).join(""),
       md: [
         heading,
+        ...(answer?.sentences ?? []).map((text) => `${escapeMarkdown(text)}\n`),
         ...tables.map(markdownTable),
         ...conclusions.map((text) => `**Verdict:** ${escapeMarkdown(text)}\n`),
       ].join("\n"),
       html,
-      ...(chart && { svg: standaloneSvg(chart) }),
+      ...(charts.length > 0 && { svg: standaloneSvg(charts) }),
+      ...(csv && { csv }),
     };
     for (const [type, text] of Object.entries(files))
       writeOutput(join(out, `${name}.${type}`), text);
-    console.error(`\nWrote ${join(out, name)}.{${Object.keys(files)}}`);
+    console.error(`Wrote ${join(out, name)}.{${Object.keys(files)}}`);
   }
 }
 
@@ -110,13 +123,27 @@ export function checkWritable(flag: string, file: string): void {
   }
 }
 
+/** The details of --explain and --profile are what their user has asked for. */
+export const showsAnswerOnly = (
+  options: OutputOptions & Pick<BenchOptions, "explain" | "profile">,
+): boolean => process.stdout.isTTY && !options.verbose && !options.explain && !options.profile;
+
+export function failIfViolated(results: readonly BenchResult[], limits: Limits): void {
+  // Requests that fail during the event of an experiment are one of its results.
+  const checked = results.filter(({ section }) => section !== "experiment");
+  for (const violation of new Set(violations(checked, limits))) {
+    console.error(`FAIL: ${violation}`);
+    process.exitCode = 1;
+  }
+}
+
 export async function reportResults(
   invocation: Invocation,
   options: OutputOptions & Limits & { readonly only?: string },
   run: (onResult: OnResult) => Promise<void>,
 ): Promise<void> {
   const { name, commandLine: command } = invocation;
-  const output = new Output(invocation, options);
+  const output = new Output({ ...invocation, isAnswerOnly: showsAnswerOnly(options) }, options);
   const results: BenchResult[] = [];
   let isBrief = name === "headline";
   let isFinished = false;
@@ -129,9 +156,11 @@ export async function reportResults(
     const report = {
       records,
       tables,
-      conclusions: [...conclusionOfRuns(records), ...experimentConclusions(records)],
+      conclusions: [],
+      answer: answerOf(records, options),
       html: htmlReport(records, options),
-      chart: summaryChart(records),
+      charts: summaryCharts(records),
+      csv: csvOf(records),
     };
     // The details of a single run are already on the screen.
     const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
@@ -154,10 +183,5 @@ export async function reportResults(
   }
   if (results.length === 0 && options.only !== undefined)
     throw new Error(`--only must match a row; received "${options.only}"`);
-  // Requests that fail during the event of an experiment are one of its results.
-  const checked = results.filter(({ section }) => section !== "experiment");
-  for (const violation of new Set(violations(checked, options))) {
-    console.error(`FAIL: ${violation}`);
-    process.exitCode = 1;
-  }
+  failIfViolated(results, options);
 }

@@ -9,11 +9,21 @@ const clearLine = "\r\x1b[K";
 /** The weight of the plan against the measured pace, so that one short step does not decide an estimate. */
 const planWeightMs = 20_000;
 
+/** What precedes the activity in the terminal's live line, of which the process has only one. */
+const liveLine = { step: "" };
+
 export interface Step {
   readonly title: string;
   /** The expected duration on an idle machine. */
   readonly plannedMs: number;
   run(): Promise<void>;
+}
+
+/** Runs the steps that measure the points of lists, after announcing their number and time. */
+export async function runPoints(count: number, steps: readonly Step[]): Promise<void> {
+  const totalMs = steps.reduce((sum, { plannedMs }) => sum + plannedMs, 0);
+  if (count > 1) console.error(`Measuring ${count} points, in about ${roughText(totalMs)}.`);
+  await (steps.length > 1 ? runSteps(steps) : steps[0]?.run());
 }
 
 /** Announces each step with the remaining time of all, corrected by the pace so far. */
@@ -28,10 +38,11 @@ export async function runSteps(
     interrupted.throwIfAborted();
     const pace = (nowMs() - startMs + planWeightMs) / (doneMs + planWeightMs);
     const left = roughText(pace * (totalMs - doneMs));
-    console.error(
-      wrap(`Step ${at + 1} of ${steps.length}, about ${left} left: ${title}`).join("\n"),
-    );
+    const step = `Step ${at + 1} of ${steps.length}, about ${left} left`;
+    if (!process.stderr.isTTY) console.error(wrap(`${step}: ${title}`).join("\n"));
+    else liveLine.step = step;
     await run();
+    liveLine.step = "";
     doneMs += plannedMs;
   }
 }
@@ -59,7 +70,7 @@ export function showProgress(activity: string, load?: Load): Disposable {
     const left = leftMs > 0 && leftMs < Infinity ? `, ${roughText(leftMs)} left` : "";
     const rate = load ? `${`${Math.round(((done - before) * 1000) / everyMs)}`.padStart(7)}/s` : "";
     before = done;
-    const line = `${Math.round(elapsedMs / 1000)} s${left} ${rate}  ${activity}`;
+    const line = `${liveLine.step || `${Math.round(elapsedMs / 1000)} s${left}`} ${rate}  ${activity}`;
     const shown = line.slice(0, (stderr.columns || 80) - 1);
     stderr.write(stderr.isTTY ? clearLine + shown : `${shown}\n`);
   }, everyMs);

@@ -5,7 +5,7 @@ import { type BenchResult, capacityOf } from "../result.ts";
 import { pairsOf, type Side } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { type Comparison, conclusionOf, singleRunsDoubt } from "./conclusion.ts";
-import { capacityLimit, caveatOf, differencesOfPair } from "./summaryTables.ts";
+import { capacityLimit, caveatOf, differencesOfPair, type RatioName } from "./summaryTables.ts";
 
 type Outcome = Omit<Comparison, "first" | "second">;
 
@@ -38,9 +38,12 @@ export function conclusionOfRuns(results: Side): readonly string[] {
   );
 }
 
-function conclusionOfPair(first: Side, second: Side): string {
+/** @param only the figures to mention. Default: all. */
+export function conclusionOfPair(first: Side, second: Side, only?: readonly RatioName[]): string {
   const all = [...first, ...second];
-  const { doubts, ...outcome } = (first[0]?.step ? compareCapacities : compareRuns)(first, second);
+  const { doubts, ...outcome } = first[0]?.step
+    ? compareCapacities(first, second)
+    : compareRuns(first, second, only);
   const busy = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
   return conclusionOf({
@@ -57,7 +60,7 @@ function conclusionOfPair(first: Side, second: Side): string {
   });
 }
 
-function compareRuns(first: Side, second: Side): Outcome {
+function compareRuns(first: Side, second: Side, only: readonly RatioName[] | undefined): Outcome {
   const all = [...first, ...second];
   const failed = all.filter((run) => failedCount(run) > 0);
   const rows = comparisons(first, second).filter(
@@ -67,15 +70,21 @@ function compareRuns(first: Side, second: Side): Outcome {
   const loads = rows.filter(({ row }) => all.some((run) => run.row === row && !run.section));
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;
   return {
-    measures: figures.map(([name, better, figure]) => ({
-      name,
-      better,
-      ratios: (figure === "perSec" || figure === "p99" ? loads : rows).flatMap((row) => {
-        const { median: ratio, isNoise = false } = row[figure] ?? {};
-        const isInconclusive = caveatOf(row, figure) !== "";
-        return ratio === undefined ? [] : { name: row.row, ratio, isNoise, isInconclusive };
-      }),
-    })),
+    measures: figures
+      .filter(([, , figure]) => only?.includes(figure) ?? true)
+      .map(([name, better, figure]) => ({
+        name,
+        better,
+        ratios: (figure === "perSec" || figure === "p99" ? loads : rows).flatMap((row) => {
+          const { estimate: ratio, interval, isNoise = false } = row[figure] ?? {};
+          // The interval includes the effect of a disturbance, and the verdict mentions the warnings.
+          const isInconclusive =
+            caveatOf({ ...row, hasWarnings: row.hasWarnings && !interval }, figure) !== "";
+          return ratio === undefined
+            ? []
+            : { name: row.row, ratio, interval, isNoise, isInconclusive };
+        }),
+      })),
     failures: failed.map(({ name, row }) => ({ side: name, name: row })),
     doubts: [
       warned > 0 && `see the warnings of ${warned} of ${all.length} runs`,

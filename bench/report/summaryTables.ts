@@ -2,7 +2,7 @@
 
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
-import { comparisons, type RowComparison, type RowMedians, type Spread } from "../pairs.ts";
+import { comparisons, type RowComparison, type RowMedians } from "../pairs.ts";
 import {
   type BenchResult,
   capacityOf,
@@ -17,7 +17,7 @@ import { warmUpText } from "../warmUp.ts";
 import { disturbancesOf, groupWarnings } from "../warnings.ts";
 import { experimentTables } from "./figures.ts";
 import { needsOverview, overviewTables } from "./overview.ts";
-import { digits, integerText, type Table } from "./table.ts";
+import { digits, integerText, ratioText, type Table } from "./table.ts";
 
 /** Failures come first, because they invalidate the figures. */
 export function summaryTables(results: readonly BenchResult[]): readonly Table[] {
@@ -187,7 +187,7 @@ export function otherWarnings(result: BenchResult): readonly string[] {
   return result.warnings.filter((text) => !failures.includes(text));
 }
 
-type RatioName = "perSec" | "p99" | "cpu" | "memory" | "written";
+export type RatioName = "perSec" | "p99" | "cpu" | "memory" | "written";
 
 /** Why a ratio must not be taken at face value; empty if there is no reason. */
 export function caveatOf(row: RowComparison, ratio: RatioName): string {
@@ -218,14 +218,14 @@ function comparisonTables(
         row.row,
         cell(row.first),
         cell(row.second),
-        [spreadText(row[ratio]), caveats[i]].filter(Boolean).join("\n"),
+        [ratioText(row[ratio]), caveats[i]].filter(Boolean).join("\n"),
       ]),
     };
   };
   const noise =
     pairs === 1
       ? "One run each, so the noise is unknown. Use --rounds for more."
-      : `Medians of ${pairs} runs each, with the range of the rounds' ratios in parentheses.`;
+      : `Medians of ${pairs} runs each, with the ratio's 95% confidence interval in parentheses.`;
   const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
   const throughput = (side: RowMedians) => integerText(side.perSec);
   return [
@@ -299,7 +299,7 @@ export function cpuText({ verb, server, perSec }: BenchResult): string {
 const writtenText = ({ server, perSec }: BenchResult): string =>
   server?.writtenBytes === undefined ? "-" : `${sizeText(server.writtenBytes * perSec)}/s`;
 
-function costTables(results: readonly BenchResult[]): readonly Table[] {
+export function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
   const memory = memoryFigureOf(results);
   const rowsOf = (...figures: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
@@ -349,17 +349,18 @@ export function capacityLimit(results: readonly BenchResult[]): {
   return { isLowerBound: false };
 }
 
+export function capacityText(steps: readonly BenchResult[]): string {
+  const capacity = capacityOf(steps);
+  if (capacity === 0) return "no rate found";
+  return `${capacityLimit(steps).isLowerBound ? "at least " : ""}${capacity} operations per second`;
+}
+
 function capacityTable(results: readonly BenchResult[]): Table {
   const steps = byRate(results);
   const { name, row, step } = steps[0] ?? {};
-  const capacity = capacityOf(steps);
-  const { isLowerBound, note } = capacityLimit(steps);
-  const rate =
-    capacity === 0
-      ? "no rate found"
-      : `${isLowerBound ? "at least " : ""}${capacity} operations per second`;
+  const { note } = capacityLimit(steps);
   return {
-    title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${rate}`,
+    title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${capacityText(steps)}`,
     head: ["offered/s", "achieved/s", "p50 ms", "p99 ms", "generator CPU", "target"],
     rows: steps.map(({ step, perSec, latencyMs: { p50, p99 }, load }) => [
       `${step?.rate}`,
@@ -371,10 +372,4 @@ function capacityTable(results: readonly BenchResult[]): Table {
     ]),
     ...(note && { note }),
   };
-}
-
-function spreadText(spread: Spread | undefined): string {
-  if (spread === undefined) return "unknown";
-  const { median, min, max } = spread;
-  return min === max ? `${digits(median)}×` : `${digits(median)}× (${digits(min)}-${digits(max)})`;
 }

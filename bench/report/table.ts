@@ -2,6 +2,7 @@
 
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import type { MachineFacts } from "../measure/machine.ts";
+import type { Ratio } from "../ratio.ts";
 
 export interface Table {
   readonly title: string;
@@ -122,6 +123,12 @@ export const escapeHtml = (text: string): string =>
 /** About three significant digits. */
 export function digits(value: number | undefined): string {
   return value === undefined ? "-" : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
+}
+
+export function ratioText(ratio: Pick<Ratio, "estimate" | "interval"> | undefined): string {
+  if (ratio === undefined) return "unknown";
+  const { estimate, interval } = ratio;
+  return `${digits(estimate)}×${interval ? ` (${interval.map(digits).join("-")})` : ""}`;
 }
 
 export const percentText = (share: number | undefined): string =>

@@ -20,5 +20,5 @@ export function keepEarlierOutput(out: string, name: string): void {
   const to = join(folder, `${name}-${number}`);
   namingFile("create", folder, () => mkdirSync(folder, { recursive: true }));
   for (const type of types) renameSync(`${from}.${type}`, `${to}.${type}`);
-  console.error(`\nMoved the previous results to ${to}.{${types}}`);
+  console.error(`Moved the previous results to ${to}.{${types}}`);
 }

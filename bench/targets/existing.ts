@@ -62,7 +62,8 @@ export async function existingTarget(
   const metered = { ...scope, meter: newWriteMeter(guard.allowance) };
   for (const note of await guard.start()) console.error(wrap(note).join("\n"));
   let announced = "";
-  const admit = async ({ footprint, isOpenEnded, warmUpBytes }: PlannedWrites): Promise<void> => {
+  const admit = async (writes: PlannedWrites): Promise<void> => {
+    const { footprint, isOpenEnded, warmUpBytes, isAnnounced } = writes;
     const { rejection, available } = await guard.admit(footprint);
     if (rejection !== undefined) throw new Error(`${name}: the run ${rejection}`);
     const bytes = footprint.storeBytes;
@@ -70,7 +71,7 @@ export async function existingTarget(
     const planned = isOpenEnded
       ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
       : amount;
-    if (planned !== announced)
+    if (planned !== announced && !isAnnounced)
       console.error(wrap(`The run writes ${planned}; ${available}.`).join("\n"));
     if (warmUpBytes) console.error(`Its warm-up writes up to ${sizeText(warmUpBytes)} more.`);
     announced = planned;

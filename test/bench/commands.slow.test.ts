@@ -270,6 +270,40 @@ test("lists compare their values, and each result records the settings that it u
   ]);
 });
 
+test("each load of a list has a new cluster, and a row in the CSV file", async () => {
+  const out = tempDir();
+  const few = ["--total=40", "--rounds=1", "--key-space=20", "--out", out];
+  const text = await benchAll([
+    ["put", "--clients=1,4", "--members=1", "--memory", "--warmup=0", ...few],
+    ["apply", "--batch=1,20", ...few],
+  ]);
+  assert.match(text, /^ +1 client .*\n +4 clients .*×$[\s\S]*^ +batch 1 .*\n +batch 20 .*×$/m);
+  assert.match(
+    readFileSync(join(out, "put.csv"), "utf8"),
+    /^cluster.*\r\n.*"put x 1".*\r\n.*"put x 4".*\r\n$/,
+  );
+});
+
+test("on an existing cluster, the loads of a list take turns, and their sum must fit", async () => {
+  await using server = await Server.start({ members: 1 });
+  const quota = ["config", "set", "storage-quota", "16MiB", "--endpoints", server.endpoint];
+  await run(process.execPath, [serverEntry, ...quota]);
+  const few = ["put", "--endpoints", server.endpoint, "--warmup=0", "--key-space=20", "--json"];
+  const output = await bench(...few, "--clients=1,4", "--total=20", "--rounds=2");
+  assert.deepEqual(output.match(/(?<="row":")[^"]+/g), [
+    "put × 1",
+    "put × 4",
+    "put × 4",
+    "put × 1",
+  ]);
+  const large = [...few, "--val-size=100000", "--total=40", "--rounds=1"];
+  await assert.rejects(bench(...large, "--clients=1,2,3,4"), {
+    stdout: "",
+    stderr: /would write about/,
+  });
+  await bench(...large, "--clients=1");
+});
+
 test("apply and pipeline run their rounds, and alternate with another build", async () => {
   const few = ["--total=40", "--key-space=20", "--rounds=2", "--label=own", "--json"];
   const output = await benchAll([

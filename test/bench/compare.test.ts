@@ -12,7 +12,7 @@ import {
   recordMs,
   sumOf,
 } from "../../bench/load/histogram.ts";
-import { comparisons, losses } from "../../bench/pairs.ts";
+import { comparisons } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { checkWritable } from "../../bench/report/output.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
@@ -88,25 +88,13 @@ test("a ratio is that of the medians, and unknown where a figure is missing", ()
     resultOf({ name: "b", perSec, ...(i === 1 && { server: undefined }) }),
   );
   const [row] = comparisons(first, second);
-  assert.deepEqual(row?.perSec, { median: 3, min: 1, max: 200, isNoise: true });
+  assert.deepEqual([row?.perSec?.estimate, row?.perSec?.isNoise], [3, true]);
   assert.equal(row?.cpu, undefined, "one run does not know its servers");
   assert.equal(row?.first.perSec, 30);
   assert.deepEqual(
     sidesOf([...first, ...second]).map((side) => side.length),
     [3, 3],
   );
-});
-
-test("a median ratio above the limit is a regression, and incomparable results do not pass", () => {
-  const side = (name: string, ...costs: number[]) =>
-    costs.map((cpuUs) => resultOf({ name, server: { cpuUs, systemUs: 0, rssMiB: 1 } }));
-  const before = side("before", 100, 100, 100);
-  assert.deepEqual(losses(comparisons(side("now", 104, 150, 99), before), 5), []);
-  assert.deepEqual(losses(comparisons(side("now", 106, 107, 90), before), 5), [
-    "put × 1: 6.0 % more CPU than before",
-  ]);
-  assert.match(losses(comparisons([resultOf({ server: undefined })], before), 5).join(), /unknown/);
-  assert.match(losses([], 5).join(), /nothing to compare/);
 });
 
 test("latency histograms of several generators merge into percentiles in milliseconds", () => {
@@ -200,16 +188,17 @@ test("a metric is summed over its labels, excluding metrics that only share its 
 test("the HTML report contains every row, is self-contained and escapes text", () => {
   const results = [resultOf({ name: "<i>", command: "--label <i>" }), resultOf({ name: "etcd" })];
   const page = htmlReport(results);
-  assert.equal(page.match(/<svg /g)?.length, 2);
+  assert.equal(page.match(/<svg /g)?.length, 6);
   assert.doesNotMatch(page, /<i>|NaN|Infinity|undefined/);
   assert.doesNotMatch(page, /src=|href=/);
 });
 
 test("the ratio chart shows each row that both sides share, and requires two sides", () => {
   const ours = resultOf({ name: "<b>", perSec: 300 });
-  const picture = ratioPicture([ours, resultOf({ name: "etcd", perSec: 100 })]);
+  const sides = [ours, resultOf({ name: "etcd", perSec: 100 })];
+  const picture = ratioPicture([...sides, ...sides.map((run) => ({ ...run, row: "range" }))]);
   assert.match(picture, />3\.\d*×<\/text>/);
-  assert.equal(picture.match(/<rect x=/g)?.length, 1);
+  assert.equal(picture.match(/<rect x=/g)?.length, 2);
   assert.doesNotMatch(picture, /<b>|NaN|Infinity|undefined|var\(--(?!ink)/);
   assert.throws(() => ratioPicture([ours]), /two sides/);
 });
@@ -222,15 +211,12 @@ test("the HTML report says whether a complete result meets its thresholds", () =
   assert.doesNotMatch(htmlReport([resultOf()]), /Thresholds/);
 });
 
-test("the answer for several loads counts the ratios that have a caveat", () => {
+test("the chart of several loads marks the ratios that have a caveat", () => {
   const pair = (row: string, valSize: number) => [
     resultOf({ row, options: { valSize: 1 } }),
     resultOf({ row, name: "b", options: { valSize } }),
   ];
-  assert.match(
-    htmlReport([...pair("x", 1), ...pair("y", 2)]),
-    /in 2 loads\nsettings differ: 1 of 2</,
-  );
+  assert.match(htmlReport([...pair("x", 1), ...pair("y", 2)]), />x<.*>y \(settings differ\)</s);
 });
 
 test("a run reports only the connections that its clients use", () => {

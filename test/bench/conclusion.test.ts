@@ -25,7 +25,7 @@ test("the verdict names the losses, ignores noise, and begins the HTML report", 
   assert.deepEqual(conclusionOfRuns(results), [
     "Against b, a won in throughput (1 of 3 cases, 2.00×). It lost in throughput (0.80× for one).",
   ]);
-  assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Against b/);
+  assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Verdict: Against b/);
   assert.deepEqual(conclusionOfRuns(runs("one", [80, 80], [])), []);
 });
 

@@ -60,7 +60,7 @@ test("a ratio is that of the two figures beside it", () => {
   const [own, peer] = [side("quorlet", [100, 200, 400]), side("old", [50, 400, 160])];
   const [speed] = conditionTables([cell("gets", own, peer)]);
   assert.deepEqual(speed?.rows[0]?.slice(2), ["200/s", "160/s", "1.25 ~"]);
-  assert.equal(comparisons(own.runs, peer.runs)[0]?.perSec?.median, 1.25);
+  assert.equal(comparisons(own.runs, peer.runs)[0]?.perSec?.estimate, 1.25);
 });
 
 /** Each round takes 1 ms, and gives Quorlet the next result. @returns the rates that remain. */

@@ -15,7 +15,7 @@ import { type BenchOptions, requestCommands, requestFlags } from "../../bench/op
 import { Prng } from "../../src/base/prng.ts";
 import { projectRoot } from "../support/paths.ts";
 
-const output = "report/output thresholds";
+const output = "report/output thresholds rounds";
 const session = `${output} session run targets/ conditions/hardware load/goClient`;
 const scale = "report/output scale/scale targets/";
 /** The files and folders whose code runs for each command. */
@@ -32,7 +32,7 @@ const sources: Readonly<Record<string, string>> = {
   capacity: `${session} capacity`,
   failover: "report/output failover/",
   conditions: "report/output conditions/ targets/started run",
-  compare: "cli",
+  compare: "cli report/output",
   draw: "cli",
   merge: output,
   interference: "report/output interference/ targets/",
@@ -206,5 +206,5 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
 
 test("the value of a flag without effect does not reach the results", async (t) => {
   const { options } = await parser(t).parse("pipeline --rate 5 --sequential --clients 7");
-  assert.deepEqual([options?.rate, options?.sequential, options?.clients], [0, false, 7]);
+  assert.deepEqual([options?.rate, options?.sequential, options?.clients], [0, false, [7]]);
 });

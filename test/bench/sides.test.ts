@@ -58,15 +58,15 @@ test("only runs with the same settings are rounds of one side", () => {
   }
 });
 
-test("three cluster sizes have a line, a bar and a verdict each", () => {
+test("three cluster sizes have a line, a point and a verdict each", () => {
   const results = separateBySettings([1, 3, 5, 5, 3, 1].map((members) => cluster(members)));
   const text = textOf(results);
   assert.match(text, /\(1 member\) +6000 .*\n.*\(3 members\) +2000 .*\n.*\(5 members\) +1200 /);
   assert.doesNotMatch(text, /settings differ|.{81}/);
-  assert.equal(ratioPicture(results).match(/<rect x=/g)?.length, 3 * 4);
+  assert.equal(ratioPicture(results).match(/ r="3"/g)?.length, 3 * 3);
   assert.deepEqual(conclusionOfRuns(results), [
-    "Against a (1 member), a (3 members) had no clear win. It lost in throughput (0.33×).",
-    "Against a (1 member), a (5 members) had no clear win. It lost in throughput (0.20×).",
+    "Against a (1 member), a (3 members) lost in throughput (0.33×).",
+    "Against a (1 member), a (5 members) lost in throughput (0.20×).",
   ]);
   assert.doesNotMatch(htmlReport(results), /median of|NaN|undefined/);
 });
@@ -76,7 +76,7 @@ test("with a list and a peer, each value is compared with its peer and meets the
     ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
   );
   assert.deepEqual(
-    conclusionOfRuns(results).map((text) => text.split(" had")[0]),
+    conclusionOfRuns(results).map((text) => text.split(/ had| lost| measured/)[0]),
     ["Against b (1 member), a (1 member)", "Against b (3 members), a (3 members)"],
   );
   assert.deepEqual(violations(results, { minRate: 3_000 }), [
@@ -91,7 +91,9 @@ test("each of two releases is compared with the peer that ran beside it", () => 
       cluster(3, { machine: { ...machine, commit }, setup: { ...setupOf(3), version: `${at}` } }),
       cluster(3, { machine: { ...machine, commit }, name: "b" }),
     ]);
-    return conclusionOfRuns(separateBySettings(results)).map((text) => text.split(" had")[0]);
+    return conclusionOfRuns(separateBySettings(results)).map(
+      (text) => text.split(/ had| lost| measured/)[0],
+    );
   };
   assert.deepEqual(comparisonsOf(["x", "y"]), [
     "Against b (commit x), a (version 0, commit x)",
@@ -159,7 +161,7 @@ test("a verdict claims no ratio that the report marks", () => {
   assert.match(conclusionOfRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
   for (const doubt of doubts) {
     const [text = ""] = conclusionOfRuns([resultOf({ perSec: 200, ...doubt }), peer]);
-    assert.match(text, /no clear win.*no clear loss.* Inconclusive: throughput \(2.00×\)/);
+    assert.match(text, /^Against b, a measured throughput \(2.00×\).*inconclusive/);
   }
 });
 
@@ -167,7 +169,7 @@ test("a capacity that is only a lower bound does not lose", () => {
   const step = (name: string, rate: number, outcome: "met" | "too slow"): BenchResult =>
     resultOf({ name, section: "capacity", step: { rate, targetMs: 5, outcome } });
   const results = [step("a", 200, "met"), step("a", 205, "too slow"), step("b", 100, "met")];
-  assert.match(conclusionOfRuns(results).join(), /no clear win.* Inconclusive: capacity/);
+  assert.match(conclusionOfRuns(results).join(), /a measured capacity.*inconclusive/);
 });
 
 test("a comparison says if the builds have different harnesses for apply", () => {
@@ -178,7 +180,7 @@ test("a comparison says if the builds have different harnesses for apply", () =>
     textOf([own, old]),
     /harness +a member's setup +before 0.10[\s\S]*Latency per entry/,
   );
-  assert.match(conclusionOfRuns([own, old]).join(), /Inconclusive.*the harnesses differ/);
+  assert.match(conclusionOfRuns([own, old]).join(), /inconclusive.*the harnesses differ/);
   assert.doesNotMatch(textOf([own, { ...own, name: "b" }]), /harness/);
 });
 

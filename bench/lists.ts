@@ -1,0 +1,85 @@
+// The flags that take lists. Each combination of their values is a point of the measurement.
+import { type Command, InvalidArgumentError, type Option } from "commander";
+import { type BenchOptions, only, type Variant } from "./options.ts";
+import { counted } from "./targets/setup.ts";
+
+export type Setting = keyof Variant;
+
+interface ListFlag {
+  /** Of an axis. */
+  readonly title: string;
+  text(value: number | string): string;
+}
+
+/** In the order in which a chart prefers them as its horizontal axis. */
+export const listFlags: Readonly<Record<Setting, ListFlag>> = {
+  rate: { title: "offered rate", text: (value) => (value ? `${value}/s` : "no rate limit") },
+  clients: { title: "number of clients", text: (value) => counted(Number(value), "client") },
+  batch: { title: "batch size", text: (value) => `batch ${value}` },
+  valSize: { title: "value size in bytes", text: (value) => `${value} B` },
+  rtt: { title: "round trip in ms", text: (value) => `${value} ms between members` },
+  members: { title: "number of members", text: (value) => counted(Number(value), "member") },
+  transport: { title: "transport", text: String },
+};
+
+export const settings = Object.keys(listFlags) as readonly Setting[];
+/** The others change only the load. */
+const clusterSettings: readonly Setting[] = ["members", "transport", "rtt"];
+const pointsMax = 1_000;
+
+export const variantText = (variant: Variant): string =>
+  settings
+    .flatMap((name) => (variant[name] === undefined ? [] : listFlags[name].text(variant[name])))
+    .join(", ");
+
+/** Lets these flags take several values. The options then hold arrays. */
+export function withLists(
+  flags: readonly Option[],
+  names = "rate clients batch val-size rtt members transport",
+): readonly Option[] {
+  for (const flag of only(flags, names)) {
+    const parse = flag.parseArg?.bind(flag);
+    flag.description += ", or a list to compare";
+    flag.argParser((text) => {
+      const parts = text.split(",");
+      if (parts.slice(1).some((part) => /^0\d\d$/.test(part)))
+        throw new InvalidArgumentError("A comma separates values. Write 1000 instead of 1,000.");
+      const values = parts.map((value) => parse?.(value, undefined));
+      if (new Set(values).size === values.length) return values;
+      throw new InvalidArgumentError("Each value must occur only once.");
+    });
+  }
+  return flags;
+}
+
+/** Replaces each list by its first value, and records the combinations as `variants` and `loadVariants`. */
+export function takeLists(command: Command): void {
+  const combinations: Record<"variants" | "loadVariants", readonly Variant[]> = {
+    variants: [{}],
+    loadVariants: [{}],
+  };
+  for (const name of new Set([...clusterSettings, ...settings.toReversed()])) {
+    const values: unknown = command.getOptionValue(name);
+    if (!Array.isArray(values)) continue;
+    command.setOptionValueWithSource(name, values[0], "cli");
+    if (values.length === 1) continue;
+    const count = values.length * combinations.variants.length * combinations.loadVariants.length;
+    if (count > pointsMax)
+      throw new Error(`lists must have at most ${pointsMax} combinations; received ${count}`);
+    const kind = clusterSettings.includes(name) ? "variants" : "loadVariants";
+    combinations[kind] = combinations[kind].flatMap((one) =>
+      values.map((value) => ({ ...one, [name]: value })),
+    );
+  }
+  for (const [kind, all] of Object.entries(combinations))
+    if (all.length > 1) command.setOptionValue(kind, all);
+}
+
+/** The options of each load, as if a command had been given only its values. They share the time limit. */
+export function eachLoad<Options extends Pick<BenchOptions, "loadVariants" | "timeLimit">>(
+  options: Options,
+): readonly Options[] {
+  const { loadVariants = [{}], timeLimit } = options;
+  const share = timeLimit === undefined ? {} : { timeLimit: timeLimit / loadVariants.length };
+  return loadVariants.map((load) => ({ ...options, ...load, ...share, loadVariants: undefined }));
+}

@@ -1,0 +1,89 @@
+// The ratio of two sides' figures, with its 95% confidence interval. Tables, verdicts and exit codes all use it.
+
+export interface Spread {
+  readonly median: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+export interface Ratio {
+  readonly estimate: number;
+  /** Undefined for single runs. */
+  readonly interval: readonly [low: number, high: number] | undefined;
+  /** Whether the interval includes 1. */
+  readonly isNoise: boolean;
+}
+
+/** Fewer rounds give too few degrees of freedom for a paired interval. */
+export const pairedRoundsMin = 5;
+const trimmedShare = 0.2;
+/** The standard error of a median, in those of a mean, for normally distributed values. */
+const medianErrorFactor = Math.sqrt(Math.PI / 2);
+
+/** The ratio of the medians, with Student's two-sample interval of the logarithms. */
+export function unpairedRatio(
+  dividends: readonly number[],
+  divisors: readonly number[],
+): Ratio | undefined {
+  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
+  if (!dividend || !divisor || divisor.min === 0) return undefined;
+  const [m, n] = [dividends.length, divisors.length];
+  const squares = squaresOf(dividends.map(Math.log)) + squaresOf(divisors.map(Math.log));
+  const factor = Math.max(m, n) > 2 ? medianErrorFactor : 1;
+  const error = factor * Math.sqrt((squares / (m + n - 2)) * (1 / m + 1 / n));
+  return ratioWithin(dividend.median / divisor.median, quantileOf(m + n - 2) * error);
+}
+
+/**
+ * From the ratios of rounds in which the sides took turns, which cancels changes of the machine's speed.
+ * The estimate is a trimmed geometric mean, so that one disturbed round only widens the interval.
+ *
+ * @param groups the ratios that share an error, because the same processes served their rounds.
+ */
+export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
+  const logs = groups.map((ratios) => ratios.map(Math.log));
+  const sorted = logs.flat().sort((a, b) => a - b);
+  const trimmed = Math.floor(trimmedShare * sorted.length);
+  // A few groups can agree by chance, although their rounds do not.
+  const margins = [logs.map(meanOf), sorted].map(
+    (values) =>
+      quantileOf(values.length - 1) *
+      Math.sqrt(squaresOf(values) / (values.length - 1) / values.length),
+  );
+  const estimate = Math.exp(meanOf(sorted.slice(trimmed, sorted.length - trimmed)));
+  return ratioWithin(estimate, Math.max(...margins));
+}
+
+/** Whether the interval lies on one side of the limit, even if it is widened by the given factor. */
+export function decides({ estimate, interval }: Ratio, limit: number, widening = 1): boolean {
+  if (interval === undefined) return false;
+  return Math.abs(Math.log(estimate / limit)) > widening * Math.log(interval[1] / estimate);
+}
+
+/** The 97.5% quantile of Student's t distribution. The series is exact within 0.2%. */
+const quantileOf = (degrees: number): number =>
+  [12.706, 4.303, 3.182, 2.776, 2.571][degrees - 1] ?? 1.96 + (2.4 + 3 / degrees) / degrees;
+
+function ratioWithin(estimate: number, logMargin: number): Ratio {
+  const factor = Math.exp(logMargin);
+  if (!Number.isFinite(factor)) return { estimate, interval: undefined, isNoise: false };
+  const [low, high] = [estimate / factor, estimate * factor];
+  return { estimate, interval: [low, high], isNoise: low <= 1 && high >= 1 };
+}
+
+const meanOf = (values: readonly number[]): number =>
+  values.reduce((sum, value) => sum + value, 0) / values.length;
+
+function squaresOf(values: readonly number[]): number {
+  const mean = meanOf(values);
+  return values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
+}
+
+/** Of the two in the middle the mean; undefined for nothing. */
+export function spreadOf(values: readonly number[]): Spread | undefined {
+  const sorted = values.toSorted((a, b) => a - b);
+  const [min, max] = [sorted[0], sorted.at(-1)];
+  if (min === undefined || max === undefined) return undefined;
+  const [low = min, high = min] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
+  return { median: (low + high) / 2, min, max };
+}

@@ -1,0 +1,57 @@
+// The results as CSV, with one row for each point.
+import { pointsOf } from "../curve.ts";
+import { failedCount } from "../failures.ts";
+import { settings } from "../lists.ts";
+import { comparisons } from "../pairs.ts";
+import { spreadOf } from "../ratio.ts";
+import { groupsOf, peerPairsOf, type Side, serverOf } from "../sides.ts";
+
+export function csvOf(results: Side): string {
+  const compared = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+  // Each rate of a capacity search is a point.
+  const points = groupsOf(results, ({ step }) => step?.rate).flatMap(pointsOf);
+  const records = points.map(({ name, row, runs, values, ...medians }) => {
+    const rates = spreadOf(runs.map(({ perSec }) => perSec));
+    const peer = compared.find(
+      (one) => one.row === row && one.first.name === name && !runs[0]?.step,
+    );
+    return {
+      cluster: serverOf(runs),
+      variant: runs[0]?.varied?.text,
+      row: row.replace("×", "x"),
+      ...Object.fromEntries(settings.map((setting) => [setting, values[setting]])),
+      runs: runs.length,
+      perSec: rates?.median,
+      perSecMin: rates?.min,
+      perSecMax: rates?.max,
+      p50Ms: medians.p50,
+      p99Ms: medians.p99,
+      cpuUs: medians.cpuUs,
+      memoryMiB: medians.memoryMiB,
+      failed: runs.reduce((sum, run) => sum + failedCount(run), 0),
+      ratio: peer?.perSec?.estimate,
+      ratioLow: peer?.perSec?.interval?.[0],
+      ratioHigh: peer?.perSec?.interval?.[1],
+      warnings: [
+        ...new Set(
+          runs.flatMap((run) => (run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings)),
+        ),
+      ].join("; "),
+    };
+  });
+  const lines = [
+    Object.keys(records[0] ?? {}),
+    ...records.map((one) => Object.values(one).map(cellOf)),
+  ];
+  const text = lines.map((cells) => `${cells.join()}\r\n`).join("");
+  // Excel reads UTF-8 only after a byte order mark.
+  return /\P{ASCII}/u.test(text) ? `\uFEFF${text}` : text;
+}
+
+/** Without the apostrophe, a spreadsheet would read `=1+1` as a formula, `1.10` as a number and `3-5` as a date. */
+function cellOf(value: string | number | undefined): string {
+  if (typeof value === "number") return `${Number(value.toFixed(4))}`;
+  if (!value) return "";
+  const isText = /^\p{L}|^\d+ \p{L}{4}/u.test(value);
+  return `"${isText ? "" : "'"}${value.replaceAll('"', '""')}"`;
+}

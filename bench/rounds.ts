@@ -1,0 +1,49 @@
+// Adds rounds to a comparison until the confidence interval of its CPU time decides --loss-max.
+import { verdictOf } from "./failures.ts";
+import type { BenchOptions } from "./options.ts";
+import { comparisons } from "./pairs.ts";
+import { decides } from "./ratio.ts";
+import type { BenchResult, OnResult } from "./result.ts";
+import { peerPairsOf } from "./sides.ts";
+
+/** Measures `rounds` rounds, numbered from `first`, on new processes. */
+type MeasureSet = (first: number, onResult: OnResult) => Promise<void>;
+
+export const roundsMax = 24;
+/** The interval of fewer sets is itself too uncertain for an early end. */
+const setsMin = 3;
+/** Each look at the interval is another chance of an error, so an early end requires a wider one. */
+const earlyWidening = 1.5;
+/** Of a run. */
+const cpuMsMin = 200;
+/** A set may take longer than those before it. */
+const setTimeFactor = 1.1;
+
+/** Without a time limit, it measures one set. Otherwise it measures at least three rounds. */
+export async function measureUntilDecided(
+  { rounds, lossMax = 0, timeLimit }: Pick<BenchOptions, "rounds" | "lossMax" | "timeLimit">,
+  onResult: OnResult,
+  measure: MeasureSet,
+  nowMs = (): number => performance.now(),
+): Promise<void> {
+  if (timeLimit === undefined) return await measure(0, onResult);
+  const results: BenchResult[] = [];
+  const startMs = nowMs();
+  for (let sets = 1; sets * rounds <= roundsMax; sets++) {
+    await measure((sets - 1) * rounds, (result) => {
+      results.push(result);
+      onResult(result);
+    });
+    const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+    const isOpen = rows.some(
+      ({ cpu }) => cpu && (sets < setsMin || !decides(cpu, 1 + lossMax / 100, earlyWidening)),
+    );
+    const hasTime = (nowMs() - startMs) * (1 + setTimeFactor / sets) <= timeLimit;
+    if (results.some((run) => verdictOf(run) === "FAILED")) return;
+    // More rounds would not make such runs trustworthy.
+    const isTooShort = results.every(
+      ({ server, done }) => (server?.cpuUs ?? 0) * done < 1000 * cpuMsMin,
+    );
+    if (sets * rounds >= 3 && (!isOpen || !hasTime || isTooShort)) return;
+  }
+}

@@ -1,0 +1,150 @@
+// Lists become curves: their answer, charts and CSV file, and the comparison of two of them.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Command } from "commander";
+import { sidesOfFiles } from "../../bench/compare.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { takeLists, withLists } from "../../bench/lists.ts";
+import { clusterFlags, conditionFlags, loadFlags } from "../../bench/options.ts";
+import { answerLines, answerOf } from "../../bench/report/answer.ts";
+import { csvOf } from "../../bench/report/csv.ts";
+import { htmlReport } from "../../bench/report/html.ts";
+import { ratioPicture } from "../../bench/report/picture.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { labelOf, separateBySettings } from "../../bench/sides.ts";
+import { violations } from "../../bench/thresholds.ts";
+import { resultOf } from "./support.ts";
+
+const rounds = (perSec: number, changes: Partial<BenchResult>): readonly BenchResult[] =>
+  [0.99, 1, 1.01].map((factor, round) => resultOf({ round, perSec: factor * perSec, ...changes }));
+
+/** The large values saturate the cluster with fewer clients. */
+const curve = (name: string, factor: number, changes = {}): readonly BenchResult[] =>
+  Object.entries({ 256: [1_000, 6_000, 20_000, 21_000], 4096: [900, 5_000, 5_200, 4_000] }).flatMap(
+    ([size, rates]) =>
+      rates.flatMap((perSec, at) => {
+        const options = { clients: 10 ** at, valSize: Number(size) };
+        const row = `put${size === "256" ? "" : ` ${size} B`} × ${options.clients}`;
+        return rounds(factor * perSec, { name, row, options, ...changes });
+      }),
+  );
+
+const textOf = (results: readonly BenchResult[]): string =>
+  answerLines(answerOf(results)).join(" ").replace(/ +/g, " ");
+
+test("lists are divided into the variants of the cluster and those of the load", () => {
+  const parse = (line: string): Record<string, unknown> => {
+    const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
+    for (const flag of withLists([...loadFlags("put"), ...clusterFlags(), ...conditionFlags()]))
+      command.addOption(flag);
+    takeLists(command.parse(line.split(" "), { from: "user" }));
+    return command.opts();
+  };
+  const { variants, loadVariants, members } = parse("--rtt 0,5ms --clients 1,10 --members 5");
+  assert.deepEqual(
+    [variants, loadVariants, members],
+    [[{ rtt: 0 }, { rtt: 5 }], [{ clients: 1 }, { clients: 10 }], 5],
+  );
+  assert.throws(() => parse("--rate 10,000"), /A comma separates values/);
+  assert.throws(() => parse("--clients 1,,2"), /must be an integer/);
+  assert.throws(() => parse("--clients 2,2"), /only once/);
+});
+
+test("the answer names the highest rate, the saturation and the ratios, in any order of the lists", () => {
+  const results = [...curve("a", 1), ...curve("b", 0.5)];
+  assert.match(
+    textOf(results),
+    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* a was fastest with 1000 clients, 256 B: 21000 per second .* Beyond 100 clients \(256 B\) and 10 clients \(4096 B\), more load only added latency. Against b, a won in throughput \(8 of 8 cases, 2.00×\).$/,
+  );
+  const small = curve("a", 1).slice(0, 9);
+  assert.equal(textOf(small.toReversed()), textOf(small));
+  assert.match(
+    textOf(small),
+    /still rose at the highest number of clients. .* 6.00× \(10 clients\) to 20.0× \(100 clients\)/,
+  );
+});
+
+test("the answer for eight points fits a terminal, however many warnings there are", () => {
+  const warnings = ["one", "two", "three", "four", "five"].map((word) => `${word} `.repeat(12));
+  const lines = answerLines(
+    answerOf([...curve("quorlet", 10, { warnings }), ...curve("etcd 3.5.30", 15)]),
+  );
+  assert.ok(lines.length <= 20 && lines.every(({ length }) => length <= 80), lines.join("\n"));
+  assert.match(lines.join(" "), /lost in throughput .* more warnings.$/);
+});
+
+test("the files of a loop give the chart of a list", () => {
+  const settings = [
+    [{ batch: 1 }, { batch: 10 }],
+    [{ members: 1 }, { members: 3 }],
+  ];
+  for (const variants of settings) {
+    const loop = variants.flatMap((options) => rounds(100, { options }));
+    const list = variants.flatMap((options) => rounds(100, { options, ...labelOf("a", options) }));
+    assert.equal(ratioPicture(separateBySettings(loop)), ratioPicture(list));
+    assert.equal(ratioPicture(list).match(/<polyline/g)?.length, 3);
+  }
+});
+
+test("the report begins with the answer and its charts, and shows one round over time", () => {
+  const page = htmlReport([...curve("a", 1), ...curve("b", 0.5)]);
+  assert.match(
+    page,
+    /<\/h1>\n<p class="verdict">a was fastest[^<]*<\/p>\s*<dl><\/dl>\n<div class="charts"><svg/,
+  );
+  const [, summary = "", , , overTime = ""] = page.split("<svg ");
+  assert.deepEqual(
+    [summary, overTime].map((svg) => svg.match(/<polyline/g)?.length),
+    [4, 2],
+  );
+  assert.doesNotMatch(page, /NaN|Infinity|undefined/);
+});
+
+test("the CSV file has a row for each point, and labels stay text", () => {
+  const lines = csvOf([...curve("a", 1), ...curve("b", 0.5)]).split("\r\n");
+  assert.equal(lines.length, 1 + 16 + 1);
+  assert.match(
+    lines[1] ?? "",
+    /^"a",,"put x 1",,1,,256,0,,,3,1000,990,1010,2,4,10,80,0,2,1.94\d*,2.05\d*,$/,
+  );
+  const labels = {
+    '=A1&"x"': `"'=A1&""x"""`,
+    "1.10": `"'1.10"`,
+    "\t@a": `"'\t@a"`,
+    "a,\nb": `"a,\nb"`,
+  };
+  for (const [name, cell] of Object.entries(labels))
+    assert.ok(csvOf([resultOf({ name })]).includes(`\r\n${cell},`), name);
+  assert.match(csvOf([resultOf({ name: "größer" })]), /^\uFEFFcluster,/);
+});
+
+test("compare pairs the values of two lists, and names what it leaves out", () => {
+  const compare = (...files: readonly Readonly<Record<number, number>>[]) => {
+    const [before = "", after = ""] = files.map((rates, at) => {
+      const file = join(tempDir(), at === 0 ? "before" : "after");
+      const runs = Object.entries(rates).flatMap(([members, perSec], _, all) => {
+        const options = { members: Number(members) };
+        const machine = { ...resultOf().machine, date: `${at}` };
+        return rounds(perSec, {
+          options,
+          machine,
+          ...labelOf("a", all.length > 1 ? options : undefined),
+        });
+      });
+      writeFileSync(file, runs.map((run) => JSON.stringify(run)).join("\n"));
+      return file;
+    });
+    const warnings: string[] = [];
+    return { results: sidesOfFiles(before, after, (text) => warnings.push(text)), warnings };
+  };
+  const { results, warnings } = compare({ 1: 800, 3: 400, 5: 300 }, { 1: 800, 3: 100 });
+  assert.match(textOf(results), /Against before, after lost in throughput \(0.25× for 3 members\)/);
+  assert.match(warnings.join(), /^Left out of .*before: a \(5 members\)$/);
+  assert.match(violations(results, { minRate: 500 }).join(), /^after \(3 members\): [^;]*$/);
+  assert.match(
+    textOf(compare({ 1: 800, 3: 400 }, { 3: 200 }).results),
+    /lost in throughput \(0.50×\)/,
+  );
+});

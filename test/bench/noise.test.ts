@@ -1,0 +1,161 @@
+// The confidence interval of a ratio, and the decisions that follow from it, on seeded samples.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { comparisons } from "../../bench/pairs.ts";
+import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
+import { answerLines, answerOf } from "../../bench/report/answer.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { measureUntilDecided, roundsMax } from "../../bench/rounds.ts";
+import { alternating } from "../../bench/session.ts";
+import { violations } from "../../bench/thresholds.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { resultOf } from "./support.ts";
+
+const seed = Number(process.env.QUORLET_SEED ?? 1);
+
+/** Draws factors whose logarithm is normally distributed. */
+function noiseOf(random: Prng): (deviation: number) => number {
+  const uniform = (): number => (random.integer(1e9) + 0.5) / 1e9;
+  return (deviation) =>
+    Math.exp(deviation * Math.sqrt(-2 * Math.log(uniform())) * Math.cos(2 * Math.PI * uniform()));
+}
+
+const runOf = (name: string, cpuUs: number, round: number): BenchResult =>
+  resultOf({ name, round, server: { cpuUs, systemUs: 0, rssMiB: 1 } });
+
+test("an interval includes the true ratio about 19 times in 20", () => {
+  const noise = noiseOf(new Prng(seed));
+  const sample = (length: number, value: number) =>
+    Array.from({ length }, () => value * noise(0.1));
+  const methods = {
+    "2 and 2": () => unpairedRatio(sample(2, 2), sample(2, 1)),
+    "3 and 3": () => unpairedRatio(sample(3, 2), sample(3, 1)),
+    "9 and 20": () => unpairedRatio(sample(9, 2), sample(20, 1)),
+    "6 pairs": () => pairedRatio(sample(6, 2).map((ratio) => [ratio])),
+    "24 pairs": () => pairedRatio(sample(24, 2).map((ratio) => [ratio])),
+    "4 sets": () => pairedRatio(sample(4, 2).map((ofSet) => sample(4, ofSet))),
+  };
+  for (const [name, method] of Object.entries(methods)) {
+    const intervals = Array.from({ length: 2_000 }, () => method()?.interval ?? [0, 0]);
+    const share =
+      intervals.filter(([low, high]) => low <= 2 && high >= 2).length / intervals.length;
+    assert.ok(share > 0.91 && share < 0.99, `${name}: ${share}, seed ${seed}`);
+  }
+});
+
+test("two sets that agree by chance do not hide the scatter of their rounds", () => {
+  const rounds = [0.75, 1.15, 0.9, 1.05];
+  assert.equal(pairedRatio([rounds, rounds.toReversed()]).isNoise, true);
+});
+
+interface Machine {
+  readonly rounds: number;
+  readonly setMs: number;
+  /** Standard deviations of a run, and of the processes that serve a set. */
+  readonly run: number;
+  readonly processes: number;
+}
+
+/** The machine's speed drifts, and one run in 25 is disturbed. */
+async function simulate(random: Prng, machine: Machine, slowdown: number) {
+  const noise = noiseOf(random);
+  const results: BenchResult[] = [];
+  let [nowMs, speed] = [0, 1];
+  await measureUntilDecided(
+    { rounds: machine.rounds, lossMax: 5, timeLimit: 180_000 },
+    (result) => results.push(result),
+    async (first, onResult) => {
+      const sides = Object.entries({ a: slowdown, b: 1 }).map(([name, cost]) => ({
+        name,
+        cost: cost * noise(machine.processes),
+      }));
+      for (const [round, { name, cost }] of alternating(sides, machine.rounds)) {
+        speed *= noise(0.015);
+        const cpuUs = 50 * cost * speed * noise(machine.run) * (random.integer(25) === 0 ? 1.3 : 1);
+        const run = runOf(name, cpuUs, first + round);
+        onResult(machine.processes > 0 ? { ...run, set: first / machine.rounds } : run);
+      }
+      nowMs += machine.setMs;
+    },
+    () => nowMs,
+  );
+  assert.ok(nowMs <= 180_000);
+  return { failure: violations(results, { lossMax: 5 }).join(), rounds: results.length / 2 };
+}
+
+const machines = {
+  apply: { rounds: 2, setMs: 16_000, run: 0.06, processes: 0 },
+  put: { rounds: 6, setMs: 40_000, run: 0.05, processes: 0.02 },
+};
+
+test("with repeated looks, an equal build rarely fails and a loss of 12% rarely passes", async () => {
+  const random = new Prng(seed);
+  for (const [name, machine] of Object.entries(machines)) {
+    const failuresOf = async (slowdown: number): Promise<readonly string[]> => {
+      const failures: string[] = [];
+      for (let i = 0; i < 200; i++)
+        failures.push((await simulate(random, machine, slowdown)).failure);
+      return failures.filter(Boolean);
+    };
+    const [equal, slower, atLimit] = [
+      await failuresOf(1),
+      await failuresOf(1.12),
+      await failuresOf(1.05),
+    ];
+    const claimed = atLimit.filter((text) => !text.includes("inconclusive"));
+    const counts = `${name}: ${equal.length}, ${slower.length} and ${claimed.length} of 200, seed ${seed}`;
+    assert.ok(equal.length <= 10 && slower.length >= 180 && claimed.length <= 14, counts);
+  }
+});
+
+test("rounds end early if the interval decides, and otherwise at a limit", async () => {
+  const roundsOf = async (changes: Partial<Machine>, slowdown: number): Promise<number> =>
+    (await simulate(new Prng(1), { ...machines.apply, ...changes }, slowdown)).rounds;
+  assert.equal(await roundsOf({}, 4), 6);
+  assert.equal(await roundsOf({ run: 1, setMs: 40_000 }, 1.05), 8);
+  assert.equal(await roundsOf({ run: 1, setMs: 1 }, 1.05), roundsMax);
+});
+
+test("the table, the verdict and the exit code follow from one interval", () => {
+  const outcomeOf = (...costs: readonly number[]): string => {
+    const results = costs.flatMap((cost, round) => [
+      runOf("a", cost, round),
+      runOf("b", 100, round),
+    ]);
+    const lines = [
+      ...answerLines(answerOf(results, { lossMax: 1 })),
+      ...violations(results, { lossMax: 1 }).map((text) => `FAIL: ${text}`),
+    ];
+    return lines.join(" ").replace(/ +/g, " ");
+  };
+  assert.match(
+    outcomeOf(102.9, 103, 103.1),
+    /1.03× \(1.03-1.03\) memory.*lost in CPU time \(1.03×\).*FAIL: put × 1: 3.0 % more CPU than b \(2.8 to 3.2 %\)$/,
+  );
+  assert.match(
+    outcomeOf(90, 106, 107),
+    /within noise memory.*no clear difference.*FAIL: put × 1: inconclusive after 3 rounds: 6.0 % more/,
+  );
+  assert.match(
+    outcomeOf(90, 99, 107),
+    /PASS: put × 1: inconclusive after 3 rounds: 1.0 % less CPU than b \([^)]*\)$/,
+  );
+  assert.doesNotMatch(outcomeOf(100, 100.1, 99.9), /FAIL|inconclusive/);
+  assert.match(outcomeOf(150), /FAIL: put × 1: inconclusive after 1 round/);
+});
+
+test("rounds that took turns are compared in pairs, unlike those of two commands", () => {
+  const side = (name: string, factor: number, date: string) =>
+    [100, 130, 170, 90, 150].map((cost, round) => {
+      const run = runOf(name, cost * factor, round);
+      return { ...run, machine: { ...run.machine, date } };
+    });
+  assert.equal(comparisons(side("a", 1.1, "1"), side("b", 1, "1"))[0]?.cpu?.isNoise, false);
+  assert.equal(comparisons(side("a", 1.1, "1"), side("b", 1, "2"))[0]?.cpu?.isNoise, true);
+});
+
+test("--loss-max does not pass without a CPU time of both sides", () => {
+  const unknown = [resultOf({ server: undefined }), resultOf({ name: "b" })];
+  assert.match(violations(unknown, { lossMax: 5 }).join(), /unknown/);
+  assert.match(violations([resultOf()], { lossMax: 5 }).join(), /nothing to compare/);
+});
