@@ -11,7 +11,7 @@ export const noTinyproxy = spawnSync("tinyproxy", ["-v"]).status !== 0 && "needs
 
 export const proxyPassword = "s3cret-of-the-proxy";
 
-export interface Tinyproxy {
+interface Tinyproxy {
   /** With the user and password. */
   readonly url: string;
   /** Its output has a line with "CONNECT HOST:PORT" for each request. */

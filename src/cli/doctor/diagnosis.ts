@@ -6,6 +6,7 @@ import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { connectionRemedy } from "./connectionRemedy.ts";
 import { conversionProblem } from "./conversion.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
@@ -215,9 +216,11 @@ function* memberProblems(
       : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
     yield {
       problem: `${name} is unreachable: ${error}.`,
-      remedy: isWorking(member, members)
-        ? "Its peers still reach it. Check --advertise-client-urls, or add a reachable address to --endpoints."
-        : unreachableRemedy,
+      remedy:
+        connectionRemedy(error) ??
+        (isWorking(member, members)
+          ? "Its peers still reach it. Check --advertise-client-urls, or add a reachable address to --endpoints."
+          : unreachableRemedy),
     };
     return;
   }

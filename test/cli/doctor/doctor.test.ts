@@ -46,6 +46,21 @@ test("long operations are listed with their progress, and are not problems", () 
   assert.match(text, /No problems found/);
 });
 
+test("a member whose TLS handshake stalls is not to be replaced", () => {
+  const adviceFor = (error: string): string => {
+    const others = membersWith({}).map(({ status, ...member }) =>
+      member.id === "3" || !status
+        ? { ...member, error }
+        : { ...member, status: { ...status, links: {} } },
+    );
+    return reportLines(diagnose(others, (words) => words)).join(" ");
+  };
+  assert.match(adviceFor("the connection attempt timed out"), /replace/);
+  const advice = adviceFor("the connection opened, but the TLS handshake timed out");
+  assert.match(advice, /MTU/);
+  assert.doesNotMatch(advice, /replace/);
+});
+
 test("each fault is reported as one problem", () => {
   const rows: readonly (readonly [Partial<Status>, RegExp])[] = [
     [{}, /^$/],

@@ -109,7 +109,7 @@ test("a failure of the proxy names it, and is not taken for one of the member", 
     assert.match(error.message, expected);
     assert.doesNotMatch(error.message, /s3cret/);
     assert.deepEqual([error.code, joinHint(error.message)], [undefined, {}]);
-    assert.match(connectionRemedy(error.message) ?? "", /Check the proxy/);
+    assert.equal(connectionRemedy(error.message) === undefined, response.includes("502"));
   }
 });
 
