@@ -6,14 +6,17 @@ import type { LoadResult } from "./load/loadTask.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { Counters } from "./measure/counters.ts";
 import { machineFacts } from "./measure/machine.ts";
-import { cpuMsOf, type UsageSample, type UsageWindow, usageOf } from "./measure/usage.ts";
+import {
+  cpuMsOf,
+  lostCores,
+  type UsageSample,
+  type UsageWindow,
+  usageOf,
+} from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { type BenchResult, type OperationResult, rowName, type ServerFigures } from "./result.ts";
 import type { Target } from "./targets/target.ts";
 import { warningsOf } from "./warnings.ts";
-
-/** Waiting clusters need this much in every run. More, such as for a garbage collection, is a disturbance. */
-const heartbeatCoresMax = 0.1;
 
 interface CounterWindow {
   readonly before: Counters | undefined;
@@ -36,7 +39,6 @@ export function summarize(
   const loadCpuMs = sum(({ usage }) => usage.cpuMs);
   const { before, after } = results.map(({ window }) => window).reduce(union);
   const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
-  const wallMs = change(({ atMs }) => atMs);
   const server = target.sharesProcess ? "own" : "server";
   // The CPU time of a process that has exited is lost.
   const isKnown = after[server].rssMiB > 0 && target.pids.every((pid) => usageOf([pid]).rssMiB > 0);
@@ -44,24 +46,10 @@ export function summarize(
   const serverMs = target.sharesProcess
     ? ownMs - loadCpuMs
     : change((sample) => cpuMsOf(sample.server));
-  // The sums fall when a process exits.
-  const relatedMs =
-    Math.max(
-      0,
-      change(({ supportMs }) => supportMs),
-    ) +
-    Math.min(
-      Math.max(
-        0,
-        change(({ waitingMs }) => waitingMs),
-      ),
-      heartbeatCoresMax * wallMs,
-    );
-  const foreignMs =
-    change(({ machine }) => machine.busyMs) -
-    ownMs -
-    relatedMs -
-    (target.sharesProcess ? 0 : serverMs);
+  const { foreignCores, stealCores } = lostCores(
+    { before, after },
+    target.sharesProcess ? 0 : serverMs,
+  );
   const { rssMiB, anonMiB } = after[server];
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline);
@@ -108,8 +96,8 @@ export function summarize(
       lateMsMax: sendDelay.max,
       lateP99Ms: sendDelay.p99,
     },
-    foreignCores: isKnown ? Math.max(0, foreignMs) / wallMs : undefined,
-    stealCores: change(({ machine }) => machine.stealMs) / wallMs,
+    foreignCores: isKnown ? foreignCores : undefined,
+    stealCores,
     options,
     machine: machineFacts(),
   };

@@ -8,6 +8,7 @@ import {
   type AddExperiment,
   bulkPuts,
   type Experiment,
+  type ExperimentOptions,
   resultOf,
 } from "../experiment/experiment.ts";
 import { failedCount } from "../failures.ts";
@@ -21,13 +22,9 @@ import { startTarget } from "../targets/started.ts";
 import type { Target } from "../targets/target.ts";
 import { BackupProcess, type Usage } from "./backupProcess.ts";
 
-interface Options {
+interface Options extends ExperimentOptions {
   readonly only?: "cost" | "scale";
   readonly keys: number;
-  readonly clients: number;
-  readonly ms: number;
-  readonly rounds: number;
-  readonly peer?: string;
 }
 
 export function addBackup(add: AddExperiment): void {
@@ -39,11 +36,7 @@ export function addBackup(add: AddExperiment): void {
       count("--keys <n>", "keys to back up, compared with a tenth of them", 3_000_000, 10),
       count("--clients <n>", "concurrent puts while the cost is measured", 100),
       count("--ms <n>", "milliseconds per measurement of the cost", 5_000),
-      count(
-        "--rounds <n>",
-        "pairs of runs with and without a backup, or runs with --only scale, where the default is 1",
-        5,
-      ),
+      count("--rounds <n>", "runs with and without a backup; with --only scale, 1 by default", 5),
       etcdFlag("also back up etcd"),
     ],
     run: async (experiment, options) => {

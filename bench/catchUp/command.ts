@@ -1,14 +1,13 @@
 // bench catch-up: a follower that catches up under load, and its effect on the other members.
 import { randomBytes } from "node:crypto";
-import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
-import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
-import type { AddExperiment, Experiment } from "../experiment/experiment.ts";
+import type { AddExperiment, Experiment, ExperimentOptions } from "../experiment/experiment.ts";
 import { retry, until } from "../experiment/waiting.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
-import { callOnce, inParallel, paths, putRequest, writer } from "../load/requests.ts";
+import { callMethod, inParallel, paths } from "../load/requests.ts";
 import { cpuMsOf, usageOf } from "../measure/usage.ts";
 import { count, etcdFlag } from "../options.ts";
 import { alternating } from "../session.ts";
@@ -23,16 +22,9 @@ const methodFlags = {
 };
 type Method = keyof typeof methodFlags;
 
-/** The flags' help describes each field. */
-interface Options {
+interface Options extends ExperimentOptions {
   readonly by: Method | "both";
   readonly mib: number;
-  readonly valSize: number;
-  readonly clients: number;
-  readonly ms: number;
-  readonly warmup: number;
-  readonly rounds: number;
-  readonly peer?: string;
 }
 
 const fillPutsInFlight = 32;
@@ -88,7 +80,7 @@ async function measure(experiment: Experiment, program: Program, method: Method,
     let respondingSec: number | undefined;
     const during = await time(async () => {
       cluster.spawn(behind);
-      await until("the follower to respond", () => late.applied);
+      await until("the follower to respond", () => late.applied !== undefined);
       if (!hasCaughtUp())
         respondingSec = (await time(() => until("the follower to catch up", hasCaughtUp))).seconds;
     });
@@ -127,22 +119,19 @@ async function measure(experiment: Experiment, program: Program, method: Method,
 async function fill(target: Target, { mib, valSize }: Options): Promise<void> {
   using callers = await connectTo(target, 1);
   const value = randomBytes(valSize);
-  const put = (i: number) => encodePutRequest(writer, putRequest(Buffer.from(`large/${i}`), value));
+  const put = (i: number) => callMethod(callers[0], paths.put, { key: `large/${i}`, value });
   await inParallel(Math.ceil((mib * mebibyte) / valSize), fillPutsInFlight, (i) =>
-    retry(() => callOnce(callers[0], paths.put, put(i)), /too many requests/),
+    retry(() => put(i), { transient: /too many requests/ }),
   );
 }
 
-/** As `dd bs=1M count=256 conv=fdatasync` does it. */
+/** As `dd bs=256M count=1 conv=fsync` does it. */
 function sequentialMibPerSec(folder: string): number {
   const path = join(folder, "sequential");
-  const block = Buffer.alloc(mebibyte, 7);
-  const file = openSync(path, "w");
+  const data = Buffer.alloc(256 * mebibyte, 7);
   const startMs = performance.now();
-  for (let i = 0; i < 256; i++) writeSync(file, block);
-  fdatasyncSync(file);
+  writeFileSync(path, data, { flush: true });
   const rate = (256 * 1000) / (performance.now() - startMs);
-  closeSync(file);
   rmSync(path);
   return rate;
 }

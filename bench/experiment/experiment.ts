@@ -7,7 +7,14 @@ import { interrupted } from "../interrupt.ts";
 import { putsPerTxn } from "../load/manyKeys.ts";
 import { countersOf } from "../measure/counters.ts";
 import { type ServerUsage, usageBetween, usageOf } from "../measure/usage.ts";
-import { type BenchOptions, loadFlags, only, outputFlags, requestFlags } from "../options.ts";
+import {
+  type BenchOptions,
+  type LoadKind,
+  loadFlags,
+  only,
+  outputFlags,
+  requestFlags,
+} from "../options.ts";
 import { reportResults } from "../report/output.ts";
 import { type BenchResult, type OnResult, usageResult } from "../result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runDuring } from "../run.ts";
@@ -16,7 +23,7 @@ import type { Target } from "../targets/target.ts";
 import { warningsOf } from "../warnings.ts";
 
 /** The differences from `bench put --conns 1 --warmup 0`, including the members to connect to. */
-export type Load = Partial<BenchOptions> & { readonly verb?: "range" | "txn-put" };
+export type Load = Partial<BenchOptions> & { readonly verb?: LoadKind };
 
 /** By their names, which end with the unit after a comma. Unknown figures are omitted. */
 export type Figures = Readonly<Record<string, number | undefined>>;
@@ -31,6 +38,12 @@ interface Observed<Outcome> {
   readonly slowestMs: readonly number[];
   /** The longest delays of the servers' event loops, and of the generators', which limit the accuracy. */
   readonly delays: Figures;
+}
+
+/** The flags that several of the commands have. Each declares those that it uses. */
+export interface ExperimentOptions extends BenchOptions {
+  readonly count: number;
+  readonly ms: number;
 }
 
 interface Definition<Options> {
@@ -157,7 +170,7 @@ export class Experiment implements AsyncDisposable {
     await Promise.all([...this.#pools.values()].map((pool) => pool.destroy()));
   }
 
-  #plan(target: Target, { verb, endpoints = target.endpoints, ...load }: Load): RunPlan {
+  #plan(target: Target, { verb = "put", endpoints = target.endpoints, ...load }: Load): RunPlan {
     const flags = [...loadFlags("put"), ...requestFlags()];
     const defaults = Object.fromEntries(
       flags.map((one) => [one.attributeName(), one.defaultValue]),
@@ -166,7 +179,7 @@ export class Experiment implements AsyncDisposable {
     const pool = this.#pools.get(options.generators) ?? loadPool(options.generators);
     this.#pools.set(options.generators, pool);
     const plan = { options, pool, round: 0, isFilled: true };
-    return { ...plan, verb: verb ?? "put", target: { ...target, endpoints } };
+    return { ...plan, verb, target: { ...target, endpoints } };
   }
 }
 

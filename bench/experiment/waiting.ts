@@ -1,6 +1,5 @@
 // Waits until a cluster has reached a state.
 import { setTimeout as delay } from "node:timers/promises";
-import { errorMessage } from "../../src/base/builtins.ts";
 import { usageOf } from "../measure/usage.ts";
 import type { Target } from "../targets/target.ts";
 
@@ -8,27 +7,24 @@ const waitMsMax = 600_000;
 /** Memory counts when it has not fallen for this long, so that garbage has been collected. */
 const restMs = 1_500;
 
-/** Repeats `attempt` until it returns something other than false or undefined. */
-export async function until<Result>(
-  what: string,
-  attempt: () => Result | false | undefined | Promise<Result | false | undefined>,
-  everyMs = 5,
-): Promise<Result> {
-  const endMs = performance.now() + waitMsMax;
-  for (; performance.now() < endMs; await delay(everyMs)) {
-    const result = await attempt();
-    if (result !== false && result !== undefined) return result;
-  }
-  throw new Error(`timed out waiting for ${what}`);
+export async function until(what: string, condition: () => unknown, everyMs = 5): Promise<void> {
+  for (const endMs = performance.now() + waitMsMax; !condition(); await delay(everyMs))
+    if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`);
 }
 
-/** Repeats a request for as long as its error matches `transient`. */
-export function retry(request: () => Promise<unknown>, transient: RegExp): Promise<unknown> {
-  const onError = (error: unknown): false => {
-    if (transient.test(errorMessage(error))) return false;
-    throw error;
-  };
-  return until(`the end of the error ${transient}`, () => request().catch(onError), 20);
+/** Repeats `attempt` while it fails with an error that matches `transient`. */
+export async function retry<Result>(
+  attempt: () => Promise<Result>,
+  { transient = /./, everyMs = 20, timeoutMs = waitMsMax } = {},
+): Promise<Result> {
+  for (const endMs = performance.now() + timeoutMs; ; await delay(everyMs))
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!transient.test(`${error}`)) throw error;
+      if (performance.now() > endMs)
+        throw new Error(`the cluster did not become healthy: ${error}`);
+    }
 }
 
 /** The resident memory of the servers at rest; NaN if their processes are unknown. */

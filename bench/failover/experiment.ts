@@ -4,6 +4,7 @@ import { unreachable } from "../../src/base/assert.ts";
 import { utf8Text } from "../../src/base/bytes.ts";
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { retry } from "../experiment/waiting.ts";
 import { PeerNetwork } from "../harness/peerNetwork.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
@@ -21,7 +22,8 @@ import { SlowDisks } from "./slowDisk.ts";
 
 export const probeEveryMs = 20;
 const healthyPuts = 25;
-const healthyWaitMsMax = 60_000;
+const whenHealthy = <Result>(attempt: () => Promise<Result>): Promise<Result> =>
+  retry(attempt, { everyMs: 100, timeoutMs: 60_000 });
 
 export class Experiment implements AsyncDisposable {
   readonly program: Program;
@@ -58,7 +60,7 @@ export class Experiment implements AsyncDisposable {
   async observe(): Promise<Availability & { readonly observedMs: number }> {
     const fault = this.#fault;
     const cluster = this.#cluster;
-    const roles = await retry(() => this.#roles());
+    const roles = await whenHealthy(() => this.#roles());
     using connection = await GrpcConnection.open(cluster.member(roles.follower).endpoint);
     const end = new AbortController();
     const probes: Probe[] = [];
@@ -108,7 +110,7 @@ export class Experiment implements AsyncDisposable {
     const expected = [...this.#acknowledged];
     const lost = await Promise.all(
       cluster.endpoints.map((endpoint) =>
-        retry(async () => {
+        whenHealthy(async () => {
           using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });
           for (let i = 0; i < healthyPuts; i++)
             await Promise.all([this.#put(connection), delay(probeEveryMs)]);
@@ -149,18 +151,5 @@ export class Experiment implements AsyncDisposable {
     const request = putRequest(Buffer.from(key), Buffer.alloc(this.#fault.valueBytes ?? 16));
     await callOnce(connection, paths.put, encodePutRequest(writer, request));
     this.#acknowledged.push(key);
-  }
-}
-
-async function retry<T>(attempt: () => Promise<T>): Promise<T> {
-  const deadlineMs = performance.now() + healthyWaitMsMax;
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > deadlineMs)
-        throw new Error(`the cluster did not become healthy: ${error}`);
-      await delay(100);
-    }
   }
 }

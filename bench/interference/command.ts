@@ -3,29 +3,27 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
 import { errorMessage } from "../../src/base/builtins.ts";
-import { type Footprint, noFootprint, plus } from "../../src/cli/commands/check/footprint.ts";
 import { type AddExperiment, type Experiment, periodicPuts } from "../experiment/experiment.ts";
 import { ignoresIf } from "../flagEffects.ts";
 import { programsOf } from "../harness/programs.ts";
 import { paths } from "../load/requests.ts";
 import { positionOf } from "../measure/position.ts";
-import { count, etcdFlag, type TargetOptions } from "../options.ts";
+import { type BenchOptions, count, etcdFlag } from "../options.ts";
 import { alternating } from "../session.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
 import { connectTo, type Target } from "../targets/target.ts";
 import { makeHeavyCall } from "./heavyCall.ts";
-import { callOf, type HeavyRequest, heavyRequests, type Needs } from "./heavyRequests.ts";
-import { type Amounts, footprintOfNeeds, Preparation } from "./preparation.ts";
+import { type HeavyRequest, heavyRequests, type Needs } from "./heavyRequests.ts";
+import { type Amounts, Preparation } from "./preparation.ts";
 
 /** Few: more transactions in flight than a slow machine does in seconds would time out. */
 const connections = 2;
 
-interface Options extends Amounts, TargetOptions {
+interface Options extends Amounts, BenchOptions {
   readonly every: number;
   readonly times: number;
-  readonly rounds: number;
   readonly settle: number;
   readonly after: number;
   readonly floodMs: number;
@@ -33,7 +31,6 @@ interface Options extends Amounts, TargetOptions {
   readonly processes: boolean;
   readonly peerOnly: boolean;
   readonly users?: boolean;
-  readonly peer?: string;
   readonly endpoints: readonly string[];
 }
 
@@ -136,20 +133,19 @@ async function measure(
   requests: Requests,
   options: Options,
 ) {
-  const { scope } = target;
-  const footprint = plannedFootprint(requests, options, scope.prefix);
-  await target.admit?.({ footprint, isOpenEnded: false });
   const endpoint = await memberAt(target, options.at);
   using callers = await connectTo({ ...target, endpoints: [endpoint] }, connections);
-  const preparation = new Preparation(callers, options, scope);
+  const preparation = new Preparation(callers, options, target.scope);
+  const footprint = preparation.footprintOf(requests.map(([, heavy]) => heavy));
+  await target.admit?.({ footprint, isOpenEnded: false });
   for (const [name, heavy] of requests) {
     if (await preparation.make(heavy.needs)) await delay(options.settle);
-    const call = callOf(heavy, await preparation.state(), endpoint, await target.access());
-    const flood = heavy.floodWidth && { width: heavy.floodWidth, ms: options.floodMs };
+    const state = await preparation.state();
+    const at = { endpoint, access: await target.access(), floodMs: options.floodMs };
     const { term } = await positionOf(callers[0]);
     const load = periodicPuts(endpoint, options.every);
     const { run, outcome, delays } = await experiment.during(target, load, async () => {
-      const result = await makeHeavyCall({ ...call, ...(flood && { flood }) }).catch(errorMessage);
+      const result = await makeHeavyCall(heavy, state, at).catch(errorMessage);
       await delay(options.after);
       return result;
     });
@@ -157,7 +153,7 @@ async function measure(
     const result = typeof outcome === "string" ? undefined : outcome;
     const errors = { ...run.errors, ...(typeof outcome === "string" && { [outcome]: 1 }) };
     const costs = {
-      "request, ms": flood ? undefined : result?.ms,
+      "request, ms": heavy.floodWidth ? undefined : result?.ms,
       "slowest put, ms": run.latencyMs.max,
     };
     const figures = {
@@ -169,17 +165,6 @@ async function measure(
     };
     experiment.report(name, { ...run, errors }, figures, costs);
   }
-}
-
-function plannedFootprint(requests: Requests, amounts: Amounts, prefix: string): Footprint {
-  const present = new Set<Needs>();
-  let sum = noFootprint;
-  for (const [, { needs, consumes }] of requests) {
-    if (!present.has(needs)) sum = plus(sum, footprintOfNeeds(needs, amounts, prefix));
-    if (consumes) present.delete(needs);
-    else present.add(needs);
-  }
-  return sum;
 }
 
 async function memberAt(target: Target, at: Options["at"]): Promise<string> {

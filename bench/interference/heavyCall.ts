@@ -2,25 +2,28 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
+import { isUint8Array } from "../../src/base/builtins.ts";
+import type { Fields } from "../../src/cli/message.ts";
+import { WatchFilter } from "../../src/protocol/proto/watch.ts";
 import type { Caller } from "../load/caller.ts";
 import { openSockets } from "../load/connections.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
+import { encodeRequest, paths } from "../load/requests.ts";
+import type { HeavyRequest, State } from "./heavyRequests.ts";
 
 const retryMs = 100;
 
-export interface HeavyCall {
+interface Destination {
   readonly endpoint: string;
-  readonly protocol: "grpc" | "ws" | "json";
-  readonly access: Access;
-  /** Of the method; for JSON that of the gateway. */
+  readonly access?: Access;
+  /** Without it, a flood consists of one call. */
+  readonly floodMs?: number;
+}
+
+interface Call {
   readonly path: string;
-  /** JSON as text. */
   readonly message: Uint8Array;
-  /** Creates a watcher before the call. Its first events count as the response. */
-  readonly watch: Uint8Array | undefined;
-  /** Keeps this many calls in progress for this time, instead of making one. */
-  readonly flood?: { readonly width: number; readonly ms: number };
 }
 
 export interface HeavyResult {
@@ -31,22 +34,39 @@ export interface HeavyResult {
 }
 
 /** @throws if the request fails. */
-export async function makeHeavyCall(task: HeavyCall): Promise<HeavyResult> {
-  const { watch, endpoint, access } = task;
-  if (task.protocol === "json")
-    return await timed(() => (watch ? postWatched(task, watch) : post(task)));
+export async function makeHeavyCall(
+  heavy: HeavyRequest,
+  state: State,
+  at: Destination,
+): Promise<HeavyResult> {
+  const { protocol, body, floodWidth } = heavy;
+  const { endpoint, access = {}, floodMs } = at;
+  const callOf = (path: string, fields: Fields | Uint8Array): Call => {
+    if (isUint8Array(fields)) return { path, message: fields };
+    if (protocol === "json")
+      return { path, message: Buffer.from(JSON.stringify(fields, base64Bytes)) };
+    return { path, message: encodeRequest(path, fields) };
+  };
+  const call = callOf(heavy.path, typeof body === "function" ? body(state) : body);
+  const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
+  const watch =
+    heavy.watch && callOf(protocol === "json" ? "/v3/watch" : paths.watch, { create_request });
+  if (protocol === "json")
+    return await timed(() => (watch ? postWatched(at, call, watch) : post(at, call)));
   const caller =
-    task.protocol === "ws"
+    protocol === "ws"
       ? openSockets([endpoint], access)
       : await GrpcConnection.open(endpoint, access);
-  try {
-    if (task.flood) return await flood(caller, task, task.flood);
-    return await timed(() =>
-      watch ? callWatched(caller, task, watch) : responseBytesOf(caller, task),
-    );
-  } finally {
-    caller.close();
-  }
+  using _ = { [Symbol.dispose]: () => caller.close() };
+  if (floodWidth && floodMs) return await flood(caller, call, floodWidth, floodMs);
+  return await timed(() =>
+    watch ? callWatched(caller, call, watch) : responseBytesOf(caller, call),
+  );
+}
+
+function base64Bytes(this: Fields, name: string, value: unknown): unknown {
+  const original = this[name];
+  return Buffer.isBuffer(original) ? original.toString("base64") : value;
 }
 
 async function timed(call: () => Promise<number>): Promise<HeavyResult> {
@@ -56,11 +76,7 @@ async function timed(call: () => Promise<number>): Promise<HeavyResult> {
 }
 
 /** Calls that are unfinished at the end are abandoned, and not counted. */
-async function flood(
-  caller: Caller,
-  { path, message }: HeavyCall,
-  { width, ms }: NonNullable<HeavyCall["flood"]>,
-): Promise<HeavyResult> {
+async function flood(caller: Caller, { path, message }: Call, width: number, ms: number) {
   const counts = { served: 0, rejected: 0 };
   let responseBytes = 0;
   let isOver = false;
@@ -84,10 +100,7 @@ async function flood(
 }
 
 /** Sends one request, without copying its response. */
-export function responseBytesOf(
-  caller: Caller,
-  { path, message }: Pick<HeavyCall, "path" | "message">,
-): Promise<number> {
+export function responseBytesOf(caller: Caller, { path, message }: Call): Promise<number> {
   return new Promise((resolve, reject) => {
     caller.call(path, message, (reply, reason) => {
       if (reply === undefined) reject(new Error(`${path}: ${reason}`));
@@ -97,43 +110,43 @@ export function responseBytesOf(
   });
 }
 
-function callWatched(caller: Caller, task: HeavyCall, watch: Uint8Array): Promise<number> {
+function callWatched(caller: Caller, request: Call, watch: Call): Promise<number> {
   return new Promise((resolve, reject) => {
     let call: Promise<unknown> | undefined;
-    const stream = caller.stream("/etcdserverpb.Watch/Watch", {
+    const stream = caller.stream(watch.path, {
       onMessage: ({ length }) => {
-        if (call === undefined) call = responseBytesOf(caller, task).catch(reject);
+        if (call === undefined) call = responseBytesOf(caller, request).catch(reject);
         else resolve(call.then(() => length));
       },
       onEnd: (reason) => reject(new Error(`the watch ended: ${reason}`)),
     });
-    stream.send(watch);
+    stream.send(watch.message);
     caller.flush();
   });
 }
 
 /** The first line confirms the watcher, and the second one has the events. */
-async function postWatched(task: HeavyCall, message: Uint8Array): Promise<number> {
+async function postWatched(at: Destination, request: Call, watch: Call): Promise<number> {
   let call: Promise<unknown> | undefined;
   let bytes = 0;
-  const stream = await responseOf({ ...task, path: "/v3/watch", message });
+  const stream = await responseOf(at, watch);
   for await (const chunk of stream) {
     bytes += chunk.length;
     if (!chunk.includes("\n")) continue;
     if (chunk.includes('"error"')) throw new Error(`the watch ended: ${chunk}`);
     if (call !== undefined) return await call.then(() => bytes);
-    call = post(task).catch((error: Error) => stream.destroy(error));
+    call = post(at, request).catch((error: Error) => stream.destroy(error));
   }
   throw new Error("the watch ended early");
 }
 
-async function post(task: HeavyCall): Promise<number> {
+async function post(at: Destination, call: Call): Promise<number> {
   let bytes = 0;
-  for await (const chunk of await responseOf(task)) bytes += chunk.length;
+  for await (const chunk of await responseOf(at, call)) bytes += chunk.length;
   return bytes;
 }
 
-async function responseOf({ endpoint, access, path, message }: HeavyCall) {
+async function responseOf({ endpoint, access = {} }: Destination, { path, message }: Call) {
   const request = httpRequest(endpoint, access, { path, method: "POST" }).end(message);
   const [response] = (await once(request, "response")) as [IncomingMessage];
   if (response.statusCode === 200) return response;

@@ -1,22 +1,16 @@
 // The expensive requests of `bench interference`.
-import { unreachable } from "../../src/base/assert.ts";
 import type { LeaseId } from "../../src/base/brand.ts";
-import { isUint8Array } from "../../src/base/builtins.ts";
-import { encode, type Fields } from "../../src/cli/message.ts";
+import type { Fields } from "../../src/cli/message.ts";
 import { encodeUsage, usageRequest } from "../../src/client/kv/usage.ts";
-import { findMethod } from "../../src/protocol/proto/descriptors.ts";
 import {
   CompareResult,
   CompareTarget,
   SortOrder,
   SortTarget,
 } from "../../src/protocol/proto/kv.ts";
-import { WatchFilter } from "../../src/protocol/proto/watch.ts";
 import { usagePath } from "../../src/protocol/usage/report.ts";
-import type { Access } from "../load/grpcConnection.ts";
 import { putOf } from "../load/manyKeys.ts";
 import { keysUnder, paths } from "../load/requests.ts";
-import type { HeavyCall } from "./heavyCall.ts";
 
 /** The data that a request needs. */
 export type Needs = "keys" | "leasedKeys" | "leases" | "largeValues";
@@ -41,10 +35,11 @@ export interface HeavyRequest {
   readonly needs: Needs;
   /** The request removes the data that it needs. */
   readonly consumes?: true;
-  readonly protocol?: HeavyCall["protocol"];
+  /** Default: gRPC. */
+  readonly protocol?: "ws" | "json";
   /** One connection keeps this many of the requests in progress. */
   readonly floodWidth?: number;
-  /** The fields of a watcher of deletions; see HeavyCall. */
+  /** Creates a watcher of deletions before the call. Its first events count as the response. */
   readonly watch?: Fields;
 }
 
@@ -230,27 +225,4 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       watch: { ...large, prev_kv: true },
     }),
   };
-}
-
-export function callOf(
-  heavy: HeavyRequest,
-  state: State,
-  endpoint: string,
-  access: Access = {},
-): HeavyCall {
-  const { protocol = "grpc", path, body } = heavy;
-  const bytesOf = (method: string, fields: Body): Uint8Array => {
-    if (isUint8Array(fields)) return fields;
-    if (protocol === "json") return Buffer.from(JSON.stringify(fields, base64Bytes));
-    return encode(findMethod(method)?.request.name ?? unreachable(`no method ${method}`), fields);
-  };
-  const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
-  const watch = heavy.watch && bytesOf(paths.watch, { create_request });
-  const message = bytesOf(path, typeof body === "function" ? body(state) : body);
-  return { endpoint, access, protocol, path, message, watch };
-}
-
-function base64Bytes(this: Fields, name: string, value: unknown): unknown {
-  const original = this[name];
-  return Buffer.isBuffer(original) ? original.toString("base64") : value;
 }

@@ -4,6 +4,8 @@ import { noLease } from "../../src/base/brand.ts";
 import {
   type Footprint,
   leaseFootprint,
+  noFootprint,
+  plus,
   putFootprint,
   times,
 } from "../../src/cli/commands/check/footprint.ts";
@@ -13,7 +15,7 @@ import { footprintOfPuts } from "../load/manyKeys.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { fillKeys } from "../scale/fill.ts";
-import { largeKeyOf, type Needs, type State } from "./heavyRequests.ts";
+import { type HeavyRequest, largeKeyOf, type Needs, type State } from "./heavyRequests.ts";
 
 /** Of the keys, one in so many has more than one revision. */
 const rewrittenShare = 10;
@@ -28,20 +30,6 @@ export interface Amounts {
   readonly large: number;
 }
 
-/** Of the data for a request. */
-export function footprintOfNeeds(
-  needs: Needs,
-  { keys, leased, large }: Amounts,
-  prefix: string,
-): Footprint {
-  return {
-    keys: footprintOfPuts(keys + keys / rewrittenShare, keys, prefix),
-    leasedKeys: footprintOfPuts(leased, leased, prefix),
-    largeValues: times(large, putFootprint(largeKeyOf(0, prefix).length, 1 << 20, true)),
-    leases: times(leased, leaseFootprint),
-  }[needs];
-}
-
 export class Preparation {
   readonly #callers: readonly [Caller, ...Caller[]];
   readonly #amounts: Amounts;
@@ -54,6 +42,24 @@ export class Preparation {
     this.#scope = scope;
     this.#callers = callers;
     this.#amounts = amounts;
+  }
+
+  /** Of the data that these requests need, in this order. */
+  footprintOf(requests: readonly HeavyRequest[]): Footprint {
+    const [{ keys, leased, large }, { prefix }] = [this.#amounts, this.#scope];
+    const footprints = {
+      keys: footprintOfPuts(keys + keys / rewrittenShare, keys, prefix),
+      leasedKeys: footprintOfPuts(leased, leased, prefix),
+      largeValues: times(large, putFootprint(largeKeyOf(0, prefix).length, 1 << 20, true)),
+      leases: times(leased, leaseFootprint),
+    };
+    const isMissing = ({ needs }: HeavyRequest, at: number): boolean => {
+      const previous = requests.slice(0, at).findLast((one) => one.needs === needs);
+      return previous === undefined || previous.consumes === true;
+    };
+    return requests
+      .filter(isMissing)
+      .reduce((sum, { needs }) => plus(sum, footprints[needs]), noFootprint);
   }
 
   /** @returns true when something had to be written. */

@@ -115,42 +115,22 @@ function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
   const { compare, prefix, limit, serializable, reads, watchers, streams } = options;
   const special = verb === "txn-put" && compare ? "txn-cas" : prefix ? "prefix" : mode;
   const { clients, conns, total, rate, warmup, txnOps } = options;
+  const values = { mode: special, clients, conns, total, rate, warmup, watchers, rw: reads };
   return [
-    "-mode",
-    special,
-    "-clients",
-    `${clients}`,
-    "-conns",
-    `${conns}`,
-    "-total",
-    `${total}`,
-    "-rate",
-    `${rate}`,
-    "-warmup",
-    `${warmup}`,
-    "-txn-ops",
-    `${txnOps}`,
-    "-rw",
-    `${reads}`,
-    "-watchers",
-    `${watchers}`,
-    "-watch-streams",
-    `${streams > 1 ? streams : 0}`,
+    ...flagsOf({ ...values, "txn-ops": txnOps, "watch-streams": streams > 1 ? streams : 0 }),
     ...(prefix ? ["-limit", `${limit}`] : []),
     ...(serializable ? ["-serializable"] : []),
     ...(options.sequential ? ["-sequential"] : []),
   ];
 }
 
-function shapeOf({ keySize, valSize, keySpace }: BenchOptions): readonly string[] {
-  return ["-key-size", `${keySize}`, "-val-size", `${valSize}`, "-key-space", `${keySpace}`];
-}
+const shapeOf = ({ keySize, valSize, keySpace }: BenchOptions): readonly string[] =>
+  flagsOf({ "key-size": keySize, "val-size": valSize, "key-space": keySpace });
 
-function figuresOf(stdout: string): Readonly<Record<string, number>> {
-  const parsed: unknown = JSON.parse(stdout);
-  const figures: Record<string, number> = {};
-  for (const [name, value] of Object.entries(parsed ?? {})) {
-    if (typeof value === "number") figures[name] = value;
-  }
-  return figures;
-}
+const flagsOf = (values: object): readonly string[] =>
+  Object.entries(values).flatMap(([name, value]) => [`-${name}`, `${value}`]);
+
+const figuresOf = (stdout: string): Readonly<Record<string, number>> =>
+  JSON.parse(stdout, (name, value) =>
+    name === "" || typeof value === "number" ? value : undefined,
+  );

@@ -146,21 +146,21 @@ export async function inParallel(
   await Promise.all(Array.from({ length: width }, work));
 }
 
-interface Calls {
-  readonly path: string;
-  readonly count: number;
-  readonly messageOf: (i: number) => Uint8Array;
-  /** Calls in flight on one connection. */
-  readonly openMax?: number;
-}
-
-/** Spreads calls over connections. @throws for the first one that fails. */
-export function callAll(callers: readonly Caller[], calls: Calls): Promise<void> {
-  const { path, count, messageOf, openMax = 256 } = calls;
-  return inParallel(count, openMax * callers.length, (i) =>
-    callOnce(callers[i % callers.length] ?? unreachable("a connection"), path, messageOf(i)),
+/** Runs `task` for 0 to `count - 1` with the callers in turn, and at most `width` at a time on each. */
+export const onCallers = (
+  callers: readonly Caller[],
+  count: number,
+  width: number,
+  task: (caller: Caller, i: number) => Promise<unknown>,
+): Promise<void> =>
+  inParallel(count, width * callers.length, (i) =>
+    task(callers[i % callers.length] ?? unreachable("a connection"), i),
   );
-}
+
+const methodAt = (path: string) => findMethod(path) ?? unreachable(`no method ${path}`);
+
+export const encodeRequest = (path: string, fields: Fields): Uint8Array =>
+  encode(methodAt(path).request.name, fields);
 
 /** Calls any method through its descriptor, for requests that have no fast codec. */
 export async function callMethod(
@@ -168,6 +168,6 @@ export async function callMethod(
   path: string,
   fields: Fields = {},
 ): Promise<Message> {
-  const { request, response } = findMethod(path) ?? unreachable(`no method ${path}`);
-  return Message.decode(response.name, await callOnce(caller, path, encode(request.name, fields)));
+  const response = await callOnce(caller, path, encodeRequest(path, fields));
+  return Message.decode(methodAt(path).response.name, response);
 }

@@ -125,3 +125,23 @@ function readText(path: string): string {
     return "";
   }
 }
+
+/** Waiting clusters need this much in every run. More, such as for a garbage collection, is a disturbance. */
+const heartbeatCoresMax = 0.1;
+
+/** The cores that the hypervisor took, and those that worked neither for this process nor for the run. */
+export function lostCores({ before, after }: UsageWindow, serverMs = 0) {
+  // The sums fall when a process exits.
+  const change = (of: (sample: UsageSample) => number) => Math.max(0, of(after) - of(before));
+  const wallMs = change(({ atMs }) => atMs);
+  const waitingMs = change((sample) => sample.waitingMs);
+  const knownMs =
+    serverMs +
+    change(({ own }) => cpuMsOf(own)) +
+    change(({ supportMs }) => supportMs) +
+    Math.min(waitingMs, heartbeatCoresMax * wallMs);
+  return {
+    foreignCores: Math.max(0, change(({ machine }) => machine.busyMs) - knownMs) / wallMs,
+    stealCores: change(({ machine }) => machine.stealMs) / wallMs,
+  };
+}

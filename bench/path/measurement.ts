@@ -3,7 +3,7 @@
 import { coarseBuckets, type Latencies, latencyMs } from "../load/histogram.ts";
 import type { Timeline } from "../load/timeline.ts";
 import { machineFacts } from "../measure/machine.ts";
-import { cpuMsOf, kernelThreads, sampleUsage, usageBetween } from "../measure/usage.ts";
+import { cpuMsOf, kernelThreads, lostCores, sampleUsage, usageBetween } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult, ServerFigures } from "../result.ts";
 import { warningsOf } from "../warnings.ts";
@@ -39,9 +39,6 @@ export async function measure(
   const { done, elapsedMs, errors, latencies, timeline, ...counters } = await run();
   const after = sampleUsage([], related);
   const own = usageBetween(before.own, after.own);
-  const wallMs = after.atMs - before.atMs;
-  const supportMs = Math.max(0, after.supportMs - before.supportMs);
-  const foreignMs = after.machine.busyMs - before.machine.busyMs - cpuMsOf(own) - supportMs;
   const result = {
     ...identity,
     name: identity.options.label ?? "quorlet",
@@ -61,8 +58,7 @@ export async function measure(
       ...counters,
     },
     load: { cpuUs: 0, busy: 0 },
-    foreignCores: Math.max(0, foreignMs) / wallMs,
-    stealCores: (after.machine.stealMs - before.machine.stealMs) / wallMs,
+    ...lostCores({ before, after }),
     machine: machineFacts(),
   };
   return { ...result, warnings: warningsOf(result, { total: done, rate: 0 }) };

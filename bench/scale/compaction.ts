@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { loadFigures, timed } from "../experiment/experiment.ts";
 import { revisionAfterPut } from "../interference/preparation.ts";
-import { allKeys } from "../load/manyKeys.ts";
+import { allKeys, footprintOfPuts } from "../load/manyKeys.ts";
 import { callMethod, paths } from "../load/requests.ts";
 import { fillKeys } from "./fill.ts";
 import type { Measure } from "./scaleRun.ts";
@@ -12,15 +12,17 @@ const idleTimes = 12;
 
 export const compaction: Measure = async ({ experiment, target, callers }, options) => {
   const { count, clients, ms } = options;
-  if (!target.scope.mayCompact)
+  const { prefix, mayCompact } = target.scope;
+  if (!mayCompact)
     throw new Error(
       "scale-compaction removes the history of all keys; add --compact to allow that on an existing cluster",
     );
+  await target.admit?.({ footprint: footprintOfPuts(count, 0, prefix), isOpenEnded: true });
   const conns = callers.length;
   await experiment.send(target, { total: count, sequential: true, conns, clients: 256 * conns });
   const before = await experiment.steady(target, { clients }, ms);
   experiment.report("before the compaction", before, loadFigures(before));
-  const revision = await revisionAfterPut(callers[0], target.scope.prefix);
+  const revision = await revisionAfterPut(callers[0], prefix);
   const { run } = await experiment.during(target, { clients }, () =>
     callMethod(callers[0], paths.compact, { revision, physical: true }),
   );
@@ -34,6 +36,7 @@ export const compaction: Measure = async ({ experiment, target, callers }, optio
 
 export const emptied: Measure = async ({ experiment, target, callers }, { count, ms }) => {
   const { prefix, mayCompact } = target.scope;
+  await target.admit?.({ footprint: footprintOfPuts(count, count, prefix), isOpenEnded: false });
   const step = async (row: string, work: () => Promise<unknown>): Promise<void> => {
     const run = await timed(target, 1, work);
     const { rssMiB, anonMiB } = run.server ?? {};

@@ -5,7 +5,7 @@ import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { RequestOp } from "../../src/protocol/proto/kv.ts";
 import type { Caller } from "../load/caller.ts";
 import { putOf, putsPerTxn } from "../load/manyKeys.ts";
-import { callAll, paths, writer } from "../load/requests.ts";
+import { callOnce, onCallers, paths, writer } from "../load/requests.ts";
 
 /** A prime, so that every key has its turn. */
 const shuffleStride = 86_028_121;
@@ -29,13 +29,15 @@ export async function fillKeys(callers: readonly Caller[], fill: Fill): Promise<
     kind: "put",
     request: { ...putOf((i * stride) % keys, prefix, lease), ...(value && { value }) },
   });
-  const messageOf = (txn: number): Uint8Array => {
+  const width = value === undefined ? openTxnsMax : openLargeTxnsMax;
+  await onCallers(callers, Math.ceil(keys / putsPerTxn), width, (caller, txn) => {
     const first = txn * putsPerTxn;
     const length = Math.min(putsPerTxn, keys - first);
     const success = Array.from({ length }, (_, i) => put(first + i));
-    return encodeTxnRequest(writer, { compare: [], success, failure: [] });
-  };
-  const openMax = value === undefined ? openTxnsMax : openLargeTxnsMax;
-  const count = Math.ceil(keys / putsPerTxn);
-  await callAll(callers, { path: paths.txn, count, messageOf, openMax });
+    return callOnce(
+      caller,
+      paths.txn,
+      encodeTxnRequest(writer, { compare: [], success, failure: [] }),
+    );
+  });
 }

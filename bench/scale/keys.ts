@@ -5,20 +5,21 @@ import {
   type AddExperiment,
   bulkPuts,
   type Experiment,
+  type ExperimentOptions,
   loadFigures,
   timed,
 } from "../experiment/experiment.ts";
 import { restingMiB } from "../experiment/waiting.ts";
-import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
+import { clusterFlags, count, only } from "../options.ts";
 import type { BenchResult } from "../result.ts";
+import { alternating } from "../session.ts";
 import { openTarget } from "../targets/openTarget.ts";
 
 /** Before each run, so that the writes of the previous one have reached the store. */
 const settleMs = 1_000;
 
-interface Options extends BenchOptions {
+interface Options extends ExperimentOptions {
   readonly base: number;
-  readonly count: number;
 }
 
 export function addKeys(add: AddExperiment): void {
@@ -53,24 +54,21 @@ async function run(experiment: Experiment, options: Options, isKeys: boolean): P
   const sides = [baseline, { target: large, puts: many, keySpace: isKeys ? many : base, label }];
   for (const { target, puts, keySpace } of sides)
     await experiment.send(target, { ...bulkPuts(Math.max(puts, keySpace), keySpace), conns });
-  for (const kind of ["put", "get"])
-    for (let round = 0; round <= rounds; round++) {
-      const runs = new Map<unknown, BenchResult>();
-      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-        await delay(settleMs);
-        const load = { clients, conns, total, keySpace: side.keySpace, seed: seed + round };
-        const verb = kind === "get" && { verb: "range" as const };
-        runs.set(side, await experiment.send(side.target, { ...load, ...verb }));
-      }
+  for (const verb of ["put", "range"] as const) {
+    const runs = new Map<string, BenchResult>();
+    for (const [round, side] of alternating(sides, rounds + 1)) {
+      await delay(settleMs);
+      const load = { verb, clients, conns, total, keySpace: side.keySpace, seed: seed + round };
+      runs.set(`${round} ${side.label}`, await experiment.send(side.target, load));
+      const [small, big] = sides.map((one) => runs.get(`${round} ${one.label}`));
       // Round 0 warms up both clusters.
-      for (const side of round > 0 ? sides : []) {
-        const run = runs.get(side);
-        if (run === undefined) continue;
-        const ratio = Number(run.server?.cpuUs) / Number(runs.get(baseline)?.server?.cpuUs);
-        const costs = side === baseline ? {} : { "CPU time relative to the baseline": ratio };
-        experiment.report(`${kind}, ${side.label}`, run, loadFigures(run), costs);
-      }
+      if (round === 0 || small === undefined || big === undefined) continue;
+      const ratio = Number(big.server?.cpuUs) / Number(small.server?.cpuUs);
+      const costs = { "CPU time relative to the baseline": ratio };
+      experiment.report(`${verb}, ${baseline.label}`, small, loadFigures(small));
+      experiment.report(`${verb}, ${label}`, big, loadFigures(big), costs);
     }
+  }
   for (const { target, label } of sides) {
     const run = await timed(target, 1, () => restingMiB(target));
     experiment.report(label, run, {}, { "resident memory, MiB": run.server?.rssMiB });

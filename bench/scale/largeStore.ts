@@ -1,6 +1,6 @@
 // Writes the keys of scale-restart, and waits until a restarted member serves them.
 import { randomBytes } from "node:crypto";
-import { until } from "../experiment/waiting.ts";
+import { retry } from "../experiment/waiting.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf } from "../load/manyKeys.ts";
 import { range } from "../load/requests.ts";
@@ -28,6 +28,6 @@ export async function untilServing(endpoint: string, keys: number): Promise<void
     using connection = await GrpcConnection.open(endpoint);
     return await range(connection, { key: putOf(keys - 1).key });
   };
-  const { kvs } = await until(`${endpoint} to be ready`, () => read().catch(() => undefined));
+  const { kvs } = await retry(read, { everyMs: 5 });
   if (kvs.length === 0) throw new Error(`${endpoint}: the last key is missing`);
 }

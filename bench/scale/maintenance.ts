@@ -18,7 +18,7 @@ import { fill, type StoreOptions, untilServing } from "./largeStore.ts";
 
 const putEveryMs = 20;
 /** etcd rejects a change of membership until its peers have been connected for five seconds. */
-const transientError = /unhealthy cluster|not enough started members|timed out|leader/;
+const changeRetries = { everyMs: 500, timeoutMs: 30_000 };
 const sha256Bytes = 32;
 
 export async function measureMaintenance(
@@ -56,9 +56,7 @@ export async function measureMaintenance(
   });
   await fill(target, { ...options, keys: Math.ceil(keys / 4) });
   const revision = (await call(leader, "Maintenance/Status")).part("header")?.number("revision");
-  await step("compact", leader, () =>
-    call(leader, "KV/Compact", { revision: revision ?? 0, physical: true }),
-  );
+  await step("compact", leader, () => call(leader, "KV/Compact", { revision, physical: true }));
   await step("defragment", follower, () => call(follower, "Maintenance/Defragment"));
   await step("save a snapshot", leader, () => readSnapshot(leader));
   await step("replace a member", leader, async () => {
@@ -72,11 +70,9 @@ async function replace(cluster: ProcessCluster, at: number, leader: string): Pro
   const ID = (await call(member.endpoint, "Maintenance/Status")).part("header")?.id("member_id");
   await cluster.kill9(at);
   rmSync(cluster.dataDir(at), { recursive: true });
-  await retry(() => call(leader, "Cluster/MemberRemove", { ID: ID ?? 0n }), transientError);
-  await retry(
-    () => call(leader, "Cluster/MemberAdd", { peerURLs: [member.peerUrl] }),
-    transientError,
-  );
+  await retry(() => call(leader, "Cluster/MemberRemove", { ID }), changeRetries);
+  const peerURLs = [member.peerUrl];
+  await retry(() => call(leader, "Cluster/MemberAdd", { peerURLs }), changeRetries);
   member.isJoining = true;
   cluster.spawn(at);
 }
@@ -88,7 +84,7 @@ async function call(endpoint: string, method: string, fields: Fields = {}): Prom
 
 /** Reads the stream up to its last message, the checksum, and discards it. */
 async function readSnapshot(endpoint: string): Promise<void> {
-  const connection = await GrpcConnection.open(endpoint);
+  using connection = await GrpcConnection.open(endpoint);
   await new Promise<void>((resolve, reject) => {
     const events: StreamEvents = {
       onMessage: (message) => {
@@ -101,7 +97,7 @@ async function readSnapshot(endpoint: string): Promise<void> {
     const path = "/etcdserverpb.Maintenance/Snapshot";
     connection.stream(path, events, { hasOneRequest: true }).send(emptyBytes);
     connection.flush();
-  }).finally(() => connection.close());
+  });
 }
 
 /** Allocated blocks, since the files may be sparse. */

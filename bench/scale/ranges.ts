@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { responseBytesOf } from "../interference/heavyCall.ts";
-import { allKeys } from "../load/manyKeys.ts";
+import { allKeys, footprintOfPuts } from "../load/manyKeys.ts";
 import { inParallel, paths, writer } from "../load/requests.ts";
 import { fillKeys } from "./fill.ts";
 import type { Measure } from "./scaleRun.ts";
@@ -15,6 +15,7 @@ const twoWriters = { generators: 2, conns: 2, clients: 2, keySpace: 1 };
 
 export const longRanges: Measure = async ({ experiment, target, callers }, { count }) => {
   const { prefix } = target.scope;
+  await target.admit?.({ footprint: footprintOfPuts(count, count, prefix), isOpenEnded: true });
   await fillKeys(callers, { keys: count, prefix });
   const message = Buffer.from(encodeRangeRequest(writer, allKeys(prefix)));
   const read = () => responseBytesOf(callers[0], { path: paths.range, message });

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import { type AddExperiment, type Experiment, resultOf } from "../experiment/experiment.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
 import { usageOf } from "../measure/usage.ts";
-import { count, etcdFlag } from "../options.ts";
+import { type BenchOptions, count, etcdFlag } from "../options.ts";
 import { type BenchResult, usageResult } from "../result.ts";
 import { alternating } from "../session.ts";
 import { type StartedTarget, startTarget } from "../targets/started.ts";
@@ -14,14 +14,11 @@ import { measureMaintenance } from "./maintenance.ts";
 
 const settleMs = 3_000;
 
-interface Options extends StoreOptions {
-  readonly members: number;
+interface Options extends StoreOptions, BenchOptions {
   readonly threads: boolean;
   readonly orderly: boolean;
-  readonly rounds: number;
   readonly settle: number;
   readonly maintenance: boolean;
-  readonly peer?: string;
 }
 
 export function addRestart(add: AddExperiment): void {

@@ -1,115 +1,55 @@
 // The scale-* commands that measure one cluster with many keys, leases or watchers.
 
-import { leaseFootprint, noFootprint, times } from "../../src/cli/commands/check/footprint.ts";
-import type { AddExperiment, Experiment } from "../experiment/experiment.ts";
+import type { AddExperiment, ExperimentOptions } from "../experiment/experiment.ts";
 import { actsOn } from "../flagEffects.ts";
-import { footprintOfPuts } from "../load/manyKeys.ts";
-import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
+import { clusterFlags, count, only } from "../options.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
 import { connectTo } from "../targets/target.ts";
 import { compaction, emptied } from "./compaction.ts";
 import { leaseExpiry, leaseMemory } from "./leases.ts";
 import { longRanges } from "./ranges.ts";
-import type { Measure, ScaleOptions } from "./scaleRun.ts";
+import type { Measure } from "./scaleRun.ts";
 import { idleWatchers } from "./watchers.ts";
 
-interface ScaleCommand {
-  readonly measure: Measure;
-  readonly preset: number;
-  readonly text: string;
-  /** Those of --clients, --warmup and --ms that it uses. */
-  readonly flags: string;
-  /** What `--count` counts. Default: keys. */
-  readonly counts?: "keys" | "leases" | "watchers" | "revisions";
-  /** Whether it puts for a fixed time. */
-  readonly isTimed?: true;
-}
-
-const commands: Readonly<Record<string, ScaleCommand>> = {
-  "scale-leases": {
-    measure: leaseMemory,
-    flags: "warmup",
-    counts: "leases",
-    preset: 100_000,
-    text: "measure memory per lease",
-  },
-  "scale-expiry": {
-    measure: leaseExpiry,
-    flags: "clients",
-    isTimed: true,
-    preset: 50_000,
-    text: "measure mass lease expiry",
-  },
-  "scale-watchers": {
-    measure: idleWatchers,
-    flags: "clients warmup ms",
-    counts: "watchers",
-    isTimed: true,
-    preset: 100_000,
-    text: "measure the cost of idle watchers",
-  },
-  "scale-compaction": {
-    measure: compaction,
-    flags: "clients ms",
-    counts: "revisions",
-    isTimed: true,
-    preset: 1_000_000,
-    text: "measure puts during a large compaction",
-  },
-  "scale-emptied": {
-    measure: emptied,
-    flags: "ms",
-    preset: 300_000,
-    text: "measure memory after deleting many keys",
-  },
-  "scale-range": {
-    measure: longRanges,
-    flags: "",
-    isTimed: true,
-    preset: 100_000,
-    text: "measure puts during large range reads",
-  },
-};
-
 export function addScale(add: AddExperiment): void {
-  for (const [name, row] of Object.entries(commands)) {
-    const command = add<BenchOptions & ScaleOptions>({
-      name,
-      description: row.text,
+  /** @param flags those of --clients, --warmup and --ms that the command uses. */
+  const addCommand = (
+    name: string,
+    description: string,
+    preset: number,
+    flags: string,
+    measure: Measure,
+  ): void => {
+    // Watchers leave no data behind, so their rounds share a cluster.
+    const sharesCluster = measure === idleWatchers;
+    const command = add<ExperimentOptions>({
+      name: `scale-${name}`,
+      description: `measure ${description}`,
       flags: [
-        count("--count <n>", "number of leases, watchers, revisions or keys", row.preset),
+        count("--count <n>", "number of leases, watchers, revisions or keys", preset),
         count("--clients <n>", "concurrent puts", 100),
         count("--warmup <n>", "leases or watchers created before measuring", 20_000, 0),
         count("--ms <n>", "milliseconds for which puts are measured", 5_000),
         count("--conns <n>", "connections", 4, 2),
-        count("--rounds <n>", "number of runs", row.counts === "watchers" ? 3 : 1),
+        count("--rounds <n>", "number of runs", sharesCluster ? 3 : 1),
         ...existingClusterFlags(),
         ...only(clusterFlags(), "members memory data-dir"),
       ],
       run: async (experiment, options) => {
-        // Watchers leave no data behind, so their rounds share a cluster.
-        const clusters = row.counts === "watchers" ? 1 : options.rounds;
-        for (let i = 0; i < clusters; i++) await run(row, experiment, options);
+        for (let round = 0; round < (sharesCluster ? 1 : options.rounds); round++) {
+          await using target = await openTarget(options);
+          using callers = await connectTo(target, options.conns);
+          await measure({ experiment, target, callers }, options);
+        }
       },
     });
-    actsOn(command, row.flags, only(command.options, "clients warmup ms"));
-  }
-}
-
-async function run(
-  { measure, counts = "keys", isTimed }: ScaleCommand,
-  experiment: Experiment,
-  options: BenchOptions & ScaleOptions,
-): Promise<void> {
-  await using target = await openTarget(options);
-  const footprint = {
-    keys: footprintOfPuts(options.count, options.count, target.scope.prefix),
-    revisions: footprintOfPuts(options.count, 0, target.scope.prefix),
-    leases: times(options.count + options.warmup, leaseFootprint),
-    watchers: noFootprint,
-  }[counts];
-  await target.admit?.({ footprint, isOpenEnded: isTimed ?? false });
-  using callers = await connectTo(target, options.conns);
-  await measure({ experiment, target, callers }, options);
+    actsOn(command, flags, only(command.options, "clients warmup ms"));
+  };
+  addCommand("leases", "memory per lease", 100_000, "warmup", leaseMemory);
+  addCommand("expiry", "mass lease expiry", 50_000, "clients", leaseExpiry);
+  addCommand("watchers", "the cost of idle watchers", 100_000, "clients warmup ms", idleWatchers);
+  addCommand("compaction", "puts during a large compaction", 1_000_000, "clients ms", compaction);
+  addCommand("emptied", "memory after deleting many keys", 300_000, "ms", emptied);
+  addCommand("range", "puts during large range reads", 100_000, "", longRanges);
 }

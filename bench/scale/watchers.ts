@@ -1,5 +1,6 @@
 // scale-watchers: the memory of idle watchers, and their effect on puts to other keys.
 
+import { noFootprint } from "../../src/cli/commands/check/footprint.ts";
 import type { WatchCreateRequest } from "../../src/protocol/proto/watch.ts";
 import { decodeWatchResponse } from "../../src/protocol/proto/watchCodec.ts";
 import { loadFigures, timed } from "../experiment/experiment.ts";
@@ -13,6 +14,7 @@ const streamsPerConnection = 10;
 
 export const idleWatchers: Measure = async ({ experiment, target, callers }, options) => {
   const { count, clients, ms, warmup, rounds } = options;
+  await target.admit?.({ footprint: noFootprint, isOpenEnded: true });
   const watchKeys = (watching: readonly Caller[], from: number, length: number) =>
     watch(
       watching.flatMap((caller) => Array(streamsPerConnection).fill(caller)),

@@ -221,7 +221,7 @@ test("the scale benchmarks compare small and large key counts and histories", as
   assert.deepEqual(
     results.map(({ row, done }) => `${row}: ${done}`),
     [
-      ...["put", "get"].flatMap((kind) => rows.map((row) => `${kind}, ${row}: 40`)),
+      ...["put", "range"].flatMap((kind) => rows.map((row) => `${kind}, ${row}: 40`)),
       ...rows.map((row) => `${row}: 1`),
     ],
   );

@@ -1,7 +1,6 @@
 // Sends the benchmark's heavy calls to random members instead of injecting faults. Each must succeed.
 import { makeHeavyCall } from "../../../bench/interference/heavyCall.ts";
 import {
-  callOf,
   type HeavyRequest,
   heavyRequests,
   type State,
@@ -34,7 +33,7 @@ export async function makeHeavyCalls(
   const state = await fill(pick(endpoints), keys);
   const callOne = async (among: (heavy: HeavyRequest) => boolean): Promise<void> => {
     const [heavy, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
-    const { ms } = await makeHeavyCall(callOf(heavy, state, endpoint));
+    const { ms } = await makeHeavyCall(heavy, state, { endpoint });
     note(`${heavy.text} at ${endpoint} took ${Math.round(ms)} ms`);
   };
   await Promise.all(

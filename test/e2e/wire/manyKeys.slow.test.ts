@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { putOf } from "../../../bench/load/manyKeys.ts";
-import { callAll } from "../../../bench/load/requests.ts";
+import { callOnce } from "../../../bench/load/requests.ts";
 import { fillKeys } from "../../../bench/scale/fill.ts";
 import { surveyedBytesMin } from "../../../src/server/host/storeSurvey.ts";
 import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
@@ -24,8 +24,8 @@ test("a member restarts with a large store, and a watcher receives every event o
     const filler = await GrpcConnection.open(first.endpoints[0] ?? "");
     await fillKeys([filler], { keys });
     // A physical compaction completes when the store has everything, however slow the disk is.
-    const messageOf = () => encodeMessage("CompactionRequest", { revision: 2, physical: true });
-    await callAll([filler], { path: "/etcdserverpb.KV/Compact", count: 1, messageOf });
+    const compaction = encodeMessage("CompactionRequest", { revision: 2, physical: true });
+    await callOnce(filler, "/etcdserverpb.KV/Compact", compaction);
     filler.close();
     await first.stop();
   }
@@ -43,8 +43,11 @@ test("a member restarts with a large store, and a watcher receives every event o
   stream.create({ ...range, prev_kv: true });
   await stream.until("created", () => stream.responses.length === 1);
   const caller = await GrpcConnection.open(endpoint);
-  const messageOf = () => encodeMessage("DeleteRangeRequest", range);
-  await callAll([caller], { path: "/etcdserverpb.KV/DeleteRange", count: 1, messageOf });
+  await callOnce(
+    caller,
+    "/etcdserverpb.KV/DeleteRange",
+    encodeMessage("DeleteRangeRequest", range),
+  );
   await stream.until("the events", () => stream.responses.length === 2);
   for (const each of [caller, stream]) each.close();
   assert.deepEqual(
