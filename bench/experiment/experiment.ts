@@ -59,7 +59,7 @@ export const experimentsOf =
   (program: Command, commandLine: string): AddExperiment =>
   <Options extends object>({ name, description, flags, run }: Definition<Options>) => {
     const command = program.command(name).description(description);
-    for (const flag of [...flags, ...only(outputFlags(), "json report out")])
+    for (const flag of [...flags, ...only(outputFlags(), "json verbose report out")])
       command.addOption(flag);
     return command.action(() =>
       reportResults({ name, commandLine }, command.opts(), async (onResult) => {

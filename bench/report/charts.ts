@@ -30,6 +30,7 @@ const ticksMax = 7;
 
 /** The curves, or else the comparison. Empty if there is neither. */
 export function summaryCharts(results: Side): readonly Chart[] {
+  if (results.every(({ figures }) => figures)) return [];
   const steps = results.filter(({ step, stopped }) => step !== undefined && !stopped);
   if (steps.length > 0) return [capacityChart(sidesOf(steps))];
   const curve = curveOf(results);

@@ -10,8 +10,11 @@ export function csvOf(results: Side): string {
   const compared = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
   // Each rate of a capacity search is a point.
   const points = groupsOf(results, ({ step }) => step?.rate).flatMap(pointsOf);
+  const names = [...new Set(results.flatMap(({ figures = {} }) => Object.keys(figures)))];
   const records = points.map(({ name, row, runs, values, ...medians }) => {
     const rates = spreadOf(runs.map(({ perSec }) => perSec));
+    const medianOf = (name: string) =>
+      spreadOf(runs.flatMap((run) => run.figures?.[name] ?? []))?.median;
     const peer = compared.find(
       (one) => one.row === row && one.first.name === name && !runs[0]?.step,
     );
@@ -37,10 +40,11 @@ export function csvOf(results: Side): string {
           runs.flatMap((run) => (run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings)),
         ),
       ].join("; "),
+      ...Object.fromEntries(names.map((name) => [name, medianOf(name)])),
     };
   });
   const lines = [
-    Object.keys(records[0] ?? {}),
+    Object.keys(records[0] ?? {}).map((name) => (names.includes(name) ? cellOf(name) : name)),
     ...records.map((one) => Object.values(one).map(cellOf)),
   ];
   const text = lines.map((cells) => `${cells.join()}\r\n`).join("");

@@ -1,8 +1,9 @@
 // The tables and the verdict of the specialized commands, whose results have their own figures.
 import { failedCount } from "../failures.ts";
-import { spreadOf } from "../ratio.ts";
+import { spreadOf, unpairedRatio } from "../ratio.ts";
 import type { BenchResult } from "../result.ts";
 import { pairsOf, rowsOf, type Side, sidesOf } from "../sides.ts";
+import { wasDisturbed } from "../warnings.ts";
 import { conclusionOf, type Measure, singleRunsDoubt } from "./conclusion.ts";
 import { digits, type Table } from "./table.ts";
 
@@ -13,8 +14,7 @@ const unique = (names: readonly string[]): readonly string[] => [...new Set(name
 
 const namesOf = (runs: Side) => unique(runs.flatMap(({ figures = {} }) => Object.keys(figures)));
 
-const spreadIn = (runs: Side, name: string) =>
-  spreadOf(runs.flatMap(({ figures }) => figures?.[name] ?? []));
+const valuesIn = (runs: Side, name: string) => runs.flatMap(({ figures }) => figures?.[name] ?? []);
 
 const numberText = (value: number): string =>
   Number.isInteger(value) ? `${value}` : `${value < 0 ? "-" : ""}${digits(Math.abs(value))}`;
@@ -26,31 +26,42 @@ export const figuresText = ({ figures = {} }: BenchResult): string =>
     .map(([name, value]) => name.replace(/(?:, (.+))?$/, `: ${numberText(value)} $1`).trim())
     .join("; ");
 
-/** The rows that share a figure share a table. */
+/** Rows share a table if one has all figures of the other. */
 export function experimentTables(results: Side): readonly Table[] {
+  const hasAll = (runs: Side, others: Side) =>
+    namesOf(others).every((name) => valuesIn(runs, name).length > 0);
   const groups: BenchResult[][] = [];
-  for (const runs of rowsOf(results)) {
-    const group = groups.find((one) => namesOf(one).some((name) => spreadIn(runs, name)));
+  for (const runs of rowsOf(results.filter(({ figures }) => figures))) {
+    const group = groups.find((one) => hasAll(one, runs) || hasAll(runs, one));
     if (group) group.push(...runs);
     else groups.push([...runs]);
   }
-  return groups.map((runs) => tableOf(runs, sidesOf(results).length > 1));
+  // With a line for each case, the names of the clusters would not fit.
+  return groups.flatMap((runs) =>
+    casesOf(runs).length <= caseColumnsMax
+      ? tableOf(runs, true)
+      : sidesOf(runs).map((side) => tableOf(side, false)),
+  );
 }
 
-function tableOf(runs: Side, hasSides: boolean): Table {
-  const [cases, names] = [rowsOf(runs).flatMap(sidesOf), namesOf(runs)];
-  const labelOf = ([run]: Side): string => `${hasSides ? `${run?.name}: ` : ""}${run?.row}`;
-  const isTall = cases.length <= caseColumnsMax;
+const casesOf = (runs: Side): readonly Side[] => rowsOf(runs).flatMap(sidesOf);
+
+function tableOf(runs: Side, isTall: boolean): Table {
+  const [cases, names, sides] = [
+    casesOf(runs),
+    namesOf(runs),
+    unique(runs.map(({ name }) => name)),
+  ];
+  const labelOf = ([run]: Side): string => `${sides.length > 1 ? `${run?.name}: ` : ""}${run?.row}`;
   const cell = (one: Side, name: string): string => {
-    const spread = spreadIn(one, name);
+    const spread = spreadOf(valuesIn(one, name));
     if (spread === undefined) return "-";
     const [median, min, max] = [spread.median, spread.min, spread.max].map(numberText);
     return isTall && min !== max ? `${median}\n(${min} to ${max})` : `${median}`;
   };
   const rounds = Math.max(...cases.map(({ length }) => length));
   return {
-    title:
-      rounds > 1 ? `Medians of ${rounds} runs${isTall ? ", with their ranges" : ""}` : "Results",
+    title: sides.join(" and ") + (rounds > 1 ? `, medians of ${rounds} runs` : ""),
     head: ["", ...(isTall ? cases.map(labelOf) : names)],
     rows: isTall
       ? names.map((name) => [name, ...cases.map((one) => cell(one, name))])
@@ -66,7 +77,10 @@ export function experimentConclusions(results: Side): readonly string[] {
       second: second[0]?.name ?? "",
       measures: costMeasures(first, second),
       failures: runs.filter(failedCount).map(({ name, row }) => ({ side: name, name: row })),
-      doubts: [runs.every(({ round }) => round === 0) && singleRunsDoubt],
+      doubts: [
+        runs.some(wasDisturbed) && "the machine was busy",
+        runs.every(({ round }) => round === 0) && singleRunsDoubt,
+      ],
     });
   });
 }
@@ -78,15 +92,15 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
     name: cost.replace(/, .+$/, ""),
     better: "lower",
     ratios: rows.flatMap((runs) => {
-      const [own, other] = [first, second].map((side) =>
-        spreadIn(
-          runs.filter((run) => side.includes(run) && run.costs?.includes(cost)),
+      const [own = [], other = []] = [first, second].map((side) =>
+        valuesIn(
+          runs.filter((run) => side.includes(run)),
           cost,
         ),
       );
-      if (!own || !other || Math.min(own.median, other.median) <= 0) return [];
-      const isNoise = own.min <= other.max && other.min <= own.max;
-      return { name: runs[0]?.row ?? "", ratio: own.median / other.median, isNoise };
+      // Memory can also shrink.
+      const ratio = Math.min(...own, ...other) > 0 && unpairedRatio(own, other);
+      return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];
     }),
   }));
 }

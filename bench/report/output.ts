@@ -21,6 +21,7 @@ import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
 import { csvOf } from "./csv.ts";
 import { explanationTables } from "./explanationTables.ts";
+import { experimentTables } from "./figures.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
@@ -130,7 +131,7 @@ export const showsAnswerOnly = (
 
 export function failIfViolated(results: readonly BenchResult[], limits: Limits): void {
   // Requests that fail during the event of an experiment are one of its results.
-  const checked = results.filter(({ section }) => section !== "experiment");
+  const checked = results.map((run) => (run.figures ? { ...run, errors: {} } : run));
   for (const violation of new Set(violations(checked, limits))) {
     console.error(`FAIL: ${violation}`);
     process.exitCode = 1;
@@ -155,7 +156,7 @@ export async function reportResults(
     const tables = [...explained, ...summaryTables(records)];
     const report = {
       records,
-      tables,
+      tables: [...tables, ...experimentTables(records)],
       conclusions: [],
       answer: answerOf(records, options),
       html: htmlReport(records, options),

@@ -15,7 +15,6 @@ import { onlyPairOf, type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
 import { type Setup, setupText } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { disturbancesOf, groupWarnings } from "../warnings.ts";
-import { experimentTables } from "./figures.ts";
 import { needsOverview, overviewTables } from "./overview.ts";
 import { digits, integerText, ratioText, type Table } from "./table.ts";
 
@@ -117,7 +116,6 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
   return withRows([
     ...(needsOverview(loads) ? overviewTables(loads) : pairTables(loads)),
     ...costTables(section("cost")),
-    ...experimentTables(section("experiment")),
     ...sidesOf(section("capacity")).map(capacityTable),
     warmUpTable(results),
   ]);

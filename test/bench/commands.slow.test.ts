@@ -153,7 +153,7 @@ test("--compact allows compaction of an existing cluster", async () => {
   const out = tempDir();
   const args = ["--endpoints", server.endpoint, ...few, "--rounds=2", "--out", out];
   const text = await bench("scale-compaction", ...args);
-  assert.match(text, /Medians of 2 runs.*\n +duration, s +- +\d/s);
+  assert.match(text, /medians of 2 runs.*\n +duration, s +- +\d/s);
   const results = readResults(join(out, "scale-compaction.jsonl"));
   assert.deepEqual(
     results.map(({ round }) => round),

@@ -8,6 +8,7 @@ import { runLoad } from "../../bench/load/generator.ts";
 import type { LoadTask } from "../../bench/load/loadTask.ts";
 import { newScope } from "../../bench/load/scope.ts";
 import { endRun, newStartGate, openGate } from "../../bench/load/startGate.ts";
+import { csvOf } from "../../bench/report/csv.ts";
 import { experimentConclusions, experimentTables } from "../../bench/report/figures.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { differencesOf } from "../../bench/settings.ts";
@@ -55,6 +56,12 @@ test("a table has the median and the range of each figure, or a line for each of
   assert.deepEqual(lines?.head, ["", "time, s", "memory, MiB", "elections"]);
   assert.deepEqual(lines?.rows.at(-1), ["step 6", "6", "1", "6"]);
   assert.deepEqual(other?.rows, [["loss", "-12.3"]]);
+  const sides = experimentTables([...many, ...many.map((run) => ({ ...run, name: "b" }))]);
+  assert.deepEqual(
+    sides.map(({ title }) => title),
+    ["a", "b"],
+  );
+  assert.match(csvOf(many.slice(1, 2)), /,"time, s","memory, MiB","elections"\r\n.*,2,3,2\r\n$/);
 });
 
 test("a verdict compares only the costs, and no row in which requests failed", () => {
