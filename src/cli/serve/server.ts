@@ -15,6 +15,7 @@ import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
@@ -266,7 +267,8 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
   );
   printInfo("");
   printInfo(`Data: ${dataDir}`);
-  if (options.listeners?.ui !== undefined) printInfo(`Dashboard: ${clientUrls[0]}/ui/`);
+  const pageUrl = clientUrls.find((url) => !isTunnelUrl(url));
+  if (options.listeners?.ui !== undefined && pageUrl) printInfo(`Dashboard: ${pageUrl}/ui/`);
   printInfo(waiting);
   printInfo("");
 }

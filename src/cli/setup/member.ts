@@ -97,7 +97,7 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
   const token = parseToken(text);
   const urls = settings.list("server").flatMap(serverUrls);
   if (!urls.every(isHttpsUrl))
-    throw settings.invalid("server", "a list of HOST:PORT or of tunnels' URLs");
+    throw settings.invalid("server", "a list of HOST:PORT or https URLs");
   return urls.length > 0 ? { ...token, urls } : token;
 }
 

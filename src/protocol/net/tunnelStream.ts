@@ -36,7 +36,11 @@ export class TunnelStream extends Duplex {
     const fail = (reason: string): void => void this.destroy(new TunnelError(remote, reason));
     // TLS reports the error once it has taken over the stream.
     this.on("error", () => {});
-    webSocket.on("error", ({ message }) => fail(message));
+    webSocket.on("error", ({ code, message }: NodeJS.ErrnoException) => {
+      // At a reload, Caddy 2.6 closes the connection with a frame that lacks its mask.
+      if (code === "WS_ERR_EXPECTED_MASK") this.destroy();
+      else fail(message);
+    });
     webSocket.on("message", (bytes: Buffer, isBinary) => {
       if (!isBinary) fail("received a text message");
       else schedule(() => this.#deliver(bytes));
