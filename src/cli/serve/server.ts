@@ -239,7 +239,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
       .then(printNextSteps)
       .finally(() => clearTimeout(timer));
     member.logReady();
-    printReady(member.clientUrls.join().replaceAll("http://", ""));
+    printReady(member.clientUrls.join().replace(/(?<=^|,)http:\/\//g, ""));
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
     if (shutdown.signal.aborted || member.failed) return;

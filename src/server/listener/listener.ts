@@ -2,7 +2,6 @@
 // connection determine its protocol.
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import { SharedBudget } from "../../base/memory/sharedBudget.ts";
@@ -204,7 +203,7 @@ export class Listener {
   acceptTunnel(stream: TunnelStream, onSecure: () => void): void {
     this.#tunnels.set(stream, onSecure);
     if (this.#tunnelTls === undefined) stream.destroy();
-    else this.#tunnelTls.accept(stream as Duplex as Socket);
+    else this.#tunnelTls.accept(stream);
   }
 
   /**

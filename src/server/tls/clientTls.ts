@@ -1,5 +1,5 @@
 // TLS for clients, on connections that were accepted elsewhere.
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { commonNameOf, remoteFields } from "./remoteCertificate.ts";
 import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
@@ -45,7 +45,7 @@ export class ClientTlsServer {
    * Takes over the paused socket.
    * @param options.prefersHttp1 select HTTP/1.1 if the client offers both protocols.
    */
-  accept(socket: Socket, { prefersHttp1 = false } = {}): void {
+  accept(socket: Duplex, { prefersHttp1 = false } = {}): void {
     if (prefersHttp1) this.#http1Server ??= this.#open(protocols.toReversed());
     (prefersHttp1 ? this.#http1Server : this.#server)?.emit("connection", socket);
   }

@@ -61,6 +61,8 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
     return succeeds(on.spawn(["nft", `table ip only { ${chain}; }`]));
   };
   await filter(one, "input", `ip saddr ${tester} tcp dport 2380 accept`);
+  // Its links then all pass the recording proxy.
+  await filter(one, "output", "counter");
   for (const on of [two, three]) await filter(on, "input", "tcp dport 443 accept");
   await filter(four, "input", "counter");
   await filter(four, "output", `ip daddr ${lab.address(5)} tcp dport 8888 accept`);
@@ -150,8 +152,14 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
       assert.match(await outside("get", url, `--endpoints=${url}`), new RegExp(value));
     }
     await client.put("large", randomBytes(600_000).toString("hex"));
-    const { members } = JSON.parse(await outside("doctor", "-w", "json"));
-    assert.equal(members.length, 3);
+    // On a busy machine, doctor may find a slow disk.
+    const doctor = five.spawn([process.execPath, serverEntry, "doctor", `--credentials=${admin}`]);
+    await doctor.ended({ timeoutMs });
+    assert.equal(
+      doctor.output.match(/^(one|two|three) +(leader|follower) /gm)?.length,
+      3,
+      doctor.output,
+    );
     assert.match(
       await outside("snapshot", "save", folder.file("saved.db"), `--endpoints=${urls[1]}`),
       /saved/i,
