@@ -103,6 +103,8 @@ const requestEffects: Readonly<Record<RequestKind, string>> = {
 };
 const pipelineEffects =
   "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max time-limit json verbose report out label";
+const bareApplyNotice =
+  "Omits the store and responses; see `quorlet bench apply --store lmdb --wanted`.";
 /** A warm server can complete the default total in less than a second, which is too short to trust. */
 const warmRunMs = 3_000;
 
@@ -202,10 +204,7 @@ export function benchCommand(commandLine: string): Command {
     ],
     (options: ApplyOptions, onResult, command) => {
       const isBare = !options.wanted && command.getOptionValueSource("store") === "default";
-      if (isBare && !options.json)
-        console.error(
-          "No disk store or responses; for all: quorlet bench apply --store lmdb --wanted",
-        );
+      if (isBare && !options.json) console.error(bareApplyNotice);
       return applyCommand(options, onResult);
     },
   );
@@ -374,21 +373,14 @@ async function checkMachine(command: Command): Promise<void> {
 
 /** Sets the defaults that depend on the other side of a comparison. */
 function adjustToComparison(command: Command): void {
-  const {
-    peer,
-    against,
-    variants,
-    loadVariants,
-    endpoints = [],
-    label,
-  } = command.opts<Partial<BenchOptions>>();
+  const { peer, against, variants, loadVariants, endpoints, label } = command.opts<BenchOptions>();
   const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
   const isComparison = peer || against || variants || loadVariants || command.name() === "layers";
   if (!isComparison && isDefault("rounds")) command.setOptionValue("rounds", 1);
   if (loadVariants && command.getOptionValue("startAt"))
     throw new Error("--start-at cannot be used with a list of values: each value has its own runs");
   // These servers run each member as a process.
-  if (/^(etcd|zookeeper)/.test(peer ?? "") && endpoints.length === 0 && isDefault("transport"))
+  if (/^(etcd|zookeeper)/.test(peer ?? "") && !endpoints?.length && isDefault("transport"))
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
 }
 
@@ -397,12 +389,8 @@ function planAddedRounds(command: Command): void {
   const options = command.opts<BenchOptions>();
   const { lossMax, peer, timeLimit } = options;
   if (timeLimit === undefined) return;
-  if (
-    lossMax &&
-    peer &&
-    !usesExisting(options) &&
-    command.getOptionValueSource("rounds") !== "cli"
-  ) {
+  const hasRounds = command.getOptionValueSource("rounds") === "cli";
+  if (lossMax && peer && !hasRounds && !usesExisting(options)) {
     // An even number gives each side the same positions. These two commands start a process for each run.
     command.setOptionValue("rounds", ["apply", "pipeline"].includes(command.name()) ? 2 : 6);
   } else {
@@ -486,17 +474,17 @@ function addWorkloads(program: Command): void {
     );
 }
 
-const jsonOf = ({ first: after, second: before, differences, ...row }: RowComparison): string =>
-  JSON.stringify({
+function jsonOf({ first: after, second: before, differences, ...row }: RowComparison): string {
+  return JSON.stringify({
     ...row,
     before,
     after,
-    differences: differences.map(({ name, first, second }) => ({
-      name,
-      before: second,
-      after: first,
-    })),
+    differences: differences.map(({ name }) => name),
   });
+}
+
+const resultFlags = (names: string) =>
+  only([...thresholdFlags(), ...outputFlags()], `p99 min-rate json verbose report ${names}`);
 
 function addCompare(program: Command): void {
   const compare = program
@@ -507,21 +495,14 @@ function addCompare(program: Command): void {
       const results = sidesOfFiles(first, second, (text) => console.error(wrap(text).join("\n")));
       if (report !== undefined) checkWritable("--report", report);
       const details = [...explanationTables(results), ...summaryTables(results)].flatMap(textTable);
-      const lines = json
-        ? peerPairsOf(results).flatMap((pair) => comparisons(...pair).map((row) => jsonOf(row)))
-        : [
-            ...(showsAnswerOnly(options) ? [] : [...details, ""]),
-            ...answerLines(answerOf(results, options)),
-          ];
-      console.log(lines.join("\n"));
+      const answer = answerLines(answerOf(results, options));
+      const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+      const text = showsAnswerOnly(options) ? answer : [...details, "", ...answer];
+      console.log((json ? rows.map(jsonOf) : text).join("\n"));
       if (report !== undefined) writeOutput(report, htmlReport(results, options));
       if (p99 || minRate || lossMax) failIfViolated(results, options);
     });
-  for (const flag of only(
-    [...thresholdFlags(), ...outputFlags()],
-    "p99 min-rate loss-max json verbose report",
-  ))
-    compare.addOption(flag);
+  for (const flag of resultFlags("loss-max")) compare.addOption(flag);
 }
 
 function addResultCommands(program: Command, commandLine: string): void {
@@ -534,11 +515,7 @@ function addResultCommands(program: Command, commandLine: string): void {
       const invocation = { name: "merge", commandLine, machine: merged.machine };
       return reportResults(invocation, options, async (onResult) => onResult(merged));
     });
-  for (const flag of only(
-    [...thresholdFlags(), ...outputFlags()],
-    "p99 min-rate json verbose report out",
-  ))
-    merge.addOption(flag);
+  for (const flag of resultFlags("out")) merge.addOption(flag);
   program
     .command("draw <files...>")
     .description("create an HTML report or a chart from result files")

@@ -1,7 +1,7 @@
 // Decides the exit code: failed operations, and limits on latency, throughput and CPU.
 import { verificationFailed } from "./load/requests.ts";
 import type { ScenarioOptions, Thresholds } from "./options.ts";
-import { comparisons, type RowComparison } from "./pairs.ts";
+import { comparisons } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import { digits } from "./report/table.ts";
 import { type BenchResult, capacityOf } from "./result.ts";
@@ -38,43 +38,34 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
       }
     }
   }
-  const rows = peerPairsOf(loads).flatMap((pair) => comparisons(...pair));
-  return lossMax > 0 ? [...found, ...losses(rows, lossMax)] : found;
-}
-
-/** A line for each row in which the first side needs more than `percentMax` more CPU per operation. */
-function losses(rows: readonly RowComparison[], percentMax: number): readonly string[] {
-  if (rows.length === 0) return ["--loss-max has nothing to compare with: add --peer"];
-  return rows.flatMap((row) => {
-    if (row.cpu === undefined) return [`${row.row}: the CPU time of one side is unknown`];
-    return row.cpu.estimate > 1 + percentMax / 100 ? lossText(row, percentMax) : [];
-  });
+  const losses = lossesOf(results, limits);
+  if (lossMax > 0 && losses.length === 0)
+    found.push("--loss-max has nothing to compare with: add --peer");
+  return [...found, ...losses.flatMap(({ fails, text }) => (fails ? text : []))];
 }
 
 /** A line for each row that meets --loss-max only by its estimate. */
-export function inconclusivePasses(
+export const inconclusivePasses = (
   results: readonly BenchResult[],
-  { lossMax = 0 }: Limits,
-): readonly string[] {
-  const limit = 1 + lossMax / 100;
-  return peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"))
-    .flatMap((pair) => comparisons(...pair))
-    .filter(({ cpu }) => cpu && cpu.estimate <= limit && !decides(cpu, limit))
-    .flatMap((row) => lossText(row, lossMax));
-}
+  limits: Limits,
+): readonly string[] =>
+  lossesOf(results, limits).flatMap(({ fails, isOpen, text }) => (isOpen && !fails ? text : []));
 
-function lossText(
-  { row, cpu, second, pairs }: RowComparison,
-  percentMax: number,
-): readonly string[] {
-  if (cpu === undefined) return [];
+function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits) {
+  const limit = 1 + lossMax / 100;
   const percent = (ratio: number): string => (100 * (ratio - 1)).toFixed(1);
-  const doubt = decides(cpu, 1 + percentMax / 100)
-    ? ""
-    : `inconclusive after ${counted(pairs, "round")}: `;
-  const range = cpu.interval ? ` (${cpu.interval.map(percent).join(" to ")} %)` : "";
-  const change = `${percent(cpu.estimate).replace("-", "")} % ${cpu.estimate < 1 ? "less" : "more"}`;
-  return [`${row}: ${doubt}${change} CPU than ${second.name}${range}`];
+  const pairs = peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"));
+  return pairs
+    .flatMap((pair) => comparisons(...pair))
+    .map(({ row, cpu, second, pairs }) => {
+      if (!cpu) return { fails: true, text: `${row}: the CPU time of one side is unknown` };
+      const [{ estimate, interval }, isOpen] = [cpu, !decides(cpu, limit)];
+      const doubt = isOpen ? `inconclusive after ${counted(pairs, "round")}: ` : "";
+      const range = interval ? ` (${interval.map(percent).join(" to ")} %)` : "";
+      const change = `${percent(estimate).replace("-", "")} % ${estimate < 1 ? "less" : "more"}`;
+      const text = `${row}: ${doubt}${change} CPU than ${second.name}${range}`;
+      return { fails: estimate > limit, isOpen, text };
+    });
 }
 
 export function latencyViolations(

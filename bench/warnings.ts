@@ -41,7 +41,7 @@ export async function warnIfBusy(): Promise<boolean> {
     busyCores = Math.min(busyCores, foreignMs / (atMs - before.atMs));
     if (busyCores <= foreignShareMax * cores) return false;
   }
-  const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores, so runs will take longer and may fail. Press Ctrl-C, and repeat the command when the machine is idle.`;
+  const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores. Press Ctrl-C, and repeat the command when it is idle.`;
   console.error(wrap(text).join("\n"));
   return true;
 }

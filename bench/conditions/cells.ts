@@ -1,7 +1,7 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
 import { minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
-import { type Spread, spreadOf } from "../ratio.ts";
+import { type Ratio, spreadOf, unpairedRatio } from "../ratio.ts";
 import { type BenchResult, generatorBusyMax } from "../result.ts";
 import { wasDisturbed } from "../warnings.ts";
 
@@ -56,28 +56,18 @@ export const medianOf = (cell: Cell, side: Side): number | undefined =>
 export const peakMemoryOf = (side: Side): number | undefined => spreadOf(peaksOf(side))?.median;
 
 /** Quorlet's speed divided by the peer's. Undefined if either side failed. */
-export const ratioOf = (cell: Cell, peer: Side): Spread | undefined =>
-  ratioOfMedians(...speedOperands(cell, peer));
+export const ratioOf = (cell: Cell, peer: Side): Ratio | undefined =>
+  unpairedRatio(...speedOperands(cell, peer));
 
 /** The same for the peak memory. */
-export const memoryRatioOf = (cell: Cell, peer: Side): Spread | undefined =>
-  ratioOfMedians(...operands(cell, peer, peaksOf));
+export const memoryRatioOf = (cell: Cell, peer: Side): Ratio | undefined =>
+  unpairedRatio(...operands(cell, peer, peaksOf));
 
 type Operands = readonly [dividends: readonly number[], divisors: readonly number[]];
 
 /** The n-th value of one side divided by the n-th of the other. */
 const pairedRatios = (...[dividends, divisors]: Operands): readonly number[] =>
   dividends.slice(0, divisors.length).map((dividend, at) => dividend / (divisors[at] ?? 0));
-
-/** With the range of the rounds' ratios. */
-function ratioOfMedians(...[dividends, divisors]: Operands): Spread | undefined {
-  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
-  if (!dividend || !divisor || divisor.min === 0) return undefined;
-  const median = dividend.median / divisor.median;
-  // With unequal numbers of runs, it can lie outside the range of the pairs.
-  const range = spreadOf([median, ...pairedRatios(dividends, divisors)]);
-  return range && { ...range, median };
-}
 
 const operands = (
   { sides: [own] }: Cell,
@@ -140,7 +130,7 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
   const rankOf = (cell: Cell): number => {
     const [own, ...peers] = cell.sides;
     if (own && hasFailed(own)) return -1;
-    const ratios = peers.flatMap((peer) => ratioOf(cell, peer)?.median ?? []);
+    const ratios = peers.flatMap((peer) => ratioOf(cell, peer)?.estimate ?? []);
     return spreadOf(ratios)?.min ?? Number.MAX_VALUE;
   };
   return cells.toSorted((a, b) => rankOf(a) - rankOf(b));
@@ -151,10 +141,12 @@ function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonl
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
     const [speed, memory] = [ratioOf(cell, peer), memoryRatioOf(cell, peer)];
-    if (speed && lossMax !== undefined && speed.max < 1 - lossMax / 100)
-      losses.push(`${(100 * (1 - speed.median)).toFixed(0)}% slower than ${peer.name}`);
-    if (memory && memoryGrowthMax !== undefined && memory.min > 1 + memoryGrowthMax / 100)
-      losses.push(`${(100 * (memory.median - 1)).toFixed(0)}% more memory than ${peer.name}`);
+    const speeds = pairedRatios(...speedOperands(cell, peer));
+    const peaks = pairedRatios(...operands(cell, peer, peaksOf));
+    if (speed && lossMax !== undefined && speeds.every((ratio) => ratio < 1 - lossMax / 100))
+      losses.push(`${(100 * (1 - speed.estimate)).toFixed(0)}% slower than ${peer.name}`);
+    if (memory && peaks.every((ratio) => ratio > 1 + (memoryGrowthMax ?? Infinity) / 100))
+      losses.push(`${(100 * (memory.estimate - 1)).toFixed(0)}% more memory than ${peer.name}`);
   }
   return losses;
 }

@@ -9,15 +9,12 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       const [own, peer] = [cell.sides[0], cell.sides[at + 1]];
       return own && peer ? { cell, own, peer, name: `${cell.load} with ${cell.condition}` } : [];
     });
-    // A difference is clear only if every round has it.
     const ratios = (of: typeof ratioOf): readonly CaseRatio[] =>
       pairs.flatMap(({ cell, peer, name }) => {
-        const spread = of(cell, peer);
-        if (spread === undefined) return [];
-        const isNoise = spread.min <= 1 && spread.max >= 1;
+        const ratio = of(cell, peer);
         // The marks concern the speed.
         const isInconclusive = of === ratioOf && marksOf(cell, peer).length > 0;
-        return { name, ratio: spread.median, isNoise, isInconclusive };
+        return ratio ? { ...ratio, name, ratio: ratio.estimate, isInconclusive } : [];
       });
     const marked = pairs.filter(({ cell, peer }) => marksOf(cell, peer).length > 0).length;
     const missing = new Set(

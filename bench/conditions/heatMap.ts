@@ -44,11 +44,11 @@ export function heatMaps(cells: readonly Cell[], isPartial = false): readonly He
 
 const speedEntry = (cell: Cell, peer: Side): Entry => ({
   text: ratioText(cell, peer),
-  advantage: ratioOf(cell, peer)?.median,
+  advantage: ratioOf(cell, peer)?.estimate,
 });
 
 function memoryEntry(cell: Cell, peer: Side): Entry {
-  const ratio = memoryRatioOf(cell, peer)?.median;
+  const ratio = memoryRatioOf(cell, peer)?.estimate;
   return { text: digits(ratio), advantage: ratio && 1 / ratio };
 }
 

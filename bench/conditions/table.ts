@@ -63,7 +63,7 @@ export function legendOf(cells: readonly Cell[]): readonly string[] {
 
 function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
   const ratiosOf = (cell: Cell): readonly (number | undefined)[] =>
-    cell.sides.slice(1).map((peer) => memoryRatioOf(cell, peer)?.median);
+    cell.sides.slice(1).map((peer) => memoryRatioOf(cell, peer)?.estimate);
   const highestOf = (cell: Cell): number =>
     Math.max(0, ...ratiosOf(cell).map((ratio) => ratio ?? 0));
   const rows = cells
@@ -110,7 +110,7 @@ function figureText(cell: Cell, side: Side): string {
 
 export function ratioText(cell: Cell, peer: Side): string {
   const ratio = ratioOf(cell, peer);
-  if (ratio !== undefined) return [digits(ratio.median), ...marksOf(cell, peer)].join(" ");
+  if (ratio !== undefined) return [digits(ratio.estimate), ...marksOf(cell, peer)].join(" ");
   if (hasFailed(peer)) return "peer failed";
   return cell.sides[0] && hasFailed(cell.sides[0]) ? "-" : "not measured";
 }

@@ -36,6 +36,15 @@ export interface Answer {
   readonly warnings: readonly string[];
 }
 
+interface Question {
+  readonly entries: readonly Entry[];
+  /** Of the clusters and their peers. */
+  readonly pairs: readonly Pair[];
+  readonly curve: Curve | undefined;
+  /** With --loss-max, the ratios to a peer are those of the CPU time. */
+  readonly isAboutCpu: boolean;
+}
+
 interface Entry {
   readonly point: Point;
   readonly label: string;
@@ -51,9 +60,10 @@ export function answerOf(results: Side, limits: Limits = {}): Answer {
   const section = (name?: string): Side => results.filter((run) => run.section === name);
   const [loads, curve] = [section(), curveOf(results)];
   const entries = entriesOf([...loads, ...section("layers")], curve);
-  const [pair] = entries.length === 2 ? peerPairsOf(loads) : [];
+  const question = { entries, curve, pairs: peerPairsOf(loads), isAboutCpu: !!limits.lossMax };
+  const [pair] = entries.length === 2 ? question.pairs : [];
   const tables = [
-    ...(pair ? comparisons(...pair).map(pairTable) : [pointsTable(entries, loads, curve, limits)]),
+    ...(pair ? comparisons(...pair).map(pairTable) : [pointsTable(question)]),
     ...(loads.length === 1 && loads[0]?.verb === "run" ? loads.map(operationsTable) : []),
     ...experimentTables(section("experiment")),
     capacitiesTable(section("capacity")),
@@ -65,7 +75,7 @@ export function answerOf(results: Side, limits: Limits = {}): Answer {
   const hasOverview = curve || (loads.length > 0 && verdicts.length !== 1);
   return {
     tables: tables.filter(({ rows }) => rows.length > 0),
-    sentences: hasOverview ? overviewOf(entries, loads, curve, limits) : verdicts,
+    sentences: hasOverview ? overviewOf(question) : verdicts,
     warnings: warningsOf(results, limits),
   };
 }
@@ -92,21 +102,18 @@ function failureText([first = [], ...more]: Table["rows"]): string {
 }
 
 export function answerLines({ tables, sentences, warnings }: Answer): readonly string[] {
-  const lines = [
-    ...tables.flatMap(textTable),
-    "",
-    ...sentences.flatMap((text) => wrap(text)),
-  ].slice(1);
+  const text = sentences.flatMap((sentence) => wrap(sentence));
+  const lines = [...tables.flatMap(textTable), "", ...text].slice(1);
   const free = Math.max(warningLinesMin, linesMax - lines.length);
-  const wrapped = warnings.map((text) => wrap(text));
-  if (wrapped.flat().length <= free) return [...lines, ...wrapped.flat()];
-  const shown = wrapped.filter(
-    (_, at) => at === 0 || wrapped.slice(0, at + 1).flat().length < free,
+  const linesOf = (count: number) => warnings.slice(0, count).flatMap((warning) => wrap(warning));
+  if (linesOf(Infinity).length <= free || warnings.length === 1)
+    return [...lines, ...linesOf(Infinity)];
+  const shown = Math.max(
+    1,
+    warnings.findLastIndex((_, count) => linesOf(count).length < free),
   );
-  const omitted = wrapped.length - shown.length;
-  const rest =
-    omitted > 0 ? [`See --verbose or the report for ${counted(omitted, "more warning")}.`] : [];
-  return [...lines, ...shown.flat(), ...rest];
+  const omitted = counted(warnings.length - shown, "more warning");
+  return [...lines, ...linesOf(shown), `See --verbose or the report for ${omitted}.`];
 }
 
 function entriesOf(results: Side, curve: Curve | undefined): readonly Entry[] {
@@ -114,10 +121,8 @@ function entriesOf(results: Side, curve: Curve | undefined): readonly Entry[] {
     curve?.lines.map(({ points }) => points) ?? groupsOf(pointsOf(results), ({ row }) => row);
   const own = lines.flat().filter(({ isPeer }) => !isPeer);
   const hasSeveral = (of: (point: Point) => unknown): boolean => groupsOf(own, of).length > 1;
-  const [hasServers, hasRows] = [
-    hasSeveral(({ runs }) => serverOf(runs)),
-    hasSeveral(({ row }) => row),
-  ];
+  const hasServers = hasSeveral(({ runs }) => serverOf(runs));
+  const hasRows = hasSeveral(({ row }) => row);
   return lines.flatMap((points, at) =>
     points.map((point) => {
       const [{ runs, name, row }, [base = point]] = [point, points];
@@ -125,23 +130,14 @@ function entriesOf(results: Side, curve: Curve | undefined): readonly Entry[] {
         ? [textOf(point, [curve.axis]), curve.lines[at]?.detail]
         : [runs[0]?.varied?.text, hasRows && row];
       const label = [hasServers && serverOf(runs), ...parts].filter(Boolean).join(", ") || name;
-      const hasRatio = base !== point && !runs[0]?.section;
-      return {
-        point,
-        label,
-        ratio: hasRatio ? ratioOf(runs, base.runs, ({ perSec }) => perSec) : undefined,
-      };
+      const ratio = ratioOf(runs, base.runs, ({ perSec }) => perSec);
+      return { point, label, ratio: base === point || runs[0]?.section ? undefined : ratio };
     }),
   );
 }
 
 /** The highest rate, the saturation, and the ratios to each peer or else to the first point. */
-function overviewOf(
-  entries: readonly Entry[],
-  loads: Side,
-  curve: Curve | undefined,
-  limits: Limits,
-): readonly string[] {
+function overviewOf({ entries, pairs, curve, isAboutCpu }: Question): readonly string[] {
   const own = entries.filter(({ point }) => !point.isPeer);
   const [best] = own.toSorted((a, b) => (b.point.perSec ?? 0) - (a.point.perSec ?? 0));
   if (best === undefined) return [];
@@ -153,14 +149,10 @@ function overviewOf(
     entries.find(({ point }) => point.runs.includes(run))?.label ?? "";
   const merged = (side: Side = []): Side =>
     side.map((run) => ({ ...run, name: serverOf(side) ?? "", row: labelOf(run) }));
-  const verdicts = groupsOf(peerPairsOf(loads), (pair) => pair.map(serverOf).join("\n")).map(
-    (pairs) => {
-      const [first = [], second = []] = [0, 1].map((at) =>
-        pairs.flatMap((pair) => merged(pair[at])),
-      );
-      return conclusionOfPair(first, second, [limits.lossMax ? "cpu" : "perSec"]);
-    },
-  );
+  const verdicts = groupsOf(pairs, (pair) => pair.map(serverOf).join("\n")).map((group) => {
+    const sideAt = (at: number): Side => group.flatMap((pair) => merged(pair[at]));
+    return conclusionOfPair(sideAt(0), sideAt(1), isAboutCpu ? "cpu" : "perSec");
+  });
   const ratios = own
     .flatMap(({ label, ratio }) => (ratio && verdicts.length === 0 ? { label, ...ratio } : []))
     .sort((a, b) => a.estimate - b.estimate);
@@ -178,25 +170,20 @@ function overviewOf(
 }
 
 /** A line for each point. Those of a peer are columns beside the points that they are compared with. */
-function pointsTable(
-  entries: readonly Entry[],
-  loads: Side,
-  curve: Curve | undefined,
-  limits: Limits,
-): Table {
-  const pairs = peerPairsOf(loads);
+function pointsTable(question: Question): Table {
+  const { entries, pairs, curve } = question;
   const runs = entries.flatMap(({ point }) => point.runs);
   const [hasRounds, hasRatios] = [runs.length > entries.length, entries.some(({ ratio }) => ratio)];
   const rows = new Set(runs.map(({ row }) => row));
   const load = curve?.load ?? (rows.size === 1 ? [...rows].join() : "Loads");
-  const note = [
+  const notes = [
     (hasRatios || pairs.length > 0) && hasRounds && "Ratios have 95% intervals.",
-    runs.every(({ verb }) => verb === "apply") && "Latency is per entry.",
+    runs[0]?.verb === "apply" &&
+      `Latency is per entry${runs[0].section ? " in the first two layers" : ""}.`,
     entries.some(({ point }) => point.isDoubtful) && "! marks a warning.",
-  ]
-    .filter(Boolean)
-    .join(" ");
-  if (pairs.length > 0) return { ...peerTable(load, entries, pairs, limits), note };
+  ];
+  const note = notes.filter(Boolean).join(" ");
+  if (pairs.length > 0) return { ...peerTable(load, question), note };
   const [setup, ...others] = new Set(runs.map((run) => run.setup && setupText(run.setup)));
   const threads = runs.every((run) => run.setup?.topology.includes("thread"))
     ? ", with members as threads"
@@ -214,14 +201,9 @@ function pointsTable(
   };
 }
 
-function peerTable(
-  load: string,
-  entries: readonly Entry[],
-  pairs: readonly Pair[],
-  { lossMax }: Limits,
-): Table {
+function peerTable(load: string, { entries, pairs, isAboutCpu }: Question): Table {
   const compared = pairs.flatMap((pair) => comparisons(...pair));
-  const [unit, figure] = lossMax ? ["CPU µs", "cpuUs" as const] : ["ops/s", "perSec" as const];
+  const [unit, figure] = isAboutCpu ? ["CPU µs", "cpuUs" as const] : ["ops/s", "perSec" as const];
   const cells = (side: RowMedians) => [digits(side[figure]), digits(side.p99)];
   const [own, peer] = [0, 1].map((at) =>
     [...new Set(pairs.map((pair) => serverOf(pair[at] ?? [])))].join(", "),
@@ -238,7 +220,7 @@ function peerTable(
       return rows.map(({ second, hasWarnings, verdict, cpu, perSec }) => [
         label + (rows.length > 1 ? ` / ${second.name}` : "") + (hasWarnings || verdict ? " !" : ""),
         ...[point, second].flatMap(cells),
-        ratioText(lossMax ? cpu : perSec),
+        ratioText(isAboutCpu ? cpu : perSec),
       ]);
     }),
   };

@@ -42,83 +42,55 @@ const listed = (parts: readonly string[]): string => new Intl.ListFormat("en-GB"
 
 /** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
 export function conclusionOf({ first, second, measures, failures, doubts }: Comparison): string {
-  const wins = listed(measures.flatMap(winText));
-  const losses = listed(measures.flatMap(lossText));
-  const open = listed(measures.flatMap(inconclusiveText));
+  const [wins, losses, open, all] = (["win", "loss", "open", "all"] as const).map((kind) =>
+    listed(measures.flatMap((measure) => casesText(measure, kind))),
+  );
   const failed = [...new Set(failures.map(({ side }) => side))].map((side) => {
     const names = [...new Set(failures.flatMap((one) => (one.side === side ? one.name : [])))];
     return `${side} failed in ${names.length > namedCasesMax ? `${names.length} cases` : listed(names)}`;
   });
   const reasons = [...failed, ...doubts].filter(Boolean).join("; ");
   const clear = [wins && `won in ${wins}`, losses && `lost in ${losses}`].filter(Boolean);
-  const all = listed(measures.flatMap(rangeText));
-  const claims =
-    clear.length > 0
-      ? clear
-      : [
-          open
-            ? `measured ${all}, but the result is inconclusive`
-            : `had no clear difference in ${all}`,
-        ];
-  const sentences = all
-    ? [
-        `Against ${second}, ${first} ${claims.join(". It ")}.`,
-        ...(open && clear.length > 0 ? [`Inconclusive: ${open}.`] : []),
-      ]
-    : [`No figure of ${first} could be compared with ${second}.`];
-  return [...sentences, ...(reasons ? [`Caution: ${reasons}.`] : [])].join(" ");
+  const unclear = open
+    ? `measured ${all}, but that is inconclusive`
+    : `had no clear difference in ${all}`;
+  const sentences = [
+    all
+      ? `Against ${second}, ${first} ${clear.join(". It ") || unclear}.`
+      : `No figure of ${first} could be compared with ${second}.`,
+    open && clear.length > 0 && `Inconclusive: ${open}.`,
+    reasons && `Caution: ${reasons}.`,
+  ];
+  return sentences.filter(Boolean).join(" ");
 }
 
 export const conclusionLines = (conclusions: readonly string[]): readonly string[] =>
   conclusions.flatMap((text) => ["", ...wrap(`Verdict: ${text}`)]);
 
-/** The clear wins or losses, the largest first. */
-function clearCases({ better, ratios }: Measure, outcome: "win" | "loss"): readonly CaseRatio[] {
-  const factorOf = ({ ratio }: CaseRatio): number =>
-    (better === "higher") === (outcome === "win") ? ratio : 1 / ratio;
-  return ratios
-    .filter(
-      (one) =>
-        !one.isNoise && !one.isInconclusive && factorOf(one) >= (one.interval ? 1 : factorMin),
-    )
-    .sort((a, b) => factorOf(b) - factorOf(a));
+type Outcome = "win" | "loss" | "open" | "equal";
+
+function outcomeOf({ better }: Measure, one: CaseRatio): Outcome {
+  const { ratio, interval, isNoise, isInconclusive } = one;
+  if (isNoise || (!interval && Math.max(ratio, 1 / ratio) < factorMin)) return "equal";
+  if (isInconclusive) return "open";
+  return ratio > 1 === (better === "higher") ? "win" : "loss";
 }
 
-const ratioText = ({ ratio, text }: CaseRatio): string => text ?? `${digits(ratio)}×`;
-
-function rangeText({ name, ratios }: Measure): readonly string[] {
-  const sorted = ratios.toSorted((a, b) => a.ratio - b.ratio);
-  const ends = new Set([...sorted.slice(0, 1), ...sorted.slice(-1)].map(ratioText));
-  return ends.size > 0 ? [`${name} (${[...ends].join(" to ")})`] : [];
-}
-
-/** The differences that would otherwise count. */
-function inconclusiveText({ name, ratios }: Measure): readonly string[] {
-  const cases = ratios.filter(
-    ({ ratio, isNoise, isInconclusive }) =>
-      isInconclusive && !isNoise && Math.max(ratio, 1 / ratio) >= factorMin,
-  );
-  if (cases[0] === undefined) return [];
-  const text =
-    ratios.length === 1 ? ratioText(cases[0]) : `${cases.length} of ${ratios.length} cases`;
-  return [`${name} (${text})`];
-}
-
-function winText(measure: Measure): readonly string[] {
-  const { name, ratios } = measure;
-  const cases = clearCases(measure, "win").toSorted((a, b) => a.ratio - b.ratio);
-  const [low, high] = [cases[0], cases.at(-1)];
-  if (low === undefined || high === undefined) return [];
-  if (ratios.length === 1) return [`${name} (${ratioText(low)})`];
-  const range = low.text ? "" : `, ${[...new Set([low, high].map(ratioText))].join(" to ")}`;
-  return [`${name} (${cases.length} of ${ratios.length} cases${range})`];
-}
-
-function lossText(measure: Measure): readonly string[] {
-  const { name, ratios } = measure;
-  const cases = clearCases(measure, "loss");
+/** The ratios of the cases with one outcome. Only losses are named. */
+function casesText(measure: Measure, kind: Outcome | "all"): readonly string[] {
+  const { name, better, ratios } = measure;
+  const cases = ratios
+    .filter((one) => kind === "all" || outcomeOf(measure, one) === kind)
+    .sort((a, b) => a.ratio - b.ratio);
+  const texts = cases.map(({ ratio, text }) => text ?? `${digits(ratio)}×`);
+  const range = [...new Set([texts[0], texts.at(-1)])].join(" to ");
   if (cases.length === 0) return [];
-  const texts = cases.map((one) => ratioText(one) + (ratios.length > 1 ? ` for ${one.name}` : ""));
-  if (cases.length <= namedCasesMax) return [`${name} (${texts.join("; ")})`];
-  return [`${name} (${cases.length} of ${ratios.length} cases, at worst ${texts[0]})`];
+  if (ratios.length === 1 || kind === "all") return [`${name} (${range})`];
+  const count = `${cases.length} of ${ratios.length} cases`;
+  if (kind !== "loss") return [`${name} (${count}${cases[0]?.text ? "" : `, ${range}`})`];
+  const named = cases.map((one, at) => `${texts[at]} for ${one.name}`);
+  if (better === "lower") named.reverse();
+  return [
+    `${name} (${cases.length > namedCasesMax ? `${count}, at worst ${named[0]}` : named.join("; ")})`,
+  ];
 }

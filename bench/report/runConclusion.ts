@@ -38,8 +38,8 @@ export function conclusionOfRuns(results: Side): readonly string[] {
   );
 }
 
-/** @param only the figures to mention. Default: all. */
-export function conclusionOfPair(first: Side, second: Side, only?: readonly RatioName[]): string {
+/** @param only the figure to mention. Default: all. */
+export function conclusionOfPair(first: Side, second: Side, only?: RatioName): string {
   const all = [...first, ...second];
   const { doubts, ...outcome } = first[0]?.step
     ? compareCapacities(first, second)
@@ -60,7 +60,7 @@ export function conclusionOfPair(first: Side, second: Side, only?: readonly Rati
   });
 }
 
-function compareRuns(first: Side, second: Side, only: readonly RatioName[] | undefined): Outcome {
+function compareRuns(first: Side, second: Side, only: RatioName | undefined): Outcome {
   const all = [...first, ...second];
   const failed = all.filter((run) => failedCount(run) > 0);
   const rows = comparisons(first, second).filter(
@@ -71,7 +71,7 @@ function compareRuns(first: Side, second: Side, only: readonly RatioName[] | und
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;
   return {
     measures: figures
-      .filter(([, , figure]) => only?.includes(figure) ?? true)
+      .filter(([, , figure]) => figure === (only ?? figure))
       .map(([name, better, figure]) => ({
         name,
         better,

@@ -37,10 +37,10 @@ const against = (rates: readonly number[], more = {}): Cell =>
   cell("gets", side("quorlet", rates, more), old);
 
 test("a ratio above 1 means faster, for throughput and for latency at a fixed rate", () => {
-  assert.equal(ratioOf(against([200, 200]), old)?.median, 2);
+  assert.equal(ratioOf(against([200, 200]), old)?.estimate, 2);
   const latencyMs = { ...resultOf().latencyMs, mean: 8 };
   const slower = { ...against([100, 100], { latencyMs }), isFixedRate: true };
-  assert.equal(ratioOf(slower, old)?.median, 0.25);
+  assert.equal(ratioOf(slower, old)?.estimate, 0.25);
 });
 
 test("a cell is marked if its rounds disagree or its runs were disturbed", () => {
