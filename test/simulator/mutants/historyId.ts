@@ -15,8 +15,8 @@ export const historyIdMutants: readonly Mutant[] = [
     name: "a restart forgets the history ID",
     trap,
     file: "src/state/apply/applier.ts",
-    find: `    this.#historyIds = historyIdsAmong(this.#origins.all());\n`,
-    replace: ``,
+    find: `"origin");\n    this.#historyIds = historyIdsAmong(this.#origins.all());\n`,
+    replace: `"origin");\n`,
   },
   {
     name: "a raised revision leaves a gap in the recent rows",
