@@ -5,13 +5,21 @@ import { connectionFlags } from "./commandTable.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-/** Whether a command uses endpoints. As for other commands, --data-dir overrides the variables. */
-export function isRemote({ given, settings }: SetupLine): boolean {
-  const flag = Object.keys(connectionFlags).find((one) => given.has(one));
+const connectionFlagIn = ({ given }: SetupLine): string | undefined =>
+  Object.keys(connectionFlags).find((one) => given.has(one));
+
+/** As for other commands, a data directory overrides the variables of a connection. */
+export const usesDataDir = (line: SetupLine): boolean =>
+  connectionFlagIn(line) === undefined && line.settings.isSet("data-dir");
+
+/** Whether a command uses endpoints. */
+export function isRemote(line: SetupLine): boolean {
+  const { given } = line;
+  const flag = connectionFlagIn(line);
   if (flag !== undefined && given.has("data-dir")) {
     throw usageError(`--${flag} cannot be used with --data-dir`);
   }
-  if (flag === undefined && settings.isSet("data-dir")) return false;
+  if (usesDataDir(line)) return false;
   if (given.has("credentials") || given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS)
     return true;
   throw usageError(`${flag === undefined ? "--data-dir or " : ""}--endpoints is required`);

@@ -28,6 +28,7 @@ import {
   undoFailedLogin,
 } from "./loginVariables.ts";
 import { initMember, joinMember } from "./member.ts";
+import { usesDataDir } from "./remoteAccess.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
 import { rotationAdvice } from "./rotationAdvice.ts";
@@ -83,7 +84,7 @@ export async function runSetup(
     const line = parseSetupLine(word, args, process.env);
     const found = nameOf(word, line);
     name = found;
-    if (found === "credentials" && !namesCluster(line.given)) {
+    if (found === "credentials" && !namesCluster(line.given) && !usesDataDir(line)) {
       undoFailedLogin(process.env);
       loginSource = process.env;
     }

@@ -202,8 +202,10 @@ test("a command finds this host's member only at the default endpoint", {
   const toRemote = `TTL=1h; ${logIn}; unset ETCD_DATA_DIR`;
   for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`])
     assert.match(await succeeds(retry(first)), /^production$/m);
-  const other = `${toRemote}; eval "$($Q credentials env missing)"; export ETCDCTL_COMMAND_TIMEOUT=100ms`;
-  await fails(retry(other), /credentials-failed/);
+  for (const other of ["$Q credentials env missing", "ETCD_DATA_DIR=/none $Q credentials app"]) {
+    const first = `${toRemote}; eval "$(${other})"; export ETCDCTL_COMMAND_TIMEOUT=100ms`;
+    await fails(retry(first), /credentials-failed/);
+  }
   const atTerminal = inShell("script", "-qec", "$Q member list --command-timeout=1m", "/dev/null");
   assert.match(await succeeds(atTerminal), /^Using the member on this host/);
 
