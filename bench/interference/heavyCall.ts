@@ -26,7 +26,7 @@ interface Call {
   readonly message: Uint8Array;
 }
 
-export interface HeavyResult {
+interface HeavyResult {
   readonly ms: number;
   readonly responseBytes: number;
   /** The calls of a flood. */

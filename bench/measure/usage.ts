@@ -101,7 +101,7 @@ function statOf(pids: readonly number[]): ServerUsage {
 }
 
 /** Of this process, all threads. */
-export function ownUsage(): ServerUsage {
+function ownUsage(): ServerUsage {
   const { user, system } = process.cpuUsage();
   const rssMiB = process.memoryUsage.rss() / mebibyte;
   return { ...usageOf([process.pid]), userMs: user / 1000, systemMs: system / 1000, rssMiB };

@@ -145,7 +145,7 @@ function loadText([run]: readonly BenchResult[]): string {
   if (run === undefined || run.conns === 0) return "";
   const { rate, givenRange, workload, keySize, valSize, keySpace }: Partial<BenchOptions> =
     run.options;
-  const usesKeySpace = /put|range|mixed|stm/.test(run.verb) && !givenRange;
+  const usesKeySpace = /put|range|mixed|stm/.test(run.verb) && !givenRange && !run.figures;
   const keys = `${keySpace} keys of ${keySize} bytes, values of ${valSize} bytes`;
   return [
     `${counted(run.clients, "client")} on ${counted(Math.min(run.conns, run.clients), "connection")}`,

@@ -20,7 +20,7 @@ import { startedSetup, versionAt } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** Quorlet has no quota by default. This keeps etcd's from ending a run. */
-export const quotaFlags = ({ kind }: Program): readonly string[] =>
+const quotaFlags = ({ kind }: Program): readonly string[] =>
   kind === "etcd" ? [`--quota-backend-bytes=${8 * 2 ** 30}`] : [];
 
 export type StartedTarget = Target & { readonly cluster: ProcessCluster };

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
 import { namingFile } from "../../src/base/fileError.ts";
+import { decodeText } from "../../src/base/text/text.ts";
 import { parseDuration } from "../../src/base/time/duration.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
@@ -44,13 +45,10 @@ function readText(file: string): string {
     throw new Error(
       `${file}: a workload must be at most ${fileBytesMax} bytes; received ${stats.size}`,
     );
-  return decodeText(namingFile("read", file, () => readFileSync(file)));
-}
-
-/** Windows PowerShell writes UTF-16 with a byte order mark. */
-export function decodeText(bytes: Uint8Array): string {
-  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+  return decodeText(
+    namingFile("read", file, () => readFileSync(file)),
+    "latin1",
+  );
 }
 
 export function parseWorkload(text: string, file: string): Workload {

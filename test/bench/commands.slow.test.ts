@@ -237,6 +237,14 @@ test("the restart benchmark measures restarts and each step of maintenance", asy
     assertFigures(results, step, "duration, s", "p99 of puts, ms", "disk space, MiB");
 });
 
+test("the backup benchmark measures puts with and without a backup", async () => {
+  const results = await experiments(
+    "backup --only cost --ms 100 --rounds 1 --clients 2".split(" "),
+  );
+  for (const row of ["without a backup", "with a backup"])
+    assertFigures(results, row, "puts per second");
+});
+
 test("the apply benchmark runs on each store engine", async () => {
   const small = ["--total", "200", "--batch", "20", "--key-space", "50", "--json"];
   const rows = [
