@@ -44,6 +44,9 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
 
 function isForServer([first, ...rest]: readonly string[], program: string): boolean {
   if (first === undefined) return true;
+  // Servers and commands both have this flag, so the argument after it decides.
+  if (first === "--http-proxy") return isForServer(rest.slice(1), program);
+  if (first.startsWith("--http-proxy=")) return isForServer(rest, program);
   const [second = "-"] = rest;
   // Under the name etcd, the help lists the server's flags, because scripts search it for them.
   const isEtcd = program.startsWith("etcd");
