@@ -78,11 +78,12 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         tried.clear();
         continue;
       }
-      reason = reasonOf(error);
+      const errors = isAggregateError(error) ? relevant(candidates, error.errors) : [error];
+      reason = errors.map(reasonOf).join("; ");
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
         await local.update({ joinId: newId(), replaces: undefined });
-      } else if (isAggregateError(error) ? areFinal(candidates, error.errors) : isFinal(error)) {
+      } else if (errors.every(isFinal)) {
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;
@@ -94,12 +95,11 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
   throw new StartError(`cannot join within --join-timeout: ${reason}`);
 }
 
-/** A URL of --server is tried as a peer port and as a tunnel, and at most one of them leads to a member. */
-function areFinal(urls: readonly string[], errors: readonly unknown[]): boolean {
+/** A URL of --server is tried as a peer port and as a tunnel. If one leads to a member, only its error counts. */
+function relevant(urls: readonly string[], errors: readonly unknown[]): readonly unknown[] {
   const servers = urls.map((url) => url.replace(tunnelPrefix, ""));
-  return servers.every((server) =>
-    servers.some((one, at) => one === server && isFinal(errors[at])),
-  );
+  const members = servers.filter((_, at) => isFinal(errors[at]));
+  return errors.filter((error, at) => isFinal(error) || !members.includes(servers[at] ?? ""));
 }
 
 /** @returns settings for connections that accept only the members of the token's cluster. */

@@ -126,6 +126,18 @@ test("a join whose token lists only lost members names the remedy", async () => 
   await assert.rejects(joining, /members are lost, pass --server/);
 });
 
+test("a member that rejects a join is not also reported as a faulty tunnel", async () => {
+  const joining = enroll(new LocalMember(tempDir()), {
+    token: { urls: [joiner.url, `tunnel+${joiner.url}`], fingerprint: "other", secret },
+    name: "two",
+    peerUrls: [],
+    replace: "",
+    timeoutMs: 0,
+    reporter: { warn: () => {} },
+  });
+  await assert.rejects(joining, /cannot join: the CA of .* predates a CA rotation$/);
+});
+
 test("a repeated join adds one learner, and conflicts remove no member", async () => {
   const request = { secret, id: "a1", name: "two", peerUrls: [`https://127.0.0.1:${unusedPort}`] };
   await send(joiner, "join", request);
