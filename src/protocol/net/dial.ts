@@ -78,9 +78,10 @@ async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
     const lacksHttp2 = errorCode(direct) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
     if (tunnel === undefined || !(lacksHttp2 || hasUnknownIssuer(direct))) throw direct;
     return await dialTunnel(url, tunnel, options).catch((error: Error) => {
-      // A URL without a path more likely leads to a member with another CA.
       if (!(error instanceof TunnelError)) throw error;
-      if (tunnel.url.pathname !== "/" || !error.message.endsWith(untrustedProxy))
+      // A server with HTTP/2 at a URL without a path is more likely a member with another CA.
+      const mayBeMember = !lacksHttp2 && tunnel.url.pathname === "/";
+      if (!mayBeMember || !error.message.endsWith(untrustedProxy))
         direct.message += `; ${error.message}`;
       throw direct;
     });

@@ -22,16 +22,22 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * NODE_EXTRA_CA_CERTS adds a file. Unreadable files are skipped.
  * @returns an empty list on systems that keep theirs elsewhere.
  */
-export function issuersOfSystem(environment: Environment): readonly X509Certificate[] {
+export const issuersOfSystem = (environment: Environment): readonly X509Certificate[] =>
+  unparsedIssuers(environment).flatMap((der) => parsed(der) ?? []);
+
+/** The same in PEM, for a TLS context. That skips invalid ones itself, and parsing is slow. */
+export const systemIssuerTexts = (environment: Environment): string[] =>
+  unparsedIssuers(environment).map((der) => {
+    const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
+    return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
+  });
+
+function unparsedIssuers(environment: Environment): readonly Buffer[] {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders, NODE_EXTRA_CA_CERTS: extra } = environment;
-  const found = new Map<string, X509Certificate>();
+  const found = new Map<string, Buffer>();
   const add = (path: string): boolean => {
     const ders = certificatesAt(path);
-    for (const der of ders ?? []) {
-      const id = der.toString("latin1");
-      const certificate = found.has(id) ? undefined : parsed(der);
-      if (certificate !== undefined) found.set(id, certificate);
-    }
+    for (const der of ders ?? []) found.set(der.toString("latin1"), der);
     return ders !== undefined;
   };
   (file ? [file] : systemFiles).some(add);

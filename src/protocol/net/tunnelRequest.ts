@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type ConnectionOptions, createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
-import { issuersOfSystem } from "./systemIssuers.ts";
+import { systemIssuerTexts } from "./systemIssuers.ts";
 import { TunnelStream, tunnelSocketOptions } from "./tunnelStream.ts";
 import { type TunnelRoute, tunnelProtocols } from "./tunnelUrl.ts";
 
@@ -12,7 +12,7 @@ let outerOptions: ConnectionOptions | undefined;
 /** Verifies a proxy with the system's CAs and NODE_EXTRA_CA_CERTS, which are read once. */
 export function outerTls(): ConnectionOptions {
   if (outerOptions !== undefined) return outerOptions;
-  const ca = issuersOfSystem(process.env).map(String);
+  const ca = systemIssuerTexts(process.env);
   // Windows keeps its CAs in no file.
   if (process.platform === "win32" && !process.env.SSL_CERT_FILE) ca.push(...rootCertificates);
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.

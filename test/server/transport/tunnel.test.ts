@@ -42,6 +42,11 @@ after(() => {
   for (const folder of [cluster, web]) folder[Symbol.dispose]();
 });
 process.env.NODE_EXTRA_CA_CERTS = web.ca.cert;
+// An invalid certificate must not hide the later ones.
+process.env.SSL_CERT_FILE = web.write(
+  "invalid.pem",
+  "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+);
 const [own, site] = [cluster.issue("member"), web.issue("proxy")];
 const tls = new PeerTls(
   {
@@ -187,6 +192,15 @@ test("the proxy's certificate is verified, and so is the member's", async (t) =>
   await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, stranger), /^Error: (self|unable)/);
   const anonymous = new PeerTls({ trustedCaFile: cluster.ca.cert }, silentLog);
   await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, anonymous), /provide a certificate/);
+});
+
+test("a client names an untrusted proxy, unless the server may be a member", async (t) => {
+  const upstream = await listen(t, idle);
+  using proxy = await WebSocketProxy.start({ upstream, tls: own });
+  const open = (origin: string, ALPNProtocols: string[]): Promise<Socket> =>
+    dial(new URL(origin), { tunnel: tunnelTo("client", origin), tls: { ALPNProtocols } });
+  await assert.rejects(open(new URL(proxy.url).origin, ["h2"]), /protocol.*NODE_EXTRA_CA_CERTS$/s);
+  await assert.rejects(open(`https://${upstream}`, []), /^(?!.*tunnel).*certificate/s);
 });
 
 test("a port without the option accepts no tunnel, and one with it still accepts TLS", async (t) => {
