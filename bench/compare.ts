@@ -12,11 +12,7 @@ import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./s
  * are divided. A file contributes its first server, with each value of its lists, but not its peers.
  * Servers with the same name are named after their files.
  */
-export function sidesOfFiles(
-  first: string,
-  second: string,
-  warn = (_text: string): void => {},
-): Side {
+export function sidesOfFiles(first: string, second: string, warn?: (text: string) => void): Side {
   const files = [first, second].map((file) => sidesOf(separateBySettings(readResults(file))));
   const isLayers = files.flat(2).every(({ section }) => section === "layers");
   const [a = [], b = []] = files.map((sides) =>
@@ -36,7 +32,7 @@ export function sidesOfFiles(
   for (const [at, file] of [...new Set([first, second])].entries()) {
     const omitted = files[at]?.filter((side) => !pairs.flat().includes(side)) ?? [];
     if (omitted.length > 0)
-      warn(`Left out of ${file}: ${omitted.map(([run]) => run?.name).join("; ")}`);
+      warn?.(`Left out of ${file}: ${omitted.map(([run]) => run?.name).join("; ")}`);
   }
   const candidates = [
     [a, b].map(([side = []]) => serverOf(side)),

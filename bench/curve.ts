@@ -96,12 +96,8 @@ export function curveOf(results: Side): Curve | undefined {
     detail: ofLine.slice(0, 1).map(detailOf).join(),
     points: ofLine.toSorted((a, b) => positionOf(a, axis) - positionOf(b, axis)),
   });
-  return {
-    load,
-    axis,
-    varied,
-    lines: servers.flatMap((all) => groupsOf(all, detailOf)).map(lineOf),
-  };
+  const lines = servers.flatMap((all) => groupsOf(all, detailOf)).map(lineOf);
+  return { load, axis, varied, lines };
 }
 
 /** A rate of 0 has no limit, so it is the highest. */
@@ -125,10 +121,9 @@ export function saturationText({ axis, lines }: Curve): string {
     return knee ? knee + scopeOf(group) : [];
   });
   const rising = groups.find(([line]) => line && kneeOf(line) === "");
-  return [
+  const sentences = [
     knees.length > 0 && `Beyond ${knees.join(" and ")}, more load only added latency.`,
     rising && `The rate still rose at the highest ${listFlags[axis].title}${scopeOf(rising)}.`,
-  ]
-    .filter(Boolean)
-    .join(" ");
+  ];
+  return sentences.filter(Boolean).join(" ");
 }

@@ -54,10 +54,8 @@ export function withLists(
 
 /** Replaces each list by its first value, and records the combinations as `variants` and `loadVariants`. */
 export function takeLists(command: Command): void {
-  const combinations: Record<"variants" | "loadVariants", readonly Variant[]> = {
-    variants: [{}],
-    loadVariants: [{}],
-  };
+  const none: readonly Variant[] = [{}];
+  const combinations = { variants: none, loadVariants: none };
   for (const name of new Set([...clusterSettings, ...settings.toReversed()])) {
     const values: unknown = command.getOptionValue(name);
     if (!Array.isArray(values)) continue;

@@ -8,14 +8,8 @@ import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import {
-  keysOf,
-  needsKeys,
-  type PlannedWrites,
-  plannedWrites,
-  warmUpWrites,
-  writesOfRuns,
-} from "./plannedWrites.ts";
+import type { PlannedWrites } from "./plannedWrites.ts";
+import { keysOf, needsKeys, plannedWrites, warmUpWrites, writesOfRuns } from "./plannedWrites.ts";
 import type { BenchResult, OnResult, WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
@@ -83,11 +77,7 @@ export class Session implements AsyncDisposable {
     const targets = await this.targets();
     const sides = loads.flatMap((options) => targets.map((target) => ({ options, target })));
     const runs = [...alternating(sides, loads[0]?.rounds ?? 0)];
-    if (loads.length > 1)
-      await this.#prepareLoads(
-        verb,
-        runs.map(([, side]) => side),
-      );
+    if (loads.length > 1) await this.#prepareLoads(verb, loads);
     for (const [at, [round, { options, target }]] of runs.entries()) {
       // A side that runs twice in a row would otherwise be charged for the end of its previous run.
       if (sides.length > 1 && runs[at - 1]?.[1].target === target) await untilIdle(target.pids);
@@ -101,22 +91,17 @@ export class Session implements AsyncDisposable {
   }
 
   /** Checks the limits for the sum of the runs, and warms up with a load that their order does not select. */
-  async #prepareLoads(
-    verb: LoadKind,
-    runs: readonly Pick<RunPlan, "options" | "target">[],
-  ): Promise<void> {
+  async #prepareLoads(verb: LoadKind, loads: readonly BenchOptions[]): Promise<void> {
+    const runs = [...alternating(loads, loads[0]?.rounds ?? 0)].map(([, load]) => load);
     for (const target of this.#targets) {
-      const own = runs.flatMap((run) => (run.target === target ? run.options : []));
-      this.#plan = writesOfRuns(verb, own, target.scope);
+      this.#plan = writesOfRuns(verb, runs, target.scope);
       await target.admit?.(this.#plan);
     }
     const rateOf = ({ rate }: BenchOptions): number => rate || Number.MAX_VALUE;
-    const [fastest] = runs.toSorted(
-      ({ options: a }, { options: b }) =>
-        rateOf(b) - rateOf(a) || b.clients - a.clients || a.valSize - b.valSize,
+    const [options] = loads.toSorted(
+      (a, b) => rateOf(b) - rateOf(a) || b.clients - a.clients || a.valSize - b.valSize,
     );
-    if (fastest?.options.autoWarmup)
-      this.#warmUps = await this.#warmUp({ ...fastest, verb, round: 0 });
+    if (options?.autoWarmup) this.#warmUps = await this.#warmUp(verb, options);
   }
 
   /** Decides whether to repeat a run that other work disturbed. A failure is never discarded. */
@@ -134,7 +119,7 @@ export class Session implements AsyncDisposable {
 
   async #run(request: RunRequest): Promise<BenchResult> {
     if (!request.options.autoWarmup) return await this.#measure(request);
-    this.#warmUps ??= await this.#warmUp(request);
+    this.#warmUps ??= await this.#warmUp(request.verb, request.options);
     const warmUp = this.#warmUps[this.#targets.indexOf(request.target)];
     const result = await this.#measure(request);
     const isUnsteady = warmUp?.outcome === "time limit" && request.round === 0;
@@ -142,8 +127,9 @@ export class Session implements AsyncDisposable {
     return { ...result, warmUp, warnings: [...result.warnings, ...warnings] };
   }
 
-  async #warmUp({ verb, options, target: { scope } }: RunRequest): Promise<readonly WarmUp[]> {
+  async #warmUp(verb: LoadKind, options: BenchOptions): Promise<readonly WarmUp[]> {
     const targets = await this.targets();
+    const scope = targets[0]?.scope ?? { prefix: "" };
     const free = (await Promise.all(targets.flatMap((target) => target.free?.() ?? []))).map(
       (all) => (this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all),
     );

@@ -4,7 +4,7 @@ import { type Program, quorlet } from "../harness/programs.ts";
 import { eachLoad, variantText } from "../lists.ts";
 import type { ApplyOptions, PipelineOptions, Variant } from "../options.ts";
 import { runPoints } from "../report/progress.ts";
-import type { OnResult } from "../result.ts";
+import type { BenchResult, OnResult } from "../result.ts";
 import { measureUntilDecided } from "../rounds.ts";
 import { alternating } from "../session.ts";
 import { labelOf } from "../sides.ts";
@@ -38,19 +38,14 @@ export async function applyCommand(options: ApplyOptions, onResult: OnResult): P
 export async function pipelineCommand(options: PipelineOptions, onResult: OnResult): Promise<void> {
   const { clients, members, transport, memory, warmup, warmupTime, peer, variants } = options;
   if (!peer && !variants && !options.loadVariants) return await runPipeline(options, onResult);
-  const flags = {
-    clients,
-    members,
-    transport,
-    memory,
-    ...(warmupTime === undefined && { warmup }),
-  };
-  await compare("pipeline", options, flags, (result) =>
-    // The sides of a list share a row.
-    onResult(
-      variants ? { ...result, row: pipelineRow({ clients: result.clients, memory }) } : result,
-    ),
-  );
+  const cluster = { members, transport, memory };
+  const flags = { ...cluster, clients, ...(warmupTime === undefined && { warmup }) };
+  // The sides of a list share a row.
+  const shared = (run: BenchResult) => ({
+    ...run,
+    row: pipelineRow({ clients: run.clients, memory }),
+  });
+  await compare("pipeline", options, flags, (run) => onResult(variants ? shared(run) : run));
 }
 
 /** Every run has its own process, so that the sides start equally. */
@@ -78,11 +73,8 @@ async function compare(
     const measure = async (first: number, report: OnResult): Promise<void> => {
       for (const [round, { program, variant }] of alternating(sides, options.rounds)) {
         const label = labelOf(program.name, { ...named, ...variant });
-        for (const result of await resultsOfProcess(program, command, {
-          ...flags,
-          ...load,
-          ...variant,
-        }))
+        const all = { ...flags, ...load, ...variant };
+        for (const result of await resultsOfProcess(program, command, all))
           report({ ...result, round: first + round, ...label });
       }
     };

@@ -11,19 +11,8 @@ import type { BenchResult } from "../result.ts";
 import { onlyPairOf, rowsOf, type Side, sidesOf } from "../sides.ts";
 import { needsOverview } from "./overview.ts";
 import { byRate, caveatOf } from "./summaryTables.ts";
-import {
-  type Axis,
-  barChart,
-  type Chart,
-  latencyAxis,
-  linearAxis,
-  lineChart,
-  type Mark,
-  type Series,
-  shortNumber,
-  valuesOf,
-} from "./svg.ts";
-import { digits } from "./table.ts";
+import type { Axis, Chart, Mark, Series } from "./svg.ts";
+import { barChart, linearAxis, lineChart, shortNumber, valuesOf } from "./svg.ts";
 
 const timelinePointsMax = 200;
 const ticksMax = 7;
@@ -75,7 +64,7 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
         markOf(point.perSec ?? 0, point, (run) => run.latencyMs[percentile]),
       );
       const title = `${percentile} ${latencyName(all.flatMap(({ runs }) => runs))} by operations per second, with the range of the rounds`;
-      return lineChart({ title, names, series, x: y, y: latencyAxis(series), hasMarkers: true });
+      return lineChart({ title, names, series, x: y, hasMarkers: true });
     }),
   ];
 }
@@ -90,22 +79,19 @@ function overviewCharts(results: Side): readonly Chart[] {
   ];
   const [points, hasRows] = [pointsOf(results), rowsOf(results).length > 1];
   const doubt = points.some(({ isDoubtful }) => isDoubtful) ? " (grey: warning)" : "";
-  return figures.map(([title, figure]) =>
-    barChart(
-      title + doubt,
-      points.map((point) => {
-        const [, value, low = value, high = value] = markOf(0, point, figure);
-        const label = hasRows ? `${point.name}: ${point.row}` : point.name;
-        return {
-          label,
-          value,
-          range: [low, high],
-          text: digits(value || undefined),
-          colour: point.isDoubtful ? undefined : 0,
-        };
-      }),
-    ),
-  );
+  return figures.map(([title, figure]) => {
+    const bars = points.map((point) => {
+      const [, value, low = value, high = value] = markOf(0, point, figure);
+      const label = hasRows ? `${point.name}: ${point.row}` : point.name;
+      return {
+        label,
+        value,
+        range: [low, high] as const,
+        colour: point.isDoubtful ? undefined : 0,
+      };
+    });
+    return barChart(title + doubt, bars);
+  });
 }
 
 function ratioCharts(results: Side): readonly Chart[] {
@@ -122,16 +108,10 @@ function ratioCharts(results: Side): readonly Chart[] {
       if (value === undefined) return [];
       const caveat = caveatOf(row, figure);
       const colour = caveat ? undefined : Number(figure === "perSec" ? value < 1 : value > 1);
-      return {
-        label: row.row + (caveat && ` (${caveat})`),
-        value,
-        range,
-        colour,
-        text: `${digits(value)}×`,
-      };
+      return { label: row.row + (caveat && ` (${caveat})`), value, range, colour };
     });
     const title = `${heading} of ${namesOf(pair).join(" relative to ")} (blue: better, orange: worse)`;
-    return barChart(title, bars, 1);
+    return barChart(title, bars, true);
   });
 }
 
@@ -140,9 +120,8 @@ export function detailCharts(sides: readonly Side[]): readonly Chart[] {
   const typical = sides.map((runs) => {
     const median = runs.toSorted((a, b) => a.perSec - b.perSec)[runs.length >> 1];
     const run = runs.find(verdictOf) ?? median;
-    return run
-      ? [{ ...run, name: runs.length > 1 ? `${run.name}, run ${run.round + 1}` : run.name }]
-      : [];
+    if (run === undefined || runs.length === 1) return runs;
+    return [{ ...run, name: `${run.name}, run ${run.round + 1}` }];
   });
   return [rateChart(typical), ...latencyOverTimeChart(typical), latencyChart(sides)];
 }
@@ -162,26 +141,15 @@ function latencyChart(sides: readonly Side[]): Chart {
     return { side, points: points.filter(([x]) => x <= nines) };
   });
   const x = { position: (value: number) => value / nines, ticks: [...labels.entries()] };
-  return lineChart({
-    title: "Latency by percentile",
-    names: namesOf(sides),
-    series,
-    x,
-    y: latencyAxis(series),
-  });
+  return lineChart({ title: "Latency by percentile", names: namesOf(sides), series, x });
 }
 
 function rateChart(sides: readonly Side[]): Chart {
   const series = sides.flatMap((runs, side) => runs.map((run) => ({ side, points: ratesOf(run) })));
   const axis = timeAxis(sides);
   const title = `Throughput over time${axis.bands.length > 0 ? " (red: errors or no progress)" : ""}`;
-  return lineChart({
-    title,
-    names: namesOf(sides),
-    series,
-    ...axis,
-    y: linearAxis(valuesOf(series, "y"), "/s"),
-  });
+  const y = linearAxis(valuesOf(series, "y"), "/s");
+  return lineChart({ title, names: namesOf(sides), series, ...axis, y });
 }
 
 /** Empty for results of releases before 0.4.0. */
@@ -206,9 +174,7 @@ function latencyOverTimeChart(sides: readonly Side[]): readonly Chart[] {
   );
   if (series.length === 0) return [];
   const title = "Latency over time (solid: p99, dashed: p50)";
-  return [
-    lineChart({ title, names: namesOf(sides), series, ...timeAxis(sides), y: latencyAxis(series) }),
-  ];
+  return [lineChart({ title, names: namesOf(sides), series, ...timeAxis(sides) })];
 }
 
 function timeAxis(sides: readonly Side[]): { x: Axis; bands: readonly Mark[] } {
@@ -236,14 +202,7 @@ function capacityChart(sides: readonly Side[]): Chart {
   const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
   series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
   const title = `Latency against throughput (solid: p99, dashed: p50, horizontal line: ${targetMs} ms target)`;
-  return lineChart({
-    title,
-    names: namesOf(sides),
-    series,
-    x,
-    y: latencyAxis(series),
-    hasMarkers: true,
-  });
+  return lineChart({ title, names: namesOf(sides), series, x, hasMarkers: true });
 }
 
 /** Omits the last interval, which is incomplete. */

@@ -75,10 +75,8 @@ export class Output {
     else if (!this.#invocation.isAnswerOnly) console.log(lines.join("\n"));
   }
 
-  finish(
-    { records, tables, conclusions, html, charts = [], csv, answer }: Report,
-    printed = tables,
-  ): void {
+  finish(content: Report, printed = content.tables): void {
+    const { records, tables, conclusions, html, charts = [], csv, answer } = content;
     const { json, report, out } = this.#options;
     const { name, commandLine, isAnswerOnly } = this.#invocation;
     const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);

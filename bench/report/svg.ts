@@ -1,6 +1,6 @@
 // Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several in a row.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
-import { escapeHtml, wrap } from "./table.ts";
+import { digits, escapeHtml, wrap } from "./table.ts";
 
 export interface Chart {
   readonly height: number;
@@ -29,7 +29,8 @@ interface LineChart {
   readonly names: readonly string[];
   readonly series: readonly Series[];
   readonly x: Axis;
-  readonly y: Axis;
+  /** Default: a logarithmic axis of milliseconds. */
+  readonly y?: Axis;
   readonly hasMarkers?: boolean;
   /** Shaded ranges of x. */
   readonly bands?: readonly Mark[];
@@ -38,7 +39,6 @@ interface LineChart {
 interface Bar {
   readonly label: string;
   readonly value: number;
-  readonly text: string;
   readonly range: readonly [number, number] | undefined;
   /** An index of the colours; undefined for grey. */
   readonly colour: number | undefined;
@@ -55,12 +55,12 @@ const colours = "#3b82f6 #d97706 #059669 #9333ea #db2777 #0891b2 #65a30d #92400e
 const colourOf = (at: number): string | undefined => colours[at % colours.length];
 
 export function lineChart(chart: LineChart): Chart {
-  const heading = titleLines(chart.title);
+  const [heading, yAxis] = [titleLines(chart.title), chart.y ?? latencyAxis(chart.series)];
   const columns = chart.names.some(({ length }) => length > charactersMax / 2 - 2) ? 1 : 2;
   const top = lineHeight * (heading.length + Math.ceil(chart.names.length / columns) + 1.25);
   const [left, right, bottom] = [54, chartWidth - 24, top + 180];
   const x = (value: number) => Math.round(left + chart.x.position(value) * (right - left));
-  const y = (value: number) => Math.round(bottom - chart.y.position(value) * (bottom - top));
+  const y = (value: number) => Math.round(bottom - yAxis.position(value) * (bottom - top));
   const lines = chart.series.flatMap(({ side, points, isDashed }) => {
     const colour = side === undefined ? "var(--ink)" : colourOf(side);
     const marked = (chart.hasMarkers && side !== undefined) || points.length === 1 ? points : [];
@@ -83,7 +83,7 @@ export function lineChart(chart: LineChart): Chart {
       ([from, to]) =>
         `<rect x="${x(from)}" y="${top}" width="${Math.max(1, x(to) - x(from))}" height="${bottom - top}" fill="${failureColour}" opacity="0.25"/>`,
     ),
-    ...chart.y.ticks.map(
+    ...yAxis.ticks.map(
       ([value, label]) =>
         `<path class="axis" d="M${left} ${y(value)}H${right}"/>${text(label, left - 6, y(value) + 4, "end")}`,
     ),
@@ -93,22 +93,21 @@ export function lineChart(chart: LineChart): Chart {
   return { height: bottom + 28, body: parts.join("\n") };
 }
 
-/** @param reference a value at which a dashed line crosses the bars. */
-export function barChart(title: string, bars: readonly Bar[], reference = 0): Chart {
+/** With ratios, a dashed line crosses the bars at 1. */
+export function barChart(title: string, bars: readonly Bar[], areRatios = false): Chart {
+  const reference = Number(areRatios);
   const heading = titleLines(title);
   // A wide interval is cut off, so that the bars remain legible.
   const highest = maxOf([Number.MIN_VALUE, reference, ...bars.map(({ value }) => value)]);
   const x = (value: number): number => Math.round(8 + 200 * Math.min(1.2, value / highest));
   const yOf = (at: number): number => lineHeight * heading.length + 38 * at + 20;
-  const parts = bars.map(
-    ({ label, value, range: [low, high] = [value, value], colour, ...bar }, at) => {
-      const y = yOf(at) + 12;
-      return `${text(shortened(label), 8, yOf(at))}
+  const parts = bars.map(({ label, value, range: [low, high] = [value, value], colour }, at) => {
+    const y = yOf(at) + 12;
+    return `${text(shortened(label), 8, yOf(at))}
 <rect x="8" y="${y - 7}" width="${Math.max(1, x(value) - 8)}" height="14" rx="2" fill="${colour === undefined ? neutralColour : colourOf(colour)}"/>
 <path d="M${x(low)} ${y}H${x(high)}" stroke="var(--ink)"/>${reference ? `<path d="M${x(reference)} ${y - 9}v18" stroke="var(--ink)" stroke-dasharray="3 2"/>` : ""}
-${text(bar.text, x(Math.max(reference, high)) + 6, y + 4)}`;
-    },
-  );
+${text(digits(value || undefined) + (areRatios ? "×" : ""), x(Math.max(reference, high)) + 6, y + 4)}`;
+  });
   return { height: yOf(bars.length), body: [...heading, ...parts].join("\n") };
 }
 
@@ -134,7 +133,7 @@ export function linearAxis(numbers: readonly number[], unit = ""): Axis {
   return { position: (value) => value / (count * step), ticks };
 }
 
-export function latencyAxis(series: readonly Series[]): Axis {
+function latencyAxis(series: readonly Series[]): Axis {
   const log = (ms: number) => Math.log10(Math.max(ms, 0.001));
   const values = valuesOf(series, "y");
   const logs = (values.length > 0 ? values : [1]).map(log);
