@@ -26,14 +26,23 @@ export function printVariables(directory: string, endpoints?: string): void {
  */
 export function printFailedLogin(source: NodeJS.ProcessEnv | undefined): void {
   if (process.stdout.isTTY) return;
+  // After an earlier attempt, the shell has the record already.
+  if (source === undefined || !hasFailedLogin(source)) printReplaced(source);
   printExports(failedFlags);
+  process.stdout.write("false\n");
+}
+
+function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
   const replaced = new URLSearchParams();
   for (const flag of Object.keys(failedFlags)) {
     const value = source?.[variableOf(flag)];
     if (value !== undefined) replaced.set(flag, value);
   }
-  process.stdout.write(`export ${replacedVariable}=${shellWord(source ? `?${replaced}` : "")}\n`);
-  process.stdout.write("false\n");
+  process.stdout.write(`export ${replacedVariable}=${shellWord(source ? `?${replaced}` : "")};\n`);
+  if (!source?.ETCDCTL_ENDPOINTS) return;
+  // Endpoints that were set only for this command must not receive the shell's password later.
+  const isOfShell = `test "$(printenv ETCDCTL_ENDPOINTS)" = ${shellWord(source.ETCDCTL_ENDPOINTS)}`;
+  process.stdout.write(`${isOfShell} || export ${replacedVariable}='';\n`);
 }
 
 /** Restores the variables that selected the cluster of a failed login, so that it can be repeated. */

@@ -85,8 +85,8 @@ export async function runSetup(
     const found = nameOf(word, line);
     name = found;
     if (found === "credentials" && !namesCluster(line.given) && !usesDataDir(line)) {
+      loginSource = { ...process.env };
       undoFailedLogin(process.env);
-      loginSource = process.env;
     }
     const operands = line.operands.slice(name === word ? 0 : 1);
     const row: ServerRow = setupCommands[found];

@@ -202,7 +202,11 @@ test("a command finds this host's member only at the default endpoint", {
   const toRemote = `TTL=1h; ${logIn}; unset ETCD_DATA_DIR`;
   for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`])
     assert.match(await succeeds(retry(first)), /^production$/m);
-  for (const other of ["$Q credentials env missing", "ETCD_DATA_DIR=/none $Q credentials app"]) {
+  for (const other of [
+    "$Q credentials env missing",
+    "ETCD_DATA_DIR=/none $Q credentials app",
+    "ETCDCTL_ENDPOINTS=unix:///dev/null/other $Q credentials app",
+  ]) {
     const first = `${toRemote}; eval "$(${other})"; export ETCDCTL_COMMAND_TIMEOUT=100ms`;
     await fails(retry(first), /credentials-failed/);
   }
