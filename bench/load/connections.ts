@@ -49,8 +49,9 @@ async function checkMember(endpoint: string, access: Access): Promise<Access> {
 /** A WebSocket client that knows all members and calls the leader, as `connect` does. */
 export function openSockets(endpoints: readonly string[], access: Access): Caller {
   const urls = endpoints.map((endpoint) => {
-    const { url, socketPath } = addressOf(endpoint, access);
+    const { url, socketPath, tunnel } = addressOf(endpoint, access);
     if (socketPath) throw new Error(`WebSockets require a TCP endpoint; received "${endpoint}"`);
+    if (tunnel?.isFallback === false) return endpoint;
     return webSocketUrl(url.origin.replace("http", "ws"));
   });
   return new EmbeddedCaller(new SocketChannel(urls, dialNode(access.tls)), access.scope);

@@ -19,7 +19,7 @@ import {
 } from "../../src/protocol/http2/frames.ts";
 import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
-import { dial } from "../../src/protocol/net/dial.ts";
+import { type DialOptions, dial } from "../../src/protocol/net/dial.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { currentTls, type FollowedTls } from "./currentTls.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
@@ -112,10 +112,10 @@ export class GrpcConnection implements Caller {
 
   /** @param endpoint in any form that the CLI accepts. Resolves on the server's settings. */
   static async open(endpoint: string, access: Access = {}): Promise<GrpcConnection> {
-    const { url, socketPath } = addressOf(endpoint, access);
+    const { url, ...route } = addressOf(endpoint, access);
     const tls = { ALPNProtocols: ["h2"], ...(await currentTls(access)) };
     const timeoutMs = access.dialTimeoutMs || defaultDialTimeoutMs;
-    const socket = await dial(url, { socketPath, tls, timeoutMs }).catch((cause: Error) => {
+    const socket = await dial(url, { ...route, tls, timeoutMs }).catch((cause: Error) => {
       throw new Error(`${endpoint}: ${cause.message}`, { cause });
     });
     const connection = new GrpcConnection(socket, url, access);
@@ -386,11 +386,11 @@ export class GrpcConnection implements Caller {
 export function addressOf(
   endpoint: string,
   { isSecure = false }: Access,
-): { url: URL; socketPath: string | undefined } {
+): { url: URL } & Pick<DialOptions, "socketPath" | "tunnel"> {
   const parsed = parseEndpoint(endpoint, isSecure);
   if (parsed === undefined)
     throw new Error(`an endpoint must be HOST:PORT, a URL or unix:PATH; received "${endpoint}"`);
-  return { url: new URL(parsed.origin), socketPath: parsed.socketPath };
+  return { url: new URL(parsed.origin), socketPath: parsed.socketPath, tunnel: parsed.tunnel };
 }
 
 const joined = (parts: readonly Buffer[]): Buffer =>

@@ -8,7 +8,7 @@ export function httpRequest(
   access: Access,
   { path, ...options }: HttpOptions & { readonly path: string },
 ): ClientRequest {
-  const { url, socketPath } = addressOf(endpoint, access);
+  const { url, ...route } = addressOf(endpoint, access);
   const headers = access.token ? { authorization: access.token } : {};
-  return request(new URL(path, url), { tls: access.tls, socketPath, headers, ...options });
+  return request(new URL(path, url), { tls: access.tls, ...route, headers, ...options });
 }
