@@ -7,8 +7,10 @@ export class ConnectionWindow {
   #leftBytes = initialWindowBytes;
   /** Whether the window should be replenished, usually because half is used. */
   isLow = false;
-  /** What the peer has sent or announced since the owner last reset this number. */
+  /** What the peer has sent beyond the expected bytes, since the owner last reset this number. */
   demandBytes = 0;
+  /** What the peer is about to send. The owner lowers it if a message is abandoned. */
+  expectedBytes = 0;
 
   get leftBytes(): number {
     return this.#leftBytes;
@@ -16,15 +18,16 @@ export class ConnectionWindow {
 
   /** The peer is about to send this much, and should not have to wait for the window halfway. */
   expect(bytes: number): void {
-    if (bytes <= this.#leftBytes) return;
-    this.demandBytes += bytes;
-    this.isLow = true;
+    this.expectedBytes += bytes;
+    this.isLow ||= this.expectedBytes > this.#leftBytes;
   }
 
   /** @returns false if the peer exceeded the window. */
   take(bytes: number): boolean {
     this.#leftBytes -= bytes;
-    this.demandBytes += bytes;
+    const expected = Math.min(bytes, this.expectedBytes);
+    this.expectedBytes -= expected;
+    this.demandBytes += bytes - expected;
     this.isLow ||= this.#leftBytes * 2 <= this.#sizeBytes;
     return this.#leftBytes >= 0;
   }

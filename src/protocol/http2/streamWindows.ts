@@ -113,9 +113,16 @@ export class StreamWindows implements CreditWaiter {
   replenish(): void {
     const { memory, window, out } = this.#parts;
     const equalBytes = this.#equalBytes;
+    const { windows, limits, hasSpareWindow } = memory;
     const isSender = 2 * window.demandBytes >= equalBytes;
-    const share = isSender ? memory.windows.addSender(this) : 0;
-    const bytes = memory.hasSpareWindow ? Math.min(memory.limits.connectionWindowBytes, share) : 0;
+    const share = isSender ? Math.min(limits.connectionWindowBytes, windows.addSender(this)) : 0;
+    windows.release(this, window.leftBytes - equalBytes);
+    // The window for messages with credit is used up by them, so it needs nothing from the pool.
+    window.expectedBytes = Math.min(window.expectedBytes, this.#creditBytes);
+    const extraBytes = hasSpareWindow
+      ? windows.enlarge(this, share - equalBytes) + window.expectedBytes
+      : 0;
+    const bytes = Math.min(limits.connectionWindowBytes, equalBytes + extraBytes);
     out.windowUpdate(0, window.replenish(Math.max(equalBytes, bytes)));
   }
 
@@ -150,6 +157,7 @@ export class StreamWindows implements CreditWaiter {
     this.onTurn();
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
+    memory.windows.release(this, window.leftBytes - this.#equalBytes);
     if (this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax))
       return;
     this.#isHeavy = false;

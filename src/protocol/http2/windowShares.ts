@@ -2,8 +2,8 @@
 //
 // All connections may start to send at once, so each begins with an equal share. One that is limited by
 // this share becomes a sender, and divides the memory only with the other senders. It keeps its larger
-// windows when it falls idle. If many former senders then start at once, the accounts of requests limit
-// the memory (clientMemory.ts).
+// window when it falls idle, so all enlargements together are limited to a pool of their own. The equal
+// share does not depend on that pool.
 
 /** One connection alone must leave space for those that come later. */
 const sharesMin = 8;
@@ -17,6 +17,9 @@ export class WindowShares {
   /** The senders of this period, and those that were senders only in the previous one. */
   #senders = new Set<object>();
   #earlierSenders = new Set<object>();
+  /** What each connection may send beyond the equal share, and the sum. */
+  readonly #enlargements = new Map<object, number>();
+  #enlargedBytes = 0;
   #periodStartMs = Number.NEGATIVE_INFINITY;
 
   constructor(bytesMax: () => number) {
@@ -34,7 +37,27 @@ export class WindowShares {
     return this.#shareAmong(this.#senders.size + this.#earlierSenders.size);
   }
 
+  /**
+   * A connection gets only a part of what the others have left, so the pool is not emptied by a few.
+   * @returns its enlargement: at most `wantedBytes`.
+   */
+  enlarge(connection: object, wantedBytes: number): number {
+    const heldBytes = this.#enlargements.get(connection) ?? 0;
+    const freeBytes = this.#bytesMax() - this.#enlargedBytes + heldBytes;
+    const bytes = Math.max(0, Math.min(wantedBytes, Math.floor(freeBytes / sharesMin)));
+    if (bytes > heldBytes) this.#setEnlargement(connection, bytes);
+    return bytes;
+  }
+
+  /** Returns the connection's enlargement to the pool, except for the bytes that it can still send. */
+  release(connection: object, unusedBytes: number): void {
+    const heldBytes = this.#enlargements.get(connection);
+    if (heldBytes !== undefined && unusedBytes < heldBytes)
+      this.#setEnlargement(connection, Math.max(0, unusedBytes));
+  }
+
   remove(connection: object): void {
+    this.release(connection, 0);
     this.#senders.delete(connection);
     this.#earlierSenders.delete(connection);
   }
@@ -45,6 +68,12 @@ export class WindowShares {
     this.#periodStartMs = nowMs;
     this.#earlierSenders = this.#senders;
     this.#senders = new Set();
+  }
+
+  #setEnlargement(connection: object, bytes: number): void {
+    this.#enlargedBytes += bytes - (this.#enlargements.get(connection) ?? 0);
+    if (bytes > 0) this.#enlargements.set(connection, bytes);
+    else this.#enlargements.delete(connection);
   }
 
   #shareAmong(connections: number): number {

@@ -203,6 +203,24 @@ for (const [name, pauseMs] of [
   });
 }
 
+test("former senders together can send at once only their equal shares and one pool", async () => {
+  const network = new LockstepNetwork(64 * mib);
+  await network.connect(50);
+  const clients = await network.connect(60);
+  for (const client of clients) {
+    await send(network, [client], Array(12).fill(upload(30_000)));
+    await network.pass(1_000);
+  }
+  const { connectionWindowBytes, unfinishedRequests } = network.memory;
+  const bytesMax =
+    clients.length * Math.max(2 ** 16, connectionWindowBytes) + unfinishedRequests.usedMax / 4;
+  const request = upload(30_000);
+  const calls = clients.flatMap((client) => times(12, () => client.start(request)));
+  for (const client of clients) client.takeOutput();
+  const bytes = calls.reduce((sum, { sentBytes }) => sum + sentBytes, 0);
+  assert.ok(bytes <= bytesMax, `they can send ${bytes} bytes, not at most ${bytesMax}`);
+});
+
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 
 for (const [budgetMib, idleCount] of [
