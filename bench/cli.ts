@@ -30,6 +30,7 @@ import {
   conditionFlags,
   count,
   dataDirFlag,
+  defaultsOf,
   duration,
   type LayerOptions,
   type LoadKind,
@@ -58,6 +59,7 @@ import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
 import { type OnResult, operationsPerClientMin } from "./result.ts";
+import { roundsPerSet } from "./rounds.ts";
 import { addKeys } from "./scale/keys.ts";
 import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
@@ -391,8 +393,8 @@ function planAddedRounds(command: Command): void {
   if (timeLimit === undefined) return;
   const hasRounds = command.getOptionValueSource("rounds") === "cli";
   if (lossMax && peer && !hasRounds && !usesExisting(options)) {
-    // An even number gives each side the same positions. These two commands start a process for each run.
-    command.setOptionValue("rounds", ["apply", "pipeline"].includes(command.name()) ? 2 : 6);
+    const hasProcessPerRun = ["apply", "pipeline"].includes(command.name());
+    command.setOptionValue("rounds", hasProcessPerRun ? 2 : roundsPerSet(options));
   } else {
     const reason = "with --rounds, on an existing cluster, or without --loss-max and --peer";
     warnIfGiven(command, only(command.options, "time-limit"), reason);
@@ -457,8 +459,7 @@ function timedFlags(
 
 /** Adds the default values of the flags that a command omits. */
 function withDefaults<Options extends BenchOptions>(options: Options): Options {
-  const defaults = allFlags("put").map((flag) => [flag.attributeName(), flag.defaultValue]);
-  return { ...Object.fromEntries(defaults), ...options };
+  return { ...defaultsOf(allFlags("put")), ...options };
 }
 
 function addWorkloads(program: Command): void {
@@ -474,13 +475,9 @@ function addWorkloads(program: Command): void {
     );
 }
 
-function jsonOf({ first: after, second: before, differences, ...row }: RowComparison): string {
-  return JSON.stringify({
-    ...row,
-    before,
-    after,
-    differences: differences.map(({ name }) => name),
-  });
+function jsonOf({ first: after, second: before, ...row }: RowComparison): string {
+  const differences = row.differences.map(({ name }) => name);
+  return JSON.stringify({ ...row, before, after, differences });
 }
 
 const resultFlags = (names: string) =>

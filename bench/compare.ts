@@ -25,14 +25,19 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   const closest = all.toSorted((x, y) => differencesOf(...x).length - differencesOf(...y).length);
   const pairs = same.length > 0 ? same : closest.slice(0, 1);
   const rowsOf = (side: Side) => [...new Set(side.map(({ row }) => row))];
-  if (!pairs.some(([x, y]) => rowsOf(x).some((row) => rowsOf(y).includes(row))))
+  const compared = pairs.flatMap(([x, y]) =>
+    [...x, ...y].filter(({ row }) => rowsOf(x).includes(row) && rowsOf(y).includes(row)),
+  );
+  if (compared.length === 0)
     throw new Error(
       `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a.flat()).join("; ")}\n${second}: ${rowsOf(b.flat()).join("; ")}`,
     );
   for (const [at, file] of [...new Set([first, second])].entries()) {
-    const omitted = files[at]?.filter((side) => !pairs.flat().includes(side)) ?? [];
-    if (omitted.length > 0)
-      warn?.(`Left out of ${file}: ${omitted.map(([run]) => run?.name).join("; ")}`);
+    const omitted = (files[at] ?? []).flatMap((side) => {
+      const runs = side.filter((run) => !compared.includes(run));
+      return runs.length === side.length ? [side[0]?.name] : rowsOf(runs);
+    });
+    if (omitted.length > 0) warn?.(`Left out of ${file}: ${[...new Set(omitted)].join("; ")}`);
   }
   const candidates = [
     [a, b].map(([side = []]) => serverOf(side)),

@@ -110,8 +110,13 @@ export function saturationText({ axis, lines }: Curve): string {
   const own = lines.filter(({ points }) => !points[0]?.isPeer && points.length > 1);
   const kneeOf = ({ points }: Line): string => {
     const highest = maxOf(points.map(({ perSec = 0 }) => perSec));
-    const knee = points.find(({ perSec = 0 }) => perSec >= saturatedShare * highest);
-    return knee === undefined || knee === points.at(-1) ? "" : textOf(knee, [axis]);
+    const highestLoad = maxOf(points.map((point) => positionOf(point, axis)));
+    const knee = points.find((point) => {
+      const share = (point.perSec ?? 0) / highest;
+      // Between two similar loads, a small gain can be all that was offered.
+      return share >= saturatedShare && share ** 2 > positionOf(point, axis) / highestLoad;
+    });
+    return knee ? textOf(knee, [axis]) : "";
   };
   const groups = groupsOf(own, kneeOf);
   const scopeOf = (group: readonly Line[]): string =>

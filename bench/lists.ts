@@ -39,7 +39,7 @@ export function withLists(
 ): readonly Option[] {
   for (const flag of only(flags, names)) {
     const parse = flag.parseArg?.bind(flag);
-    flag.description += ", or a list to compare";
+    flag.description += "; accepts a list";
     flag.argParser((text) => {
       const parts = text.split(",");
       if (parts.slice(1).some((part) => /^0\d\d$/.test(part)))

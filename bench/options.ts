@@ -335,6 +335,9 @@ export const buildFlag = (): Option =>
 export const etcdFlag = (text = "also measure etcd"): Option =>
   new Option("--peer <etcd[=path]>", text);
 
+export const defaultsOf = (flags: readonly Option[] = [...loadFlags("put"), ...requestFlags()]) =>
+  Object.fromEntries(flags.map((flag) => [flag.attributeName(), flag.defaultValue]));
+
 /** The flag of an option: `--key-size` for `keySize`. */
 export const flagOf = (name: string): string =>
   `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;

@@ -29,6 +29,8 @@ export interface RowMedians {
   readonly cpuUs: number | undefined;
   readonly memoryMiB: number | undefined;
   readonly writtenBytes: number | undefined;
+  /** Of a specialized command. */
+  readonly figures: Readonly<Record<string, number | undefined>>;
 }
 
 type Figure = (result: BenchResult) => number | undefined;
@@ -126,6 +128,8 @@ export function mediansOf(
     const known = results.map(figure).filter((value) => value !== undefined);
     return known.length < results.length ? undefined : spreadOf(known)?.median;
   };
+  const names = new Set(results.flatMap((run) => Object.keys(run.figures ?? {})));
+  const ownMedian = (name: string) => spreadOf(results.flatMap((run) => run.figures?.[name] ?? []));
   return {
     name: results[0]?.name ?? "",
     perSec: median(figures.perSec),
@@ -134,5 +138,6 @@ export function mediansOf(
     cpuUs: median(figures.cpuUs),
     memoryMiB: median(({ server }) => server?.[memory]),
     writtenBytes: median(figures.writtenBytes),
+    figures: Object.fromEntries([...names].map((name) => [name, ownMedian(name)?.median])),
   };
 }

@@ -33,7 +33,7 @@ export async function measurePoints(
     };
     return {
       title: (group.length === 1 && variantText(given.loadVariants?.[at] ?? {})) || verb,
-      plannedMs: options.timeLimit ?? clusters * (typical.startMs + warmUpMs + runsMs),
+      plannedMs: Math.max(options.timeLimit ?? 0, clusters * (typical.startMs + warmUpMs + runsMs)),
       run: () => measureUntilDecided(options, onResult, measure),
     };
   });

@@ -19,6 +19,15 @@ const cpuMsMin = 200;
 /** A set may take longer than those before it. */
 const setTimeFactor = 1.1;
 
+/** Six rounds give each side the same positions. If they would exceed the time limit, a set has three. */
+export function roundsPerSet(
+  options: Pick<BenchOptions, "duration" | "timeLimit" | "variants" | "loadVariants">,
+): number {
+  const { duration = 0, timeLimit = 0, variants = [{}], loadVariants = [{}] } = options;
+  const roundMs = 2 * duration * variants.length * loadVariants.length;
+  return 6 * roundMs <= timeLimit ? 6 : 3;
+}
+
 /** Without a time limit, it measures one set. Otherwise it measures at least three rounds. */
 export async function measureUntilDecided(
   { rounds, lossMax = 0, timeLimit }: Pick<BenchOptions, "rounds" | "lossMax" | "timeLimit">,

@@ -9,11 +9,11 @@ import {
   clusterFlags,
   count,
   dataDirFlag,
+  defaultsOf,
   duration,
   loadFlags,
   only,
   outputFlags,
-  requestFlags,
 } from "../options.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
@@ -29,7 +29,7 @@ import { heatMaps, heatMapsHtml } from "./heatMap.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
 import { Schedule } from "./rounds.ts";
-import { cellText, conditionTables } from "./table.ts";
+import { briefTables, cellText, conditionTables } from "./table.ts";
 
 interface Options extends Omit<BenchOptions, "peer"> {
   readonly peer: readonly string[];
@@ -80,7 +80,7 @@ export function addConditions(program: Command, commandLine: string): void {
     ...only(loadFlags("put"), "seed generators"),
     ...only(clusterFlags(), "members tls auth"),
     dataDirFlag(),
-    ...only(outputFlags(), "json report out"),
+    ...only(outputFlags(), "json verbose report out"),
   ];
   for (const flag of flags) command.addOption(flag.helpGroup("Options:"));
 }
@@ -93,11 +93,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
     memoryGrowthMax:
       memoryGrowthMax ?? (lossMax === undefined ? undefined : defaultMemoryGrowthMax),
   };
-  const defaults = [...loadFlags("put"), ...requestFlags()].map((flag) => [
-    flag.attributeName(),
-    flag.defaultValue,
-  ]);
-  const options = { ...Object.fromEntries(defaults), ...flags, transport: "ws" };
+  const options = { ...defaultsOf(), ...flags, transport: "ws" as const };
   const servers = serversOf(peers, options);
   if (hasTolerance(tolerances) && !servers.some(({ isBaseline }) => isBaseline)) {
     const flag = lossMax === undefined ? "--memory-growth-max" : "--loss-max";
@@ -122,7 +118,6 @@ async function run(given: Options, commandLine: string): Promise<void> {
       commands: [commandLine],
       conclusions,
       failures: [],
-      answers: [],
       body: [heatMapsHtml(maps), ...tables.map(htmlTable)],
     });
     output.finish(
@@ -132,7 +127,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
         conclusions,
         html,
       },
-      tables,
+      output.isAnswerOnly ? briefTables(cells, isPartial) : tables,
     );
   };
   const onResult = (measured: BenchResult): void => {
@@ -142,6 +137,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
   };
   const onCell = (cell: Cell): void => {
     const position = `${cells.push(cell)}/${loads.length * conditions.length}`;
+    if (output.isAnswerOnly && !flags.json) return;
     console.error(wrap(`${position} ${cellText(cell)}`).join("\n"));
   };
   const runs = defaultLimit.perRun * loads.length * flags.rounds + defaultLimit.perCondition;

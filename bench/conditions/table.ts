@@ -14,6 +14,21 @@ import {
   worstFirst,
 } from "./cells.ts";
 
+const briefRowsMax = 8;
+const memoryTitle = "Peak memory under each condition, worst first";
+
+/** For a terminal: the worst ratios of speed, and the reasons for missing ones. */
+export function briefTables(cells: readonly Cell[], isPartial: boolean): readonly Table[] {
+  const tables = conditionTables(cells, isPartial).filter(({ title }) => title !== memoryTitle);
+  return tables.map(({ rows, ...table }) => ({
+    ...table,
+    rows: rows.slice(0, briefRowsMax),
+    ...(rows.length > briefRowsMax && {
+      title: `${table.title} (${briefRowsMax} of ${rows.length}; --verbose prints all)`,
+    }),
+  }));
+}
+
 /** The ratios of speed and of memory, followed by the reasons for the missing ones. */
 export function conditionTables(cells: readonly Cell[], isPartial = false): readonly Table[] {
   const [own, ...peers] = cells[0]?.sides ?? [];
@@ -76,7 +91,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
       ...ratiosOf(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
     ]);
   return {
-    title: "Peak memory under each condition, worst first",
+    title: memoryTitle,
     head,
     rows,
     isText: true,

@@ -7,14 +7,7 @@ import { interrupted } from "../interrupt.ts";
 import { putsPerTxn } from "../load/manyKeys.ts";
 import { countersOf } from "../measure/counters.ts";
 import { type ServerUsage, usageBetween, usageOf } from "../measure/usage.ts";
-import {
-  type BenchOptions,
-  type LoadKind,
-  loadFlags,
-  only,
-  outputFlags,
-  requestFlags,
-} from "../options.ts";
+import { type BenchOptions, defaultsOf, type LoadKind, only, outputFlags } from "../options.ts";
 import { reportResults } from "../report/output.ts";
 import { type BenchResult, type OnResult, usageResult } from "../result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runDuring } from "../run.ts";
@@ -171,11 +164,7 @@ export class Experiment implements AsyncDisposable {
   }
 
   #plan(target: Target, { verb = "put", endpoints = target.endpoints, ...load }: Load): RunPlan {
-    const flags = [...loadFlags("put"), ...requestFlags()];
-    const defaults = Object.fromEntries(
-      flags.map((one) => [one.attributeName(), one.defaultValue]),
-    );
-    const options = { ...defaults, conns: 1, warmup: 0, ...load } as BenchOptions;
+    const options = { ...defaultsOf(), conns: 1, warmup: 0, ...load } as BenchOptions;
     const pool = this.#pools.get(options.generators) ?? loadPool(options.generators);
     this.#pools.set(options.generators, pool);
     const plan = { options, pool, round: 0, isFilled: true };

@@ -8,7 +8,6 @@ import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
 import { spreadOf } from "../ratio.ts";
 import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
-import type { Card } from "../report/html.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
 import { runSteps, showProgress } from "../report/progress.ts";
@@ -49,7 +48,7 @@ export function addFailover(program: Command, commandLine: string): void {
     .addOption(duration("--window <time>", "longest observation per trial (default: 8s to 22s)"))
     .addHelpText("after", `\nFaults:\n${list.join("\n")}`)
     .action((names: string[], options: Options) => run(names, options, commandLine));
-  for (const flag of only(outputFlags(), "json report out")) command.addOption(flag);
+  for (const flag of only(outputFlags(), "json verbose report out")) command.addOption(flag);
 }
 
 async function run(names: readonly string[], options: Options, commandLine: string): Promise<void> {
@@ -62,7 +61,6 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   const failures: (readonly string[])[] = [];
   const servers = programs.map(({ name }) => name);
   const finish = (): void => {
-    const { machine } = output;
     const lost = trials.filter(({ lostWrites }) => lostWrites > 0);
     const rows = [
       ...lost.map((one) => [`${one.name}: ${one.fault}`, `FAILED: ${one.lostWrites} writes lost`]),
@@ -70,28 +68,24 @@ async function run(names: readonly string[], options: Options, commandLine: stri
     ];
     const failed = { title: "Failed or incomplete", head: ["run", "failure"], isText: true, rows };
     const first = rows.length > 0 ? [failed] : [];
-    const tables = [
-      clustersTable(programs.map((program) => [program.name, setupOf(program)])),
-      ...tablesOf(
-        trials,
-        servers,
-        selected.map(([name]) => name),
-      ),
-    ];
+    const clusters = clustersTable(programs.map((program) => [program.name, setupOf(program)]));
+    const [outage, recovery] = tablesOf(trials, servers, selected);
+    const tables = [...first, clusters, outage, recovery];
     const conclusions = conclusionOfTrials(trials, servers, [
       failures.length > 0 && "some trials did not complete",
       wasBusy && "the machine was busy",
     ]);
     const html = htmlPage({
       title: `${servers.join(" compared with ")}: failover`,
-      machine,
+      machine: output.machine,
       commands: [commandLine],
       conclusions,
       failures: first,
-      answers: answersOf(trials, servers),
-      body: tables.map(htmlTable),
+      lead: [outage, recovery].map(htmlTable),
+      body: [htmlTable(clusters)],
     });
-    output.finish({ records: trials, tables: [...first, ...tables], conclusions, html });
+    const printed = output.isAnswerOnly ? [...first, outage] : tables;
+    output.finish({ records: trials, tables, conclusions, html }, printed);
   };
   const partialReport = onInterruptedExit(() => {
     failures.push(["all", "PARTIAL: the command ended before it had completed every trial"]);
@@ -201,24 +195,11 @@ function conclusionOfTrials(
   return [conclusionOf({ first, second, measures, failures, doubts })];
 }
 
-/** The outage of each server after the first fault. */
-function answersOf(trials: readonly Trial[], servers: readonly string[]): readonly Card[] {
-  const { fault = "" } = trials[0] ?? {};
-  return servers.flatMap((name) => {
-    const side = trials.filter((one) => one.fault === fault && one.name === name);
-    if (side.length === 0) return [];
-    const [value = "", worst] = seconds(side, "outageMs").split(" / ");
-    const spread = worst ? `\nmedian of ${side.length} trials; worst ${worst}` : "";
-    const detail = `${faults.get(fault)?.description}${spread}`;
-    return [{ label: `Outage of ${name}`, value, detail }];
-  });
-}
-
 function tablesOf(
   trials: readonly Trial[],
   servers: readonly string[],
-  names: readonly string[],
-): readonly Table[] {
+  selected: readonly (readonly [name: string, Fault])[],
+): readonly [outage: Table, recovery: Table] {
   const table = (
     title: string,
     note: string,
@@ -227,12 +208,12 @@ function tablesOf(
     title,
     note,
     head: ["fault", "trials", ...servers],
-    rows: names.map((fault) => {
+    rows: selected.map(([fault, { description }]) => {
       const sides = servers.map((name) =>
         trials.filter((one) => one.fault === fault && one.name === name),
       );
       const cells = sides.map((side) => (side.length === 0 ? "not measured" : cell(side)));
-      return [faults.get(fault)?.description ?? fault, `${sides[0]?.length}`, ...cells];
+      return [description, `${sides[0]?.length}`, ...cells];
     }),
   });
   const recovery = (side: readonly Trial[]): string => {

@@ -52,8 +52,8 @@ interface Entry {
   readonly ratio: Ratio | undefined;
 }
 
-/** A terminal of 25 lines also shows the plan, the written files and the next prompt. */
-const linesMax = 20;
+/** A terminal of 25 lines also shows the plan, the written files and an existing cluster's notices. */
+const linesMax = 18;
 const warningLinesMin = 2;
 
 export function answerOf(results: Side, limits: Limits = {}): Answer {
@@ -185,12 +185,13 @@ function pointsTable(question: Question): Table {
   const note = notes.filter(Boolean).join(" ");
   if (pairs.length > 0) return { ...peerTable(load, question), note };
   const [setup, ...others] = new Set(runs.map((run) => run.setup && setupText(run.setup)));
+  const namesSetup = setup && others.length === 0 && runs[0]?.setup?.clusterId === undefined;
   const threads = runs.every((run) => run.setup?.topology.includes("thread"))
     ? ", with members as threads"
     : "";
   const last = hasRatios ? ["ops/s ratio"] : hasRounds ? ["spread"] : [];
   return {
-    title: setup && others.length === 0 ? `${load} on ${setup}` : load + threads,
+    title: namesSetup ? `${load} on ${setup}` : load + threads,
     head: ["", "ops/s", "p50 ms", "p99 ms", "CPU µs", ...last],
     rows: entries.map(({ point, label, ratio }) => [
       label + doubtOf(point),

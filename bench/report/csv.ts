@@ -13,8 +13,6 @@ export function csvOf(results: Side): string {
   const names = [...new Set(results.flatMap(({ figures = {} }) => Object.keys(figures)))];
   const records = points.map(({ name, row, runs, values, ...medians }) => {
     const rates = spreadOf(runs.map(({ perSec }) => perSec));
-    const medianOf = (name: string) =>
-      spreadOf(runs.flatMap((run) => run.figures?.[name] ?? []))?.median;
     const peer = compared.find(
       (one) => one.row === row && one.first.name === name && !runs[0]?.step,
     );
@@ -40,7 +38,7 @@ export function csvOf(results: Side): string {
           runs.flatMap((run) => (run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings)),
         ),
       ].join("; "),
-      ...Object.fromEntries(names.map((name) => [name, medianOf(name)])),
+      ...Object.fromEntries(names.map((name) => [name, medians.figures[name]])),
     };
   });
   const lines = [

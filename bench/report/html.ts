@@ -21,13 +21,6 @@ import {
 import { type Chart, chartWidth } from "./svg.ts";
 import { escapeHtml, htmlTable, machineLine, type Table } from "./table.ts";
 
-/** A figure that is shown in large type. */
-export interface Card {
-  readonly label: string;
-  readonly value: string;
-  readonly detail: string;
-}
-
 interface Page {
   readonly title: string;
   readonly machine: MachineFacts | undefined;
@@ -36,7 +29,6 @@ interface Page {
   readonly failures: readonly Table[];
   /** HTML that follows the verdict. */
   readonly lead?: readonly string[];
-  readonly answers: readonly Card[];
   readonly body: readonly string[];
 }
 
@@ -56,8 +48,11 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
     commands: unique(results.flatMap(({ command }) => command ?? [])),
     conclusions: sentences,
     failures: failureTables(results),
-    lead: [chartsHtml(summaryCharts(results)), ...tables.map(htmlTable)],
-    answers: thresholdCards(results, limits),
+    lead: [
+      thresholdsHtml(results, limits),
+      chartsHtml(summaryCharts(results)),
+      ...tables.map(htmlTable),
+    ],
     body: [
       ...warningTables(results).map((table) => `<div class="warning">${htmlTable(table)}</div>`),
       ...setupTables(results).map(htmlTable),
@@ -77,7 +72,7 @@ const chartsHtml = (charts: readonly Chart[]): string =>
   `<div class="charts${charts.length === 4 ? " four" : ""}">${charts.map(({ height, body }) => `<svg viewBox="0 0 ${chartWidth} ${height}" role="img">\n${body}\n</svg>`).join("")}</div>`;
 
 /** Whether the results meet their thresholds. The target of a capacity search is not one. */
-function thresholdCards(results: readonly BenchResult[], limits: Limits): readonly Card[] {
+function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string {
   const { p99, minRate, lossMax, workload } = limits;
   const given = [
     p99 && !results[0]?.step && `p99 ≤ ${p99} ms`,
@@ -85,13 +80,14 @@ function thresholdCards(results: readonly BenchResult[], limits: Limits): readon
     lossMax && `at most ${lossMax}% more CPU`,
     ...(workload?.operations ?? []).map(({ name, p99Ms }) => p99Ms && `${name} p99 ≤ ${p99Ms} ms`),
   ].filter(Boolean);
-  if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return [];
+  if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return "";
   const missed = violations(results, limits);
   const [value, lines] =
     missed.length > 0
       ? ["missed", missed]
       : ["met", [...given, ...inconclusivePasses(results, limits)]];
-  return [{ label: "Thresholds", value, detail: [...new Set(lines)].join("\n") }];
+  const detail = escapeHtml([...new Set(lines)].join("\n"));
+  return `<dl><dt>Thresholds</dt><dd><b>${value}</b>${detail}</dd></dl>`;
 }
 
 export function htmlPage({
@@ -101,11 +97,8 @@ export function htmlPage({
   conclusions,
   failures,
   lead = [],
-  answers,
   body,
 }: Page): string {
-  const answer = ({ label, value, detail }: Card): string =>
-    `<div><dt>${escapeHtml(label)}</dt><dd><b>${escapeHtml(value)}</b>${escapeHtml(detail)}</dd></div>`;
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -116,7 +109,6 @@ export function htmlPage({
 <h1>${escapeHtml(title)}</h1>
 ${conclusions.map((text) => `<p class="verdict">${escapeHtml(text)}</p>`).join("")}
 ${failures.map((table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`).join("")}
-<dl>${answers.map(answer).join("\n")}</dl>
 ${lead.join("\n")}
 <p class="lines">${machine ? escapeHtml(machineLine(machine)) : ""}</p>
 ${commands.map((command) => `<p><code>${escapeHtml(command)}</code></p>`).join("\n")}
@@ -168,8 +160,7 @@ h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
 h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
 p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
 .verdict { max-width: 90ch; font-size: 16px; color: var(--ink); }
-dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(240px, 1fr)); gap: 12px; }
-dl div { display: grid; grid-row: span 2; grid-template-rows: subgrid; gap: 0; padding: 14px 16px; border-radius: 8px; background: var(--card); color: var(--soft); }
+dl { padding: 14px 16px; border-radius: 8px; background: var(--card); color: var(--soft); }
 dd { margin: 0; } dd b { display: block; font-size: 22px; color: var(--ink); }
 dd, td, .lines { white-space: pre-line; }
 .failure, .warning { margin: 16px 0; padding: 10px 16px 2px; border-left: 4px solid; border-radius: 4px; }

@@ -15,7 +15,7 @@ import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { type MachineFacts, machineFacts } from "../measure/machine.ts";
 import type { BenchOptions, OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
-import { type Limits, violations } from "../thresholds.ts";
+import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
 import { type Answer, answerLines, answerOf } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
@@ -36,8 +36,6 @@ interface Invocation {
   readonly commandLine: string;
   /** Where the results were measured. Default: this machine. */
   readonly machine?: MachineFacts;
-  /** Whether only the answer is printed. */
-  readonly isAnswerOnly?: boolean;
 }
 
 interface Report {
@@ -54,6 +52,7 @@ interface Report {
 
 export class Output {
   readonly machine: MachineFacts;
+  readonly isAnswerOnly: boolean;
   readonly #invocation: Invocation;
   readonly #options: OutputOptions;
 
@@ -62,25 +61,27 @@ export class Output {
     const { name, machine = machineFacts() } = invocation;
     const { out, report, json } = options;
     this.machine = machine;
+    this.isAnswerOnly = showsAnswerOnly(options);
     this.#invocation = invocation;
     this.#options = options;
     if (report !== undefined) checkWritable("--report", report);
     if (out !== undefined)
       for (const type of outputTypes) checkWritable("--out", join(out, `${name}.${type}`));
-    if (!json && !invocation.isAnswerOnly) console.log(machineLine(machine));
+    if (!json && !this.isAnswerOnly) console.log(machineLine(machine));
   }
 
   print(record: object, lines: readonly string[]): void {
     if (this.#options.json) console.log(JSON.stringify(record));
-    else if (!this.#invocation.isAnswerOnly) console.log(lines.join("\n"));
+    else if (!this.isAnswerOnly) console.log(lines.join("\n"));
   }
 
   finish(content: Report, printed = content.tables): void {
     const { records, tables, conclusions, html, charts = [], csv, answer } = content;
     const { json, report, out } = this.#options;
-    const { name, commandLine, isAnswerOnly } = this.#invocation;
+    const { name, commandLine } = this.#invocation;
     const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);
-    const lines = isAnswerOnly ? ending.slice(1) : [...printed.flatMap(textTable), ...ending];
+    const shown = this.isAnswerOnly && answer ? [] : printed;
+    const lines = [...shown.flatMap(textTable), ...ending].slice(this.isAnswerOnly ? 1 : 0);
     if (!json && lines.length > 0) console.log(lines.join("\n"));
     if (out !== undefined) keepEarlierOutput(out, name);
     if (report !== undefined) writeOutput(report, html);
@@ -127,7 +128,13 @@ export const showsAnswerOnly = (
   options: OutputOptions & Pick<BenchOptions, "explain" | "profile">,
 ): boolean => process.stdout.isTTY && !options.verbose && !options.explain && !options.profile;
 
-export function failIfViolated(results: readonly BenchResult[], limits: Limits): void {
+export function failIfViolated(
+  results: readonly BenchResult[],
+  limits: Limits & OutputOptions,
+): void {
+  // Without --json, these lines are a part of the answer.
+  if (limits.json)
+    for (const text of inconclusivePasses(results, limits)) console.error(`PASS: ${text}`);
   // Requests that fail during the event of an experiment are one of its results.
   const checked = results.map((run) => (run.figures ? { ...run, errors: {} } : run));
   for (const violation of new Set(violations(checked, limits))) {
@@ -142,7 +149,7 @@ export async function reportResults(
   run: (onResult: OnResult) => Promise<void>,
 ): Promise<void> {
   const { name, commandLine: command } = invocation;
-  const output = new Output({ ...invocation, isAnswerOnly: showsAnswerOnly(options) }, options);
+  const output = new Output(invocation, options);
   const results: BenchResult[] = [];
   let isBrief = name === "headline";
   let isFinished = false;

@@ -12,7 +12,7 @@ import {
 import { heatMaps, heatMapsHtml } from "../../bench/conditions/heatMap.ts";
 import { conditions, loads } from "../../bench/conditions/plan.ts";
 import { measureRounds, Schedule } from "../../bench/conditions/rounds.ts";
-import { conditionTables } from "../../bench/conditions/table.ts";
+import { briefTables, conditionTables } from "../../bench/conditions/table.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
@@ -61,6 +61,13 @@ test("a ratio is that of the two figures beside it", () => {
   const [speed] = conditionTables([cell("gets", own, peer)]);
   assert.deepEqual(speed?.rows[0]?.slice(2), ["200/s", "160/s", "1.25 ~"]);
   assert.equal(comparisons(own.runs, peer.runs)[0]?.perSec?.estimate, 1.25);
+});
+
+test("a terminal shows the eight worst ratios of speed, and says how many there are", () => {
+  const cells = Array.from({ length: 64 }, (_, at) => against([100 - at]));
+  const [speed, ...others] = briefTables(cells, false);
+  assert.deepEqual([speed?.rows.length, speed?.rows[0]?.[2], others], [8, "37.0/s", []]);
+  assert.match(speed?.title ?? "", /8 of 64; --verbose/);
 });
 
 /** Each round takes 1 ms, and gives Quorlet the next result. @returns the rates that remain. */

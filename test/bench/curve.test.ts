@@ -14,6 +14,7 @@ import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { labelOf, separateBySettings } from "../../bench/sides.ts";
+import { startedSetup } from "../../bench/targets/setup.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { resultOf } from "./support.ts";
 
@@ -66,13 +67,44 @@ test("the answer names the highest rate, the saturation and the ratios, in any o
   );
 });
 
+test("a cluster that achieves each of several similar rates is not called saturated", () => {
+  const answerFor = (...achieved: readonly number[]): string =>
+    textOf(
+      [500, 1_000, 1_100].flatMap((rate, at) =>
+        rounds(achieved[at] ?? 0, { row: `put ${rate}/s × 1`, options: { rate } }),
+      ),
+    );
+  assert.match(answerFor(500, 1_000, 1_100), /ms. The rate still rose at the highest offered rate/);
+  assert.match(answerFor(500, 1_000, 1_010), /Beyond 1000\/s, more load only added latency/);
+});
+
+test("compare names the loads that only one file has", () => {
+  const [before = "", after = ""] = [10, 20].map((most) => {
+    const file = join(tempDir(), `${most}`);
+    const runs = [1, most].map((clients) => resultOf({ row: `put × ${clients}` }));
+    writeFileSync(file, JSON.stringify(runs));
+    return file;
+  });
+  const warnings: string[] = [];
+  sidesOfFiles(before, after, (text) => warnings.push(text));
+  assert.deepEqual(warnings, [`Left out of ${before}: put × 10`, `Left out of ${after}: put × 20`]);
+});
+
 test("the answer for eight points fits a terminal, however many warnings there are", () => {
   const warnings = ["one", "two", "three", "four", "five"].map((word) => `${word} `.repeat(12));
   const lines = answerLines(
     answerOf([...curve("quorlet", 10, { warnings }), ...curve("etcd 3.5.30", 15)]),
   );
-  assert.ok(lines.length <= 20 && lines.every(({ length }) => length <= 80), lines.join("\n"));
+  assert.ok(lines.length <= 19 && lines.every(({ length }) => length <= 80), lines.join("\n"));
   assert.match(lines.join(" "), /lost in throughput .* more warnings.$/);
+});
+
+test("the answer does not describe an existing cluster, whose notices need the lines", () => {
+  const setup = startedSetup("Quorlet 1.0.0", { members: 3 }, "processes");
+  const titleOf = (changes: object) =>
+    answerOf(curve("a", 1, { setup: { ...setup, ...changes } })).tables[0]?.title ?? "";
+  assert.match(titleOf({}), /^put on Quorlet 1.0.0/);
+  assert.equal(titleOf({ clusterId: "1" }), "put");
 });
 
 test("the files of a loop give the chart of a list", () => {
@@ -92,7 +124,7 @@ test("the report begins with the answer and its charts, and shows one round over
   const page = htmlReport([...curve("a", 1), ...curve("b", 0.5)]);
   assert.match(
     page,
-    /<\/h1>\n<p class="verdict">a was fastest[^<]*<\/p>\s*<dl><\/dl>\n<div class="charts"><svg/,
+    /<\/h1>\n<p class="verdict">a was fastest[^<]*<\/p>\s*<div class="charts"><svg/,
   );
   const [, summary = "", , , overTime = ""] = page.split("<svg ");
   assert.deepEqual(

@@ -8,6 +8,7 @@ import { runLoad } from "../../bench/load/generator.ts";
 import type { LoadTask } from "../../bench/load/loadTask.ts";
 import { newScope } from "../../bench/load/scope.ts";
 import { endRun, newStartGate, openGate } from "../../bench/load/startGate.ts";
+import { comparisons } from "../../bench/pairs.ts";
 import { csvOf } from "../../bench/report/csv.ts";
 import { experimentConclusions, experimentTables } from "../../bench/report/figures.ts";
 import type { BenchResult } from "../../bench/result.ts";
@@ -71,6 +72,15 @@ test("a verdict compares only the costs, and no row in which requests failed", (
   assert.doesNotMatch(verdict, /elections/);
   const failed = experimentConclusions([runOf("a", 1, { errors: { gone: 1 } }), runOf("b", 2)]);
   assert.match(failed.join(), /No figure.*a failed in restart/);
+});
+
+test("a comparison has the medians of each side's own figures", () => {
+  const [row] = comparisons(
+    [1, 2, 6].map((time) => runOf("a", time)),
+    [runOf("b", 3)],
+  );
+  assert.deepEqual(row?.first.figures, { "time, s": 2, "memory, MiB": 3, elections: 2 });
+  assert.equal(row?.second.figures["time, s"], 3);
 });
 
 test("a pause during an event is no stall, and another size is another setting", () => {

@@ -4,8 +4,9 @@ import { test } from "node:test";
 import { comparisons } from "../../bench/pairs.ts";
 import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
 import { answerLines, answerOf } from "../../bench/report/answer.ts";
+import { failIfViolated } from "../../bench/report/output.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { measureUntilDecided, roundsMax } from "../../bench/rounds.ts";
+import { measureUntilDecided, roundsMax, roundsPerSet } from "../../bench/rounds.ts";
 import { alternating } from "../../bench/session.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -114,6 +115,27 @@ test("rounds end early if the interval decides, and otherwise at a limit", async
   assert.equal(await roundsOf({}, 4), 6);
   assert.equal(await roundsOf({ run: 1, setMs: 40_000 }, 1.05), 8);
   assert.equal(await roundsOf({ run: 1, setMs: 1 }, 1.05), roundsMax);
+});
+
+test("a set has three rounds if six would exceed the time limit", () => {
+  const timeLimit = 180_000;
+  const loadVariants = [{ clients: 1 }, { clients: 2 }];
+  const cases = [
+    {},
+    { duration: 15_000 },
+    { duration: 30_000 },
+    { duration: 15_000, loadVariants },
+  ];
+  assert.deepEqual(
+    cases.map((options) => roundsPerSet({ ...options, timeLimit })),
+    [6, 6, 3, 3],
+  );
+});
+
+test("an inconclusive pass is also reported with --json", (t) => {
+  const { mock } = t.mock.method(console, "error", () => {});
+  failIfViolated([runOf("a", 100, 0), runOf("b", 100, 0)], { lossMax: 5, json: true });
+  assert.match(mock.calls[0]?.arguments[0], /^PASS: put × 1: inconclusive after 1 round/);
 });
 
 test("the table, the verdict and the exit code follow from one interval", () => {
