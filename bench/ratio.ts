@@ -45,13 +45,13 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   const sorted = logs.flat().sort((a, b) => a - b);
   const trimmed = Math.floor(trimmedShare * sorted.length);
   // A few groups can agree by chance, although their rounds do not.
-  const margins = [logs.map(meanOf), sorted].map(
+  const [ofGroups = 0, ofRounds = 0] = [logs.map(meanOf), sorted].map(
     (values) =>
       quantileOf(values.length - 1) *
       Math.sqrt(squaresOf(values) / (values.length - 1) / values.length),
   );
   const estimate = Math.exp(meanOf(sorted.slice(trimmed, sorted.length - trimmed)));
-  return ratioWithin(estimate, Math.max(...margins));
+  return ratioWithin(estimate, Math.max(ofGroups, ofRounds));
 }
 
 /** Whether the interval lies on one side of the limit, even if it is widened by the given factor. */

@@ -33,7 +33,7 @@ export function experimentTables(results: Side): readonly Table[] {
   const groups: BenchResult[][] = [];
   for (const runs of rowsOf(results.filter(({ figures }) => figures))) {
     const group = groups.find((one) => hasAll(one, runs) || hasAll(runs, one));
-    if (group) group.push(...runs);
+    if (group) for (const run of runs) group.push(run);
     else groups.push([...runs]);
   }
   // With a line for each case, the names of the clusters would not fit.
@@ -59,7 +59,7 @@ function tableOf(runs: Side, isTall: boolean): Table {
     const [median, min, max] = [spread.median, spread.min, spread.max].map(numberText);
     return isTall && min !== max ? `${median}\n(${min} to ${max})` : `${median}`;
   };
-  const rounds = Math.max(...cases.map(({ length }) => length));
+  const rounds = cases.reduce((most, { length }) => Math.max(most, length), 0);
   return {
     title: sides.join(" and ") + (rounds > 1 ? `, medians of ${rounds} runs` : ""),
     head: ["", ...(isTall ? cases.map(labelOf) : names)],
@@ -99,7 +99,7 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
         ),
       );
       // Memory can also shrink.
-      const ratio = Math.min(...own, ...other) > 0 && unpairedRatio(own, other);
+      const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
       return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];
     }),
   }));

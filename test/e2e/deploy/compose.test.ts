@@ -34,7 +34,9 @@ test("a recovery gets the variables with which the backup reached S3", () => {
   const passed = new Map<string, string>(environment.map((line: string) => line.split("=")));
   const settings = read("src/backup/destination/s3Settings.ts");
   const needed = [...settings.matchAll(/read(?:\(|, )"(\w+)"/g)].map(([, name = ""]) => name);
-  assert.ok(needed.includes("HTTPS_PROXY"));
+  assert.ok(needed.includes("AWS_CA_BUNDLE"));
+  for (const name of ["http_proxy", "https_proxy", "no_proxy"])
+    needed.push(name, name.toUpperCase());
   // Server-side encryption is requested only for writes.
   const missing = needed.filter((name) => !passed.has(name) && !name.startsWith("QUORLET_S3_SSE"));
   assert.deepEqual(missing, []);
