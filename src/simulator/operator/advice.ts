@@ -30,7 +30,12 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
   if (!isServing(kept)) return operator.expect(false, "no member serves after the recovery");
   const isKept = (one: Observation | undefined): boolean =>
     isServing(one) && one.historyId === kept.historyId;
-  const others = allHosts.filter((host) => !isKept(observations[host]));
+  // A host that has returned to an earlier membership has the same history ID.
+  const hasOtherMembers = (one: Observation | undefined): boolean =>
+    isServing(one) && one.memberIds.toSorted().join() !== kept.memberIds.toSorted().join();
+  const others = allHosts.filter(
+    (host) => !isKept(observations[host]) || hasOtherMembers(observations[host]),
+  );
   if (others.length > 0) operator.note("advice: replace the other members");
   for (const host of others) yield* operator.stop(host);
   for (const host of others) yield* operator.retry("a removal", () => operator.remove(host, via));

@@ -85,9 +85,8 @@ class Sequence {
     yield* resultOf(this.#hosts.create());
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
-    const isUsed = this.#theme[0] !== "importUnused" || this.#hosts.kind !== "import";
     for (const file of ["wrong", "right", undefined] as const) {
-      if (isUsed) yield* operator.retry("a put", () => operator.put(0));
+      if (!this.#beginsUnused) yield* operator.retry("a put", () => operator.put(0));
       if (file !== undefined) yield* resultOf(this.#hosts.save(0, file));
     }
     // A member stores its commit index with a delay.
@@ -285,9 +284,8 @@ class Sequence {
     // An empty cluster that has accepted writes cannot be told from one that was created on purpose.
     const hasNewWrites = operator.attemptedPuts.some(({ origin }) => origin === "empty");
     const isContested = this.#hosts.kind === "flags" && hasNewWrites;
-    const isUnused = !operator.attemptedPuts.some(({ origin }) => origin === "first");
     if (survivors.length === 0 || hasDecided || isContested) return;
-    if (isUnused) return this.#onChecked("unusedImport");
+    if (this.#beginsUnused) return this.#onChecked("unusedImport");
     const emptied = allHosts.filter((host) => operator.diskOf(host).origin === "empty");
     yield* operator.expectSoon(emptied, "members with empty disks stop", (all) =>
       all.every(({ state }) => state === "lostLog" || state === "refused"),
@@ -343,6 +341,11 @@ class Sequence {
       all.every(({ state }) => state === "isolated"),
     );
     this.#onChecked("missed");
+  }
+
+  /** Whether no client writes to the first import before it is repeated. */
+  get #beginsUnused(): boolean {
+    return this.#theme[0] === "importUnused" && this.#hosts.kind === "import";
   }
 
   #pick<T>(choices: readonly [T, ...T[]]): T {

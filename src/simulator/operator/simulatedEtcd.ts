@@ -1,20 +1,13 @@
 // A model of the etcd cluster that is converted: a majority of running members appends each put to its logs.
 
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
-import type { MemberInfo } from "../../member/membership/memberInfo.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
-import { configurationsKey, encodeConfigurations } from "../../state/apply/configurationRecord.ts";
-import { memberRow } from "../../state/apply/members.ts";
 import { convertedState, restoredRow } from "../../state/apply/restoredState.ts";
-import { encodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
-import { Table } from "../../storage/engine.ts";
-import { engineWith } from "../storage/disk.ts";
 import { allHosts } from "./operator.ts";
+import { fillDirectory, logStart } from "./restoredDirectory.ts";
 import type { DataDirectory } from "./simulatedHost.ts";
 
-/** The entries before it have added the members. */
-const start = { index: LogIndex(allHosts.length), term: Term(1) };
 const etcdTerm = Term(2);
 const convertedTerm = Term(1_000_002);
 
@@ -65,29 +58,15 @@ export class SimulatedEtcd {
    */
   convert(directory: DataDirectory, putOf: (key: string) => Uint8Array): void {
     const entries = (this.#logs.get(directory) ?? []).map((key, at): Entry => {
-      const index = LogIndex(start.index + 1 + at);
+      const index = LogIndex(logStart.index + 1 + at);
       const batch = new BatchBuilder();
       batch.add(CommandKind.put, putOf(key));
       const data = batch.finish({ member: MemberId(1n), incarnation: 1, sequence: index });
       return { kind: EntryKind.normal, term: etcdTerm, index, data };
     });
     this.#logs.delete(directory);
-    const { members, log, backend } = directory;
-    const membership = { voters: members.map(({ id }) => id), outgoing: [], learners: [] };
-    const commit = LogIndex(start.index + Math.max(0, entries.length - 1));
+    const commit = LogIndex(logStart.index + Math.max(0, entries.length - 1));
     const hardState = { term: convertedTerm, vote: noMember, commit };
-    log.save({ hardState, entries, snapshot: { ...start, membership } }, true, () => {});
-    const rowOf = (member: MemberInfo) => memberRow({ ...member, logId: 0 });
-    const metaRows = [
-      restoredRow(convertedState),
-      { key: configurationsKey, value: encodeConfigurations([{ index: LogIndex(1), membership }]) },
-      { key: savedStateKey, value: encodeSavedState({ ...freshState, applied: start }) },
-    ];
-    backend.engine.adopt(
-      engineWith([
-        ...members.map((member) => ({ table: Table.members, ...rowOf(member) })),
-        ...metaRows.map((row) => ({ table: Table.meta, ...row })),
-      ]),
-    );
+    fillDirectory(directory, { rows: [restoredRow(convertedState)], entries, hardState });
   }
 }

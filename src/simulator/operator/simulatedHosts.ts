@@ -14,15 +14,15 @@ import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
-import { Table } from "../../storage/engine.ts";
 import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
 import { MemoryLog } from "../../storage/wal/memoryLog.ts";
 import { check } from "../checkers/violation.ts";
 import { EventQueue } from "../eventQueue.ts";
-import { copyOf, engineWith } from "../storage/disk.ts";
+import { copyOf } from "../storage/disk.ts";
 import type { World } from "../world.ts";
 import type { ClusterKind, Hosts, Observation, SnapshotFile } from "./hosts.ts";
 import { allHosts } from "./operator.ts";
+import { fillDirectory } from "./restoredDirectory.ts";
 import { runSequence } from "./sequence.ts";
 import { SimulatedEtcd } from "./simulatedEtcd.ts";
 import { type DataDirectory, SimulatedHost } from "./simulatedHost.ts";
@@ -252,7 +252,7 @@ class SimulatedHosts implements Hosts {
     const directory = this.#directory({ clusterId, id: idOf(index), members }, voters);
     if (file === undefined) return directory;
     const rows = [restoredRow({ revision: 1, isProvisional: false }), fingerprintRow(file)];
-    directory.backend.engine.adopt(engineWith(rows.map((row) => ({ table: Table.meta, ...row }))));
+    fillDirectory(directory, { rows });
     return { ...directory, isImported: file === "etcd" };
   }
 
