@@ -83,6 +83,7 @@ test("the package contains only code, types, the manual and the listed files", (
     "LICENSE",
     "README.md",
     "bench/results/README.md",
+    "bench/results/curve.svg",
     "bench/results/headline.svg",
     "package.json",
   ]);
