@@ -19,6 +19,7 @@ import { doubtOf, spreadText } from "./overview.ts";
 import { conclusionOfPair, conclusionOfRuns } from "./runConclusion.ts";
 import {
   capacityLimit,
+  capacityTable,
   capacityText,
   caveatOf,
   costTables,
@@ -58,7 +59,7 @@ const warningLinesMin = 2;
 
 export function answerOf(results: Side, limits: Limits = {}): Answer {
   const section = (name?: string): Side => results.filter((run) => run.section === name);
-  const [loads, curve] = [section(), curveOf(results)];
+  const [loads, steps, curve] = [section(), section("capacity"), curveOf(results)];
   const entries = entriesOf([...loads, ...section("layers")], curve);
   const question = { entries, curve, pairs: peerPairsOf(loads), isAboutCpu: !!limits.lossMax };
   const [pair] = entries.length === 2 ? question.pairs : [];
@@ -66,7 +67,7 @@ export function answerOf(results: Side, limits: Limits = {}): Answer {
     ...(pair ? comparisons(...pair).map(pairTable) : [pointsTable(question)]),
     ...(loads.length === 1 && loads[0]?.verb === "run" ? loads.map(operationsTable) : []),
     ...experimentTables(section("experiment")),
-    capacitiesTable(section("capacity")),
+    sidesOf(steps).length === 1 ? capacityTable(steps) : capacitiesTable(steps),
     ...costTables(section("cost")).slice(0, 1),
   ];
   const verdicts = [...conclusionOfRuns(results), ...experimentConclusions(results)].map(

@@ -353,10 +353,9 @@ export function capacityText(steps: readonly BenchResult[]): string {
   return `${capacityLimit(steps).isLowerBound ? "at least " : ""}${capacity} operations per second`;
 }
 
-function capacityTable(results: readonly BenchResult[]): Table {
+export function capacityTable(results: readonly BenchResult[]): Table {
   const steps = byRate(results);
   const { name, row, step } = steps[0] ?? {};
-  const { note } = capacityLimit(steps);
   return {
     title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${capacityText(steps)}`,
     head: ["offered/s", "achieved/s", "p50 ms", "p99 ms", "generator CPU", "target"],
@@ -368,6 +367,6 @@ function capacityTable(results: readonly BenchResult[]): Table {
       `${integerText(100 * load.busy)}%`,
       step?.outcome ?? "",
     ]),
-    ...(note && { note }),
+    note: capacityLimit(steps).note ?? "",
   };
 }
