@@ -188,8 +188,8 @@ test("the proxy's certificate is verified, and so is the member's", async (t) =>
     return true;
   });
   using trusted = await WebSocketProxy.start({ upstream, tls: site });
-  const stranger = new PeerTls({ trustedCaFile: web.ca.cert }, silentLog);
-  await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, stranger), /^Error: (self|unable)/);
+  const otherTls = new PeerTls({ trustedCaFile: web.ca.cert }, silentLog);
+  await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, otherTls), /^Error: (self|unable)/);
   const anonymous = new PeerTls({ trustedCaFile: cluster.ca.cert }, silentLog);
   await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, anonymous), /provide a certificate/);
 });
