@@ -45,7 +45,7 @@ import {
   thresholdFlags,
 } from "./options.ts";
 import { comparisons, type RowComparison } from "./pairs.ts";
-import { applyCommand, isBuild, pipelineCommand } from "./path/builds.ts";
+import { applyCommand, pipelineCommand } from "./path/builds.ts";
 import { runLayers } from "./path/layers.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { measurePoints } from "./points.ts";
@@ -59,7 +59,7 @@ import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
 import { type OnResult, operationsPerClientMin } from "./result.ts";
-import { roundsPerSet } from "./rounds.ts";
+import { canRunAtOnce, roundsPerSet, simultaneousMs } from "./rounds.ts";
 import { addKeys } from "./scale/keys.ts";
 import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
@@ -70,7 +70,7 @@ import {
   redactedCommand,
   resolveConnection,
 } from "./targets/connectionFlags.ts";
-import { usesExisting } from "./targets/openTarget.ts";
+import { isBuild, usesExisting } from "./targets/openTarget.ts";
 import { warmUpMsMax } from "./warmUp.ts";
 import { warnIfBusy } from "./warnings.ts";
 import { builtInWorkloads } from "./workloads/builtIn.ts";
@@ -394,7 +394,8 @@ function planAddedRounds(command: Command): void {
   const hasRounds = command.getOptionValueSource("rounds") === "cli";
   if (lossMax && peer && !hasRounds && !usesExisting(options)) {
     const hasProcessPerRun = ["apply", "pipeline"].includes(command.name());
-    command.setOptionValue("rounds", hasProcessPerRun ? 2 : roundsPerSet(options));
+    if (canRunAtOnce(options)) command.setOptionValue("isSimultaneous", true);
+    command.setOptionValue("rounds", roundsPerSet(command.opts(), hasProcessPerRun));
   } else {
     const reason = "with --rounds, on an existing cluster, or without --loss-max and --peer";
     warnIfGiven(command, only(command.options, "time-limit"), reason);
@@ -414,8 +415,11 @@ function withWarmUp<Options extends BenchOptions>(options: Options, command: Com
     !isGiven("total") && duration === undefined && rate === 0 && !usesExisting(options);
   const totalMin = Math.min(total, operationsPerClientMin * clients);
   // Shorter turns leave time for more clusters.
-  const runMs = options.timeLimit ? warmRunMs / 3 : warmRunMs;
-  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration: runMs, totalMin }) };
+  const turnMs = options.timeLimit ? warmRunMs / 3 : warmRunMs;
+  const [warmUp, runMs] = options.isSimultaneous
+    ? [{ warmupTime: simultaneousMs.warmUp }, simultaneousMs.run]
+    : [{ autoWarmup }, turnMs];
+  return { ...options, ...warmUp, warmup: 0, ...(isTimed && { duration: runMs, totalMin }) };
 }
 
 /** Makes the help show the defaults of `withWarmUp`. */

@@ -137,6 +137,8 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly rounds: number;
   /** Milliseconds. Sets of `rounds` rounds are measured until --loss-max is decided or this time has passed. */
   readonly timeLimit?: number | undefined;
+  /** Whether two builds run at the same time, so that changes of the machine's speed affect both. */
+  readonly isSimultaneous?: true;
   /** Only if a setting of the load has several values. Each replaces those options. */
   readonly loadVariants?: readonly Variant[] | undefined;
   /** Unix time in milliseconds at which the measurement starts. */
@@ -156,6 +158,7 @@ type PathOptions = OutputOptions &
     BenchOptions,
     "total" | "duration" | "warmupTime" | "rounds" | "seed" | "loadVariants" | "timeLimit"
   > &
+  Pick<BenchOptions, "isSimultaneous"> &
   Pick<TargetOptions, "dataDir" | "explain" | "label" | "peer">;
 
 export type PipelineOptions = PathOptions &

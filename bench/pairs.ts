@@ -1,7 +1,7 @@
 // Compares two sides: the medians and the ratios of each row that both have.
 import { verdictOf } from "./failures.ts";
 import { pairedRatio, pairedRoundsMin, type Ratio, spreadOf, unpairedRatio } from "./ratio.ts";
-import { type BenchResult, type MemoryFigure, memoryFigureOf } from "./result.ts";
+import { type BenchResult, type MemoryFigure, memoryFigureOf, ranAtOnce } from "./result.ts";
 import { type Difference, differencesOf } from "./settings.ts";
 
 export interface RowComparison {
@@ -107,8 +107,9 @@ export function ratioOf(
     row === second[at]?.row &&
     round === second[at].round &&
     machine.date === second[at].machine.date;
+  const roundsMin = first.every(ranAtOnce) ? 2 : pairedRoundsMin;
   const isPaired =
-    first.length >= pairedRoundsMin && first.length === second.length && first.every(tookTurns);
+    first.length >= roundsMin && first.length === second.length && first.every(tookTurns);
   if (!isPaired || [...dividends, ...divisors].includes(0))
     return unpairedRatio(dividends, divisors);
   const ratios = dividends.map((dividend, at) => dividend / (divisors[at] ?? 0));

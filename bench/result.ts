@@ -85,6 +85,9 @@ export interface WarmUpInterval
   readonly cpuUs: number | undefined;
 }
 
+/** Whether the other side of the comparison ran at the same time. */
+export const ranAtOnce = ({ options }: BenchResult): boolean => "isSimultaneous" in options;
+
 export type OnResult = (result: BenchResult) => void;
 
 export interface OperationResult {

@@ -1,10 +1,11 @@
 // Adds rounds to a comparison until the confidence interval of its CPU time decides --loss-max.
 import { verdictOf } from "./failures.ts";
-import type { BenchOptions } from "./options.ts";
+import { type BenchOptions, conditionFlags } from "./options.ts";
 import { comparisons } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import type { BenchResult, OnResult } from "./result.ts";
 import { peerPairsOf } from "./sides.ts";
+import { isBuild } from "./targets/openTarget.ts";
 
 /** Measures `rounds` rounds, numbered from `first`, on new processes. */
 type MeasureSet = (first: number, onResult: OnResult) => Promise<void>;
@@ -19,13 +20,23 @@ const cpuMsMin = 200;
 /** A set may take longer than those before it. */
 const setTimeFactor = 1.1;
 
-/** Six rounds give each side the same positions. If they would exceed the time limit, a set has three. */
-export function roundsPerSet(
-  options: Pick<BenchOptions, "duration" | "timeLimit" | "variants" | "loadVariants">,
-): number {
+/** The defaults for two clusters that run at once. Both are equally warm at any time. */
+export const simultaneousMs = { warmUp: 6_000, run: 2_000 };
+
+/** Limits on the speed, profiles, lists of clusters and limited hardware need the machine for each side. */
+export const canRunAtOnce = (options: BenchOptions): boolean =>
+  isBuild(options.peer ?? "") &&
+  ["p99", "minRate", "explain", "profile", "variants", "embedded", "goClient"]
+    .concat(conditionFlags().map((flag) => flag.attributeName()))
+    .every((name) => !Reflect.get(options, name)) &&
+  !options.workload?.operations.some(({ p99Ms }) => p99Ms);
+
+/** In turns, an even number gives each side the same positions. If six exceed the time limit, a set has three. */
+export function roundsPerSet(options: Partial<BenchOptions>, hasProcessPerRun = false): number {
+  if (hasProcessPerRun) return options.isSimultaneous ? 1 : 2;
   const { duration = 0, timeLimit = 0, variants = [{}], loadVariants = [{}] } = options;
   const roundMs = 2 * duration * variants.length * loadVariants.length;
-  return 6 * roundMs <= timeLimit ? 6 : 3;
+  return !options.isSimultaneous && 6 * roundMs <= timeLimit ? 6 : 3;
 }
 
 /** Without a time limit, it measures one set. Otherwise it measures at least three rounds. */

@@ -14,6 +14,7 @@ import type { BenchResult, OnResult, WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
+import { alternating, ofOneTurn, turnsOf } from "./turns.ts";
 import { type RunInterval, warmUpEqually, warmUpIntervalMs, warmUpMsMax } from "./warmUp.ts";
 import { wasDisturbed } from "./warnings.ts";
 
@@ -47,12 +48,13 @@ export class Session implements AsyncDisposable {
   constructor(options: BenchOptions, firstRound = 0) {
     this.#firstRound = firstRound;
     this.#isReversed = (firstRound / options.rounds) % 2 === 1;
-    this.#repeatsLeft = options.repeatsMax ?? 0;
+    this.#repeatsLeft = options.isSimultaneous ? 0 : (options.repeatsMax ?? 0);
     this.openers = targetsOf(options);
     if (options.workload?.compactEvery && usesExisting(options) && !options.compact)
       console.error("Compaction is disabled on an existing cluster; --compact enables it.");
     // The ports of an embedded cluster belong to this thread.
-    this.#pool = options.embedded ? undefined : loadPool(options.generators);
+    const threads = options.generators * (options.isSimultaneous ? this.openers.length : 1);
+    this.#pool = options.embedded ? undefined : loadPool(threads);
   }
 
   /** Opens the targets on first use. */
@@ -76,17 +78,22 @@ export class Session implements AsyncDisposable {
   ): Promise<void> {
     const targets = await this.targets();
     const sides = loads.flatMap((options) => targets.map((target) => ({ options, target })));
-    const runs = [...alternating(sides, loads[0]?.rounds ?? 0)];
+    const turns = turnsOf(sides, loads[0] ?? { rounds: 0 });
     if (loads.length > 1) await this.#prepareLoads(verb, loads);
-    for (const [at, [round, { options, target }]] of runs.entries()) {
-      // A side that runs twice in a row would otherwise be charged for the end of its previous run.
-      if (sides.length > 1 && runs[at - 1]?.[1].target === target) await untilIdle(target.pids);
-      const isWarm = round > 0 && options.warmupTime !== undefined;
-      const plan = { verb, target, round: this.#firstRound + round };
-      const warm = { ...options, warmupTime: 0 };
-      let result = await this.run({ ...plan, options: isWarm ? warm : options });
-      while (this.repeats(result)) result = await this.run({ ...plan, options: warm });
-      onResult(options.timeLimit ? { ...result, set: this.#firstRound / options.rounds } : result);
+    for (const [at, turn] of turns.entries()) {
+      const running = turn.map(async ([round, { options, target }]) => {
+        // A side that runs twice in a row would otherwise be charged for the end of its previous run.
+        const ranLast = turn.length === 1 && turns[at - 1]?.[0]?.[1].target === target;
+        if (sides.length > 1 && ranLast) await untilIdle(target.pids);
+        const isWarm = round > 0 && options.warmupTime !== undefined;
+        const others = turn.length > 1 ? [] : targets;
+        const plan = { verb, target, others, round: this.#firstRound + round };
+        const warm = { ...options, warmupTime: 0 };
+        let result = await this.run({ ...plan, options: isWarm ? warm : options });
+        while (this.repeats(result)) result = await this.run({ ...plan, options: warm });
+        return options.timeLimit ? { ...result, set: this.#firstRound / options.rounds } : result;
+      });
+      for (const result of ofOneTurn(await Promise.all(running))) onResult(result);
     }
   }
 
@@ -240,15 +247,6 @@ function runInterval(plan: RunPlan, lastPerSec: number | undefined): Promise<Ben
     observation,
     options: { ...options, duration: warmUpIntervalMs },
   });
-}
-
-/** Each side runs `rounds` times, in the order AB, BA, AB. */
-export function* alternating<Side>(
-  sides: readonly Side[],
-  rounds: number,
-): Generator<[number, Side]> {
-  for (let round = 0; round < rounds; round++)
-    for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
 }
 
 /** Waits for background work, such as compaction, that would slow the other server's run. */

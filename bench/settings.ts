@@ -1,7 +1,7 @@
 // Finds the settings in which the two sides of a comparison differ.
 import { createHash } from "node:crypto";
 import { type BenchOptions, flagOf } from "./options.ts";
-import type { BenchResult } from "./result.ts";
+import { type BenchResult, ranAtOnce } from "./result.ts";
 
 export interface Difference {
   readonly name: string;
@@ -85,6 +85,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
             )),
         }),
     harness: harnessOf(result),
+    "both builds at once": ranAtOnce(result),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,
     "--total": duration === undefined ? total : undefined,

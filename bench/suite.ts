@@ -7,8 +7,9 @@ import { runSteps, type Step } from "./report/progress.ts";
 import { wrap } from "./report/table.ts";
 import { type OnResult, rowName } from "./result.ts";
 import { startResults } from "./scale/restart.ts";
-import { alternating, Session } from "./session.ts";
+import { Session } from "./session.ts";
 import { usesExisting } from "./targets/openTarget.ts";
+import { alternating } from "./turns.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
 export interface SuiteOptions extends BenchOptions {

@@ -10,9 +10,9 @@ import { type Program, programsOf } from "../harness/programs.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
 import { cpuMsOf, usageOf } from "../measure/usage.ts";
 import { count, etcdFlag } from "../options.ts";
-import { alternating } from "../session.ts";
 import { startTarget } from "../targets/started.ts";
 import { connectTo, type Target } from "../targets/target.ts";
+import { alternating } from "../turns.ts";
 import { Observer } from "./observer.ts";
 
 /** The log keeps everything that the follower misses, or almost nothing. */

@@ -6,19 +6,16 @@ import type { ApplyOptions, PipelineOptions, Variant } from "../options.ts";
 import { runPoints } from "../report/progress.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { measureUntilDecided } from "../rounds.ts";
-import { alternating } from "../session.ts";
 import { labelOf } from "../sides.ts";
-import { programOf } from "../targets/openTarget.ts";
+import { isBuild, programOf } from "../targets/openTarget.ts";
+import { ofOneTurn, turnsOf } from "../turns.ts";
 import { readOnlyTypes } from "../workloads/workload.ts";
 import { applyInThread } from "./applyPool.ts";
-import { type Flags, resultsOfProcess } from "./otherProcess.ts";
+import { type Flags, ownCore, resultsOfProcess } from "./otherProcess.ts";
 import { pipelineRow, runPipeline } from "./pipeline.ts";
 
 /** For the estimate of the time: the start of a process, and a run of the default length. */
 const typicalMs = { start: 1_000, run: 3_000 };
-
-/** Only Quorlet has these commands. */
-export const isBuild = (peer: string): boolean => /^(commit|build)(=|$)/.test(peer);
 
 export async function applyCommand(options: ApplyOptions, onResult: OnResult): Promise<void> {
   const { workload, store, batch, wanted, newKeys, peer, loadVariants } = options;
@@ -71,11 +68,16 @@ async function compare(
     // The name of a side has the settings that its row omits.
     const { [command === "apply" ? "valSize" : "clients"]: _, ...named } = load;
     const measure = async (first: number, report: OnResult): Promise<void> => {
-      for (const [round, { program, variant }] of alternating(sides, options.rounds)) {
-        const label = labelOf(program.name, { ...named, ...variant });
-        const all = { ...flags, ...load, ...variant };
-        for (const result of await resultsOfProcess(program, command, all))
-          report({ ...result, round: first + round, ...label });
+      for (const turn of turnsOf(sides, options)) {
+        // Two cores of a virtual machine differ in speed, and the state machine needs only one.
+        const core = options.isSimultaneous && command === "apply" ? ownCore() : undefined;
+        const running = turn.map(async ([round, { program, variant }]) => {
+          const label = labelOf(program.name, { ...named, ...variant });
+          const all = { ...flags, ...load, ...variant };
+          const results = await resultsOfProcess(program, command, all, core);
+          return results.map((result) => ({ ...result, round: first + round, ...label }));
+        });
+        for (const result of ofOneTurn((await Promise.all(running)).flat())) report(result);
       }
     };
     const runMs = typicalMs.start + (warmupTime ?? 0) + (duration ?? typicalMs.run);

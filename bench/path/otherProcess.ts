@@ -1,7 +1,8 @@
 // Runs a benchmark command in a new process, which may be of another build. No run then inherits the
 // memory of an earlier one.
 
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import type { Program } from "../harness/programs.ts";
 import { interrupted } from "../interrupt.ts";
 import { flagOf } from "../options.ts";
@@ -13,10 +14,17 @@ const outputBytesMax = 256 << 20;
 /** By the names of their options. Durations need their unit. */
 export type Flags = Readonly<Record<string, string | number | boolean | undefined>>;
 
+/** The processor on which this process runs; undefined if no program can be bound to it. */
+export function ownCore(): string | undefined {
+  if (spawnSync("taskset", ["--version"]).status !== 0) return undefined;
+  return readFileSync("/proc/self/stat", "latin1").split(") ").at(-1)?.split(" ")[36];
+}
+
 export async function resultsOfProcess(
   program: Program,
   command: string,
   flags: Flags,
+  core?: string,
 ): Promise<readonly BenchResult[]> {
   const args = Object.entries(flags).flatMap(([name, value]) => {
     if (value === undefined || value === false) return [];
@@ -25,8 +33,15 @@ export async function resultsOfProcess(
   using _ = showProgress(`measuring ${command} on ${program.name}`);
   return await new Promise((resolve, reject) => {
     execFile(
-      process.execPath,
-      [program.path, "bench", command, ...args, "--json"],
+      core ? "taskset" : process.execPath,
+      [
+        ...(core ? ["-c", core, process.execPath] : []),
+        program.path,
+        "bench",
+        command,
+        ...args,
+        "--json",
+      ],
       { maxBuffer: outputBytesMax, signal: interrupted },
       (error, stdout, stderr) => {
         // The exit code is also 1 if operations failed, which the results report.

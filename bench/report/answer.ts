@@ -2,7 +2,7 @@
 import { type Curve, curveOf, type Point, pointsOf, saturationText, textOf } from "../curve.ts";
 import { comparisons, type RowComparison, type RowMedians, ratioOf } from "../pairs.ts";
 import type { Ratio } from "../ratio.ts";
-import { capacityOf } from "../result.ts";
+import { capacityOf, ranAtOnce } from "../result.ts";
 import {
   groupsOf,
   type Pair,
@@ -88,6 +88,9 @@ function warningsOf(results: Side, limits: Limits): readonly string[] {
   return [
     ...groupsOf(failures, ([, text]) => text?.split(":")[0]).map(failureText),
     ...inconclusivePasses(results, limits).map((text) => `PASS: ${text}`),
+    ...(results.some(ranAtOnce)
+      ? ["Both builds ran at once, so each was slower than it is alone."]
+      : []),
     ...(names ? [`Warning: the settings differ: ${names}`] : []),
     ...(warningTables(results)[0]?.rows ?? []).map(([runs = "", text]) => {
       const count = Number(/^(\d+) of \d+ runs$/.exec(runs)?.[1] ?? runs.split("\n").length);

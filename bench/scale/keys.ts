@@ -12,8 +12,8 @@ import {
 import { restingMiB } from "../experiment/waiting.ts";
 import { clusterFlags, count, only } from "../options.ts";
 import type { BenchResult } from "../result.ts";
-import { alternating } from "../session.ts";
 import { openTarget } from "../targets/openTarget.ts";
+import { alternating } from "../turns.ts";
 
 /** Before each run, so that the writes of the previous one have reached the store. */
 const settleMs = 1_000;

@@ -7,8 +7,8 @@ import { type Program, programsOf } from "../harness/programs.ts";
 import { usageOf } from "../measure/usage.ts";
 import { type BenchOptions, count, etcdFlag } from "../options.ts";
 import { type BenchResult, usageResult } from "../result.ts";
-import { alternating } from "../session.ts";
 import { type StartedTarget, startTarget } from "../targets/started.ts";
+import { alternating } from "../turns.ts";
 import { fill, type StoreOptions, untilServing } from "./largeStore.ts";
 import { measureMaintenance } from "./maintenance.ts";
 

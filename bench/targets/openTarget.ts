@@ -70,6 +70,9 @@ const start = (program: Program, options: TargetOptions): Promise<Target> =>
 
 const peerSyntax = /^(\w+)(?:=(.+))?$/;
 
+/** Whether a value of --peer selects another build of Quorlet. */
+export const isBuild = (peer: string): boolean => /^(commit|build)(=|$)/.test(peer);
+
 /** The program that a value of --peer selects; undefined if it selects something else. */
 export function programOf(peer: string): Program | undefined {
   const [, kind, path] = peerSyntax.exec(peer) ?? [];

@@ -7,8 +7,8 @@ import { answerLines, answerOf } from "../../bench/report/answer.ts";
 import { failIfViolated } from "../../bench/report/output.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { measureUntilDecided, roundsMax, roundsPerSet } from "../../bench/rounds.ts";
-import { alternating } from "../../bench/session.ts";
 import { violations } from "../../bench/thresholds.ts";
+import { alternating } from "../../bench/turns.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { resultOf } from "./support.ts";
 
