@@ -1,6 +1,6 @@
 // Decides which of two members may continue when they disagree about who belongs to the cluster.
 // Both evaluate it at each handshake, from present facts only, so a corrected mistake leaves no trace.
-// src/docs/internals/consensus.md has the same rules as a table.
+// src/docs/internals/consensus.md has the invariants and the main outcomes.
 
 /** How one member lists another, given the log with which that one connects. */
 export type Listing =
