@@ -1,4 +1,4 @@
-// The manual's links and source paths are valid, also in the npm package, and the README lists every page.
+// The manual's links and source paths are valid, also in the npm package, and the index lists every page.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
@@ -82,8 +82,9 @@ test("every source file that the internals pages name exists", () => {
   assert.deepEqual(missing, []);
 });
 
-test("the README links to every page", () => {
-  const linked = new Set(linksIn("README.md").map((link) => join(link)));
+test("the index links to every page", () => {
+  const index = join("src/docs", "README.md");
+  const linked = new Set([index, ...linksIn(index).map((link) => targetOf(index, link))]);
   assert.deepEqual(
     manual.filter((page) => !linked.has(page)),
     [],

@@ -29,6 +29,7 @@ const timeoutMs = 120_000;
 /** A project with the package, what that depends on, and the types of Node. */
 const project = tempDir();
 let files: readonly string[] = [];
+const [guide, reference] = ["src/docs/guide/local-development.md", "src/docs/reference/client.md"];
 
 before(async () => {
   files = await installPacked(project);
@@ -246,9 +247,8 @@ test("the type declarations contain the public API and no internals", async () =
   });
 });
 
-test("the README program also works as TypeScript and as CommonJS", async () => {
-  const readme = readFileSync(join(projectRoot, "README.md"), "utf8");
-  const [, text = ""] = /```js\n(.*?)```/s.exec(readme) ?? [];
+test("the guide's embedded cluster also works as TypeScript and as CommonJS", async () => {
+  const [text = ""] = examplesIn(guide);
   const [line = "", ...rest] = text.split("\n");
   assert.equal(line, 'import { Cluster } from "quorlet";');
   // The settings that `tsc --init` writes.
@@ -258,18 +258,16 @@ test("the README program also works as TypeScript and as CommonJS", async () => 
     "--isolatedModules",
   ];
   await compile(["--module", "nodenext", "--lib", "esnext", "--types", "node", ...strict], {
-    "readme.mts": `${text}\nexport const map: ReadonlyMap<string, string> = await client.view("");`,
+    "embedded.mts": `${text}\nexport const map: ReadonlyMap<string, string> = await client.view("");`,
   });
   const required = `const { Cluster } = require("quorlet");\n(async () => {${rest.join("\n")}})();`;
-  assert.deepEqual(await program("readme.cjs", required), ["hello"]);
+  assert.deepEqual(await program("embedded.cjs", required), ["hello"]);
 });
 
 function examplesIn(page: string): string[] {
   const text = readFileSync(join(projectRoot, page), "utf8");
   return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);
 }
-
-const [guide, reference] = ["src/docs/guide/local-development.md", "src/docs/reference/client.md"];
 
 test("the examples in the manual compile as strict TypeScript", async () => {
   const flags = ["--module", "nodenext", "--lib", "esnext", "--types", "node", "--skipLibCheck"];

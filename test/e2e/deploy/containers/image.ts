@@ -70,12 +70,12 @@ export async function checkImage({ dockerHost, image, previous }: Options): Prom
       await until("unhealthy");
     },
   );
-  await check("the README's command serves three members and the dashboard", async () => {
+  await check("the guide's command serves three members and the dashboard", async () => {
     const replacements = {
       "docker run": "docker run --detach --name $NAME",
       "quorlet quorlet": "$IMAGE quorlet",
     };
-    const [, run = ""] = blockOf("../../README.md", "docker run", replacements).split("\n");
+    const [, run = ""] = blockOf("guide/install.md", "docker run", replacements).split("\n");
     await shell.run(run);
     await until("healthy");
     for (const port of [2379, 22379, 32379])
