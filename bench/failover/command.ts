@@ -6,7 +6,7 @@ import { type Program, programsOf } from "../harness/programs.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
-import { spreadOf } from "../ratio.ts";
+import { spreadOf, unpairedRatio } from "../ratio.ts";
 import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
@@ -32,6 +32,9 @@ interface Trial extends Availability {
   readonly observedMs: number;
   readonly lostWrites: number;
 }
+
+/** The probes cannot distinguish shorter times. */
+const resolutionMs = 3 * probeEveryMs;
 
 export function addFailover(program: Command, commandLine: string): void {
   const list = [...faults].map(([name, { description }]) => `  ${name.padEnd(20)}${description}`);
@@ -173,17 +176,12 @@ function conclusionOfTrials(
       const sides = [first, second].map((side) =>
         trials.filter((one) => one.fault === name && one.name === side),
       );
-      const [own, other] = sides.map((side) =>
-        spreadOf(side.map((one) => one[figure] ?? Infinity)),
+      const [own = [], other = []] = sides.map((side) =>
+        side.map((one) => Math.max(resolutionMs, one[figure] ?? one.observedMs)),
       );
-      if (own === undefined || other === undefined) return [];
-      const overlaps = own.min <= other.max && other.min <= own.max;
-      return {
-        name,
-        ratio: own.median / other.median,
-        isNoise: overlaps || Math.abs(own.median - other.median) <= 2 * probeEveryMs,
-        text: sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against "),
-      };
+      const ratio = unpairedRatio(own, other);
+      const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
+      return ratio ? { ...ratio, name, ratio: ratio.estimate, text } : [];
     });
   const measures = [
     { name: "outage", better: "lower", ratios: ratios("outageMs") },
