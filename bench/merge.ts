@@ -4,9 +4,9 @@ import { failuresOf } from "./failures.ts";
 import { coarseBuckets, latencyMs, restore, store, sumOf } from "./load/histogram.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { BenchOptions } from "./options.ts";
-import type { BenchResult, OperationResult } from "./result.ts";
+import type { BenchResult } from "./result.ts";
 import { differencesOf } from "./settings.ts";
-import { sumOfErrors } from "./summary.ts";
+import { operationsOf, sumOfErrors } from "./summary.ts";
 
 /** The generators must run together for this share of the time. */
 const overlapShareMin = 0.95;
@@ -36,7 +36,12 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const total = (name: "rate" | "total" | "generators") =>
     sum(({ options }: { options: Partial<BenchOptions> }) => options[name] ?? 0);
   const [clients, conns, rate] = [sum((r) => r.clients), sum((r) => r.conns), total("rate")];
-  const latencies = latenciesOf(results);
+  const latencies = sumOf(
+    results.flatMap(({ histogram }) => (histogram ? restore(histogram) : [])),
+  );
+  const operations = results
+    .flatMap(({ operations = [] }) => operations)
+    .flatMap(({ name, histogram }) => (histogram ? [[name, restore(histogram)] as const] : []));
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline, startOf(result) - startMs);
   const stopped = results.find((result) => result.stopped)?.stopped;
@@ -59,7 +64,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     latencyMs: latencyMs(latencies),
     histogram: store(latencies),
     buckets: coarseBuckets(latencies),
-    operations: operationsOf(results.flatMap(({ operations = [] }) => operations)),
+    operations: operationsOf(operations),
     timeline: timeline.end(elapsedMs),
     // Each generator attributes all of the servers' CPU time to its own operations.
     server: undefined,
@@ -103,14 +108,4 @@ function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
     if (seen.has(identity)) reject("this result occurs twice");
     seen.add(identity);
   }
-}
-
-const latenciesOf = (parts: readonly Pick<BenchResult, "histogram">[]) =>
-  sumOf(parts.flatMap(({ histogram }) => (histogram ? [restore(histogram)] : [])));
-
-function operationsOf(all: readonly OperationResult[]): readonly OperationResult[] {
-  return [...new Set(all.map(({ name }) => name))].sort().map((name) => {
-    const sum = latenciesOf(all.filter((one) => one.name === name));
-    return { name, done: sum.count, latencyMs: latencyMs(sum), histogram: store(sum) };
-  });
 }

@@ -252,13 +252,7 @@ export function conditionFlags(): readonly Option[] {
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
     duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
     new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
-    count(
-      "--memory-limit <MiB>",
-      "memory of each member, including its page cache",
-      undefined,
-      64,
-      1e7,
-    ),
+    count("--memory-limit <MiB>", "memory of each member, with its page cache", undefined, 64, 1e7),
     new Option("--uncached", "evict the stores from the page cache once a second"),
     count("--read-iops <n>", "disk reads per second of each member", undefined, 2, 1e9),
     count("--read-mbps <n>", "megabytes that each member can read per second", undefined, 1, 1e6),
@@ -285,12 +279,7 @@ export function thresholdFlags(): readonly Option[] {
   return inGroup("Thresholds (exit code 1 if one is not met):", [
     duration("--p99 <time>", "maximum 99th percentile latency, such as 10ms"),
     count("--min-rate <n>", "minimum operations per second", undefined),
-    count(
-      "--loss-max <percent>",
-      "maximum increase in CPU per operation over the other side",
-      undefined,
-      0,
-    ),
+    count("--loss-max <percent>", "maximum increase in CPU per operation", undefined, 0),
     duration(
       "--time-limit <time>",
       "with --loss-max and without --rounds: add rounds for at most this long",

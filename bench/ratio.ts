@@ -46,9 +46,7 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   const trimmed = Math.floor(trimmedShare * sorted.length);
   // A few groups can agree by chance, although their rounds do not.
   const [ofGroups = 0, ofRounds = 0] = [logs.map(meanOf), sorted].map(
-    (values) =>
-      quantileOf(values.length - 1) *
-      Math.sqrt(squaresOf(values) / (values.length - 1) / values.length),
+    (values) => quantileOf(values.length - 1) * standardErrorOf(values),
   );
   const estimate = Math.exp(meanOf(sorted.slice(trimmed, sorted.length - trimmed)));
   return ratioWithin(estimate, Math.max(ofGroups, ofRounds));
@@ -70,6 +68,10 @@ function ratioWithin(estimate: number, logMargin: number): Ratio {
   const [low, high] = [estimate / factor, estimate * factor];
   return { estimate, interval: [low, high], isNoise: low <= 1 && high >= 1 };
 }
+
+/** Of the mean; NaN for fewer than two values. */
+export const standardErrorOf = (values: readonly number[]): number =>
+  Math.sqrt(squaresOf(values) / (values.length - 1) / values.length);
 
 const meanOf = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;

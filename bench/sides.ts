@@ -18,11 +18,13 @@ export function labelOf(name: string, variant: Variant | undefined): Label {
   return { name: `${name} (${text})`, varied: { settings, text } };
 }
 
+export const unique = <Item>(items: readonly Item[]): readonly Item[] => [...new Set(items)];
+
 export function groupsOf<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => unknown,
 ): readonly Item[][] {
-  return [...new Set(items.map(keyOf))].map((key) => items.filter((item) => keyOf(item) === key));
+  return unique(items.map(keyOf)).map((key) => items.filter((item) => keyOf(item) === key));
 }
 
 export const sidesOf = (results: Side): readonly Side[] => groupsOf(results, ({ name }) => name);

@@ -1,7 +1,7 @@
 // Combines the generators' measurements into the result of a run.
 
 import { maxOf, minOf } from "../src/base/collections/extremes.ts";
-import { coarseBuckets, latencyMs, store, sumOf } from "./load/histogram.ts";
+import { coarseBuckets, type Latencies, latencyMs, store, sumOf } from "./load/histogram.ts";
 import type { LoadResult } from "./load/loadTask.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { Counters } from "./measure/counters.ts";
@@ -69,7 +69,7 @@ export function summarize(
     errors: sumOfErrors(results.flatMap(({ errors }) => [...errors])),
     perSec: done / elapsedSec,
     latencyMs: latencyMs(latencies),
-    operations: operationsOf(results),
+    operations: operationsOf(results.flatMap(({ operations }) => [...operations])),
     histogram: store(latencies),
     buckets: coarseBuckets(latencies),
     timeline: timeline.end(1000 * elapsedSec),
@@ -109,16 +109,13 @@ const union = (a: UsageWindow, b: UsageWindow): UsageWindow => ({
   after: a.after.atMs > b.after.atMs ? a.after : b.after,
 });
 
-function operationsOf(results: readonly LoadResult[]): readonly OperationResult[] {
-  const names = new Set(results.flatMap(({ operations }) => [...operations.keys()]));
-  return [...names].sort().map((name) => {
-    const latencies = sumOf(results.flatMap(({ operations }) => operations.get(name) ?? []));
-    return {
-      name,
-      done: latencies.count,
-      latencyMs: latencyMs(latencies),
-      histogram: store(latencies),
-    };
+/** Combines the latencies of the operations with the same name. */
+export function operationsOf(
+  parts: readonly (readonly [name: string, Latencies])[],
+): readonly OperationResult[] {
+  return [...new Set(parts.map(([name]) => name))].sort().map((name) => {
+    const sum = sumOf(parts.flatMap(([other, latencies]) => (other === name ? latencies : [])));
+    return { name, done: sum.count, latencyMs: latencyMs(sum), histogram: store(sum) };
   });
 }
 

@@ -1,7 +1,7 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
 import { minOf } from "../../src/base/collections/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
-import { type Ratio, spreadOf, unpairedRatio } from "../ratio.ts";
+import { type Ratio, spreadOf, standardErrorOf, unpairedRatio } from "../ratio.ts";
 import { type BenchResult, generatorBusyMax } from "../result.ts";
 import { wasDisturbed } from "../warnings.ts";
 
@@ -84,10 +84,7 @@ function speedOperands(cell: Cell, peer: Side): Operands {
 /** Unlike the range of the rounds, the standard error falls when further rounds agree. */
 function disagrees(cell: Cell, peer: Side): boolean {
   const logs = pairedRatios(...speedOperands(cell, peer)).map(Math.log);
-  const { length } = logs;
-  const mean = logs.reduce((sum, value) => sum + value, 0) / length;
-  const squares = logs.reduce((sum, value) => sum + (value - mean) ** 2, 0);
-  return length > 1 && Math.sqrt(squares / (length - 1) / length) > standardErrorMax;
+  return standardErrorOf(logs) > standardErrorMax;
 }
 
 /** The steal time that a server has in all of its rounds is attributed to its own I/O, up to a limit. */

@@ -1,6 +1,7 @@
 // Divides the sampled time of a thread into CPU time and waiting. V8 samples elapsed time, also while the
 // thread is blocked or has no processor. The kernel's totals say how much of it was waiting, but not where,
 // so the division between the calls is an estimate within those totals.
+import { groupsOf } from "../sides.ts";
 import type { KernelTimes } from "./threadProfiler.ts";
 
 export interface Frame {
@@ -75,9 +76,7 @@ function scaleTo(parts: readonly Part[], totalUs: number): void {
 
 /** Takes the excess from the functions with the most time, since waiting is what makes a call long. */
 function shortenLongest(parts: readonly Part[], totalUsMax: number): void {
-  const functions = [...new Set(parts.map(({ name }) => name))]
-    .map((name) => parts.filter((part) => part.name === name))
-    .sort((a, b) => sumUs(a) - sumUs(b));
+  const functions = groupsOf(parts, ({ name }) => name).toSorted((a, b) => sumUs(a) - sumUs(b));
   let leftUs = totalUsMax;
   for (const [i, ofFunction] of functions.entries()) {
     scaleTo(ofFunction, Math.min(sumUs(ofFunction), leftUs / (functions.length - i)));

@@ -1,5 +1,5 @@
 // Builds the small C helpers that make system calls which Node does not offer.
-import { execFileSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { tempDir } from "./tempDir.ts";
 
@@ -13,11 +13,7 @@ export function compileC(
 ): string | undefined {
   if (built.has(name)) return built.get(name);
   const path = join(tempDir(), name);
-  try {
-    execFileSync("cc", [...flags, "-o", path, "-x", "c", "-"], { input: source, stdio: "pipe" });
-    built.set(name, path);
-  } catch {
-    built.set(name, undefined);
-  }
+  const { status } = spawnSync("cc", [...flags, "-o", path, "-x", "c", "-"], { input: source });
+  built.set(name, status === 0 ? path : undefined);
   return built.get(name);
 }

@@ -66,19 +66,8 @@ export async function profiled<Result>(
 
 /** @returns a function that ends the recording, as soon as that has begun. */
 async function record(pids: readonly number[], file: string): Promise<() => Promise<unknown>> {
-  const args = [
-    "record",
-    "-B",
-    "-N",
-    "-e",
-    "cpu-clock",
-    "-F",
-    "999",
-    "-p",
-    pids.join(),
-    "-o",
-    file,
-  ];
+  const sampling = ["--event=cpu-clock", "--freq=999", `--pid=${pids}`];
+  const args = ["record", "--no-buildid", "--no-buildid-cache", ...sampling, `--output=${file}`];
   // perf records while its command runs. The command signals the start, and exits at the end of its input.
   const perf = spawn("perf", [...args, "--", "sh", "-c", "echo; cat"]);
   let output = "";

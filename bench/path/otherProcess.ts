@@ -30,18 +30,12 @@ export async function resultsOfProcess(
     if (value === undefined || value === false) return [];
     return value === true ? flagOf(name) : `${flagOf(name)}=${value}`;
   });
+  const prefix = core ? ["-c", core, process.execPath] : [];
   using _ = showProgress(`measuring ${command} on ${program.name}`);
   return await new Promise((resolve, reject) => {
     execFile(
       core ? "taskset" : process.execPath,
-      [
-        ...(core ? ["-c", core, process.execPath] : []),
-        program.path,
-        "bench",
-        command,
-        ...args,
-        "--json",
-      ],
+      [...prefix, program.path, "bench", command, ...args, "--json"],
       { maxBuffer: outputBytesMax, signal: interrupted },
       (error, stdout, stderr) => {
         // The exit code is also 1 if operations failed, which the results report.

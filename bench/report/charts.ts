@@ -83,12 +83,8 @@ function overviewCharts(results: Side): readonly Chart[] {
     const bars = points.map((point) => {
       const [, value, low = value, high = value] = markOf(0, point, figure);
       const label = hasRows ? `${point.name}: ${point.row}` : point.name;
-      return {
-        label,
-        value,
-        range: [low, high] as const,
-        colour: point.isDoubtful ? undefined : 0,
-      };
+      const colour = point.isDoubtful ? undefined : 0;
+      return { label, value, range: [low, high] as const, colour };
     });
     return barChart(title + doubt, bars);
   });

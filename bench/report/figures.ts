@@ -2,15 +2,13 @@
 import { failedCount } from "../failures.ts";
 import { spreadOf, unpairedRatio } from "../ratio.ts";
 import type { BenchResult } from "../result.ts";
-import { pairsOf, rowsOf, type Side, sidesOf } from "../sides.ts";
+import { pairsOf, rowsOf, type Side, sidesOf, unique } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { conclusionOf, type Measure, singleRunsDoubt } from "./conclusion.ts";
 import { digits, type Table } from "./table.ts";
 
 /** More cases than this become the lines of their table. */
 const caseColumnsMax = 4;
-
-const unique = (names: readonly string[]): readonly string[] => [...new Set(names)];
 
 const namesOf = (runs: Side) => unique(runs.flatMap(({ figures = {} }) => Object.keys(figures)));
 
@@ -47,11 +45,8 @@ export function experimentTables(results: Side): readonly Table[] {
 const casesOf = (runs: Side): readonly Side[] => rowsOf(runs).flatMap(sidesOf);
 
 function tableOf(runs: Side, isTall: boolean): Table {
-  const [cases, names, sides] = [
-    casesOf(runs),
-    namesOf(runs),
-    unique(runs.map(({ name }) => name)),
-  ];
+  const [cases, names] = [casesOf(runs), namesOf(runs)];
+  const sides = unique(runs.map(({ name }) => name));
   const labelOf = ([run]: Side): string => `${sides.length > 1 ? `${run?.name}: ` : ""}${run?.row}`;
   const cell = (one: Side, name: string): string => {
     const spread = spreadOf(valuesIn(one, name));
@@ -92,12 +87,8 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
     name: cost.replace(/, .+$/, ""),
     better: "lower",
     ratios: rows.flatMap((runs) => {
-      const [own = [], other = []] = [first, second].map((side) =>
-        valuesIn(
-          runs.filter((run) => side.includes(run)),
-          cost,
-        ),
-      );
+      const ofRow = (side: Side): Side => side.filter((run) => runs.includes(run));
+      const [own, other] = [valuesIn(ofRow(first), cost), valuesIn(ofRow(second), cost)];
       // Memory can also shrink.
       const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
       return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];

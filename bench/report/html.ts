@@ -4,7 +4,7 @@ import { curveOf } from "../curve.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
-import { serverOf, sidesOf } from "../sides.ts";
+import { rowsOf, serverOf, sidesOf, unique } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
 import { answerOf } from "./answer.ts";
@@ -33,7 +33,6 @@ interface Page {
 }
 
 export function htmlReport(results: readonly BenchResult[], limits: Limits = {}): string {
-  const unique = (texts: readonly string[]) => [...new Set(texts)];
   const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
   const rows = unique(results.map(({ row }) => row));
   const sides = unique(results.map(({ name }) => name));
@@ -58,12 +57,7 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
       ...setupTables(results).map(htmlTable),
       ...figureTables(results).map(htmlTable),
       ...explanationSections(results),
-      ...unique(runs.map(({ row }) => row)).map((name) =>
-        rowSection(
-          runs.filter(({ row }) => row === name),
-          sides,
-        ),
-      ),
+      ...rowsOf(runs).map((ofRow) => rowSection(ofRow, sides)),
     ],
   });
 }
@@ -90,15 +84,8 @@ function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string
   return `<dl><dt>Thresholds</dt><dd><b>${value}</b>${detail}</dd></dl>`;
 }
 
-export function htmlPage({
-  title,
-  machine,
-  commands,
-  conclusions,
-  failures,
-  lead = [],
-  body,
-}: Page): string {
+export function htmlPage(page: Page): string {
+  const { title, machine, commands, conclusions, failures, lead = [], body } = page;
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

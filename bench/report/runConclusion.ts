@@ -22,18 +22,13 @@ export function conclusionOfRuns(results: Side): readonly string[] {
   // Rows with their own clusters can have other names for them, but keep the order of the sides.
   const kindOf = ({ section, verb }: BenchResult): string | undefined =>
     section ?? (verb === "start" ? verb : undefined);
-  const [main = [], cost = [], start = [], capacity = []] = [
-    undefined,
-    "cost",
-    "start",
-    "capacity",
-  ].map((kind) => pairsOf(results.filter((result) => kindOf(result) === kind)));
-  const groups = [main, cost, start].filter(({ length }) => length > 0);
+  const pairsIn = (kind?: string) => pairsOf(results.filter((result) => kindOf(result) === kind));
+  const groups = [undefined, "cost", "start"].map(pairsIn).filter(({ length }) => length > 0);
   const merged =
     groups.every(({ length }) => length === 1) && groups.length > 0
       ? [[0, 1].map((at) => groups.flatMap(([pair]) => pair?.[at] ?? []))]
       : groups.flat();
-  return [...merged, ...capacity].map(([first = [], second = []]) =>
+  return [...merged, ...pairsIn("capacity")].map(([first = [], second = []]) =>
     conclusionOfPair(first, second),
   );
 }

@@ -9,14 +9,7 @@ import { startedSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** As Debian's `libzookeeper-java` installs them. */
-const jars = [
-  "zookeeper",
-  "zookeeper-jute",
-  "slf4j-simple",
-  "slf4j-api",
-  "metrics-core",
-  "snappy-java",
-];
+const jars = "zookeeper zookeeper-jute slf4j-simple slf4j-api metrics-core snappy-java".split(" ");
 const generator = "bench/load/ZooLoad.java";
 const readyLine = /Peer state changed: \w+ - broadcast/;
 
@@ -54,14 +47,8 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.stop()));
   };
-  try {
-    await Promise.all(
-      servers.map((server) => server.line({ pattern: readyLine, timeoutMs: 60_000 })),
-    );
-  } catch (error) {
-    await close();
-    throw error;
-  }
+  const ready = servers.map((server) => server.line({ pattern: readyLine, timeoutMs: 60_000 }));
+  await Promise.all(ready).catch((error: unknown) => close().then(() => Promise.reject(error)));
   return {
     name: "zookeeper",
     setup: startedSetup("ZooKeeper", { members }, "processes"),
