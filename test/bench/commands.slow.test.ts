@@ -10,7 +10,7 @@ import { readResults } from "../../bench/compare.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { type BenchOptions, flagOf } from "../../bench/options.ts";
-import type { BenchResult } from "../../bench/result.ts";
+import { type BenchResult, ranAtOnce } from "../../bench/result.ts";
 import { noProc } from "../support/needs.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
@@ -322,6 +322,13 @@ test("apply and pipeline run their rounds, and alternate with another build", as
     lines(output).map(({ name }) => name.split(" ")[0]),
     ["own", "own", "own", "build", "build", "own"],
   );
+});
+
+test("--loss-max runs two builds at once, for at least three rounds", async () => {
+  const few = ["--total=40", "--key-space=20", `--peer=build=${projectRoot}`, "--loss-max=9999"];
+  const text = await bench("put", "--members=1", "--warmup=0", ...few, "--json");
+  const runs = text.match(/.+/g)?.map((line): BenchResult => JSON.parse(line)) ?? [];
+  assert.deepEqual(runs.map(ranAtOnce), Array(6).fill(true));
 });
 
 test("each build of a comparison records the options of the command", async () => {

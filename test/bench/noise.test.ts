@@ -1,14 +1,15 @@
 // The confidence interval of a ratio, and the decisions that follow from it, on seeded samples.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { BenchOptions } from "../../bench/options.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
 import { answerLines, answerOf } from "../../bench/report/answer.ts";
 import { failIfViolated } from "../../bench/report/output.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { measureUntilDecided, roundsMax, roundsPerSet } from "../../bench/rounds.ts";
+import { canRunAtOnce, measureUntilDecided, roundsMax, roundsPerSet } from "../../bench/rounds.ts";
 import { violations } from "../../bench/thresholds.ts";
-import { alternating } from "../../bench/turns.ts";
+import { alternating, ofOneTurn, turnsOf } from "../../bench/turns.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { resultOf } from "./support.ts";
 
@@ -130,6 +131,30 @@ test("a set has three rounds if six would exceed the time limit", () => {
     cases.map((options) => roundsPerSet({ ...options, timeLimit })),
     [6, 6, 3, 3],
   );
+});
+
+test("only two builds run at once, and only if no limit or profile needs the whole machine", () => {
+  const allows = (options: object) => canRunAtOnce({ peer: "commit", ...options } as BenchOptions);
+  assert.ok(allows({}) && allows({ peer: "build=old", tls: true, loadVariants: [{}, {}] }));
+  const others = [{ peer: "etcd" }, { minRate: 1 }, { p99: 1 }, { explain: true }, { cpuLimit: 1 }];
+  assert.deepEqual([...others, { variants: [{}, {}] }].filter(allows), []);
+  const order = (options: Pick<BenchOptions, "isSimultaneous">): readonly string[] =>
+    turnsOf(["a", "b"], { rounds: 2, ...options }).map((turn) => turn.flat().join(""));
+  assert.deepEqual(order({}), ["0a", "0b", "1b", "1a"]);
+  assert.deepEqual(order({ isSimultaneous: true }), ["0a0b", "1b1a"]);
+});
+
+test("builds that ran at once are compared in pairs, and not with a build that ran alone", () => {
+  const disturbed = { foreignCores: 64, warnings: ["64.00 cores were busy elsewhere", "another"] };
+  const turns = [100, 170, 130].map((cost, round) =>
+    ofOneTurn([{ ...runOf("a", 1.1 * cost, round), ...disturbed }, runOf("b", cost, round)]),
+  );
+  const [own = [], peer = []] = [0, 1].map((at) => turns.flatMap((turn) => turn[at] ?? []));
+  assert.deepEqual(own[0]?.warnings, ["another"]);
+  assert.match(violations(turns.flat(), { lossMax: 5 }).join(), /^put × 1: 10.0 % more CPU/);
+  assert.match(answerLines(answerOf(turns.flat())).join(), /Both builds ran at once/);
+  const [{ differences = [] } = {}] = comparisons(peer, [runOf("c", 100, 0)]);
+  assert.deepEqual(differences, [{ name: "both builds at once", first: "true", second: "false" }]);
 });
 
 test("an inconclusive pass is also reported with --json", (t) => {
