@@ -218,7 +218,7 @@ export function benchCommand(commandLine: string): Command {
   ]);
   add(
     "headline",
-    "reproduce the README's results in about five minutes",
+    "measure a standard set of loads in about five minutes",
     [
       new Option("--quick", "take less than a minute: three loads, in runs of 1s").implies({
         duration: 1_000,

@@ -1,39 +1,31 @@
 // Generates the manual's list of benchmark commands and flags from the definitions that `--help` also uses.
 import type { Command, Option } from "commander";
 import { benchCommand } from "../../bench/cli.ts";
-import { blocks, code, codeList, plain, table } from "./markdown.ts";
+import { blocks, code, codeList, groupsOf, plain, table } from "./markdown.ts";
 
 const head = `# Benchmark commands and flags
 
 This page is generated from the definitions that \`quorlet bench COMMAND --help\` prints. The
 [benchmarking guide](../guide/benchmarking.md) shows how to use them. Flags that many commands accept are listed once, under
-[Shared flags](#shared-flags).
+[Shared flags](#shared-flags); a command's help shows which of them apply to it.
 `;
+
+/** The commands of other groups are only listed. */
+const describedGroups = ["Main commands", "Result files"];
 
 const visibleFlags = ({ options }: Command): readonly Option[] =>
   options.filter(({ hidden }) => !hidden);
 
-const isSameFlag = (a: Option, b: Option): boolean =>
-  a.flags === b.flags && a.description === b.description;
+/** The description of a shared flag can continue with details that apply to only some commands. */
+const isSameFlag = (flag: Option, shared: Option): boolean =>
+  flag.flags === shared.flags && shared.description.startsWith(flag.description);
 
 const defaultOf = ({ defaultValue, defaultValueDescription }: Option): string =>
   defaultValue === undefined || defaultValue === false
     ? ""
     : (defaultValueDescription ?? `${defaultValue}`);
 
-/** @returns the items by heading, in the order of their first appearance. */
-function byHeading<Item>(
-  items: readonly Item[],
-  headingOf: (item: Item) => string | undefined,
-): readonly (readonly [string, readonly Item[]])[] {
-  return [...new Set(items.map(headingOf))].map((heading) => [
-    (heading ?? "Other").replace(/:$/, ""),
-    items.filter((item) => headingOf(item) === heading),
-  ]);
-}
-
-const flagGroups = (flags: readonly Option[]): readonly (readonly [string, readonly Option[]])[] =>
-  byHeading(flags, (flag) => flag.helpGroupHeading);
+const titleOf = (heading = "Other"): string => heading.replace(/:$/, "");
 
 function flagTable(flags: readonly Option[]): string {
   if (flags.length === 0) return "";
@@ -47,17 +39,7 @@ function flagTable(flags: readonly Option[]): string {
   return table(["Flag", "Default", "Description"], flags.map(row));
 }
 
-/** Names the shared flags that a command accepts, by group where that is shorter. */
-function sharedList(flags: readonly Option[], shared: readonly Option[]): string {
-  const names = (some: readonly Option[]): string => codeList(some.map(({ long }) => `${long}`));
-  const parts = flagGroups(shared).flatMap(([heading, group]) => {
-    const accepted = group.filter((one) => flags.some((flag) => isSameFlag(flag, one)));
-    const omitted = group.filter((one) => !accepted.includes(one));
-    const title = `*${heading.replace(/ \(.*/, "")}*`;
-    if (omitted.length === 0) return title;
-    if (omitted.length < accepted.length) return `${title} except ${names(omitted)}`;
-    return accepted.length === 0 ? [] : names(accepted);
-  });
+function differentDefaults(flags: readonly Option[], shared: readonly Option[]): string {
   const defaults = flags
     .filter((flag) =>
       shared.some((one) => isSameFlag(flag, one) && defaultOf(flag) !== defaultOf(one)),
@@ -65,10 +47,7 @@ function sharedList(flags: readonly Option[], shared: readonly Option[]): string
     .map((flag) =>
       defaultOf(flag) ? code(`${flag.long} ${defaultOf(flag)}`) : `no ${code(`${flag.long}`)}`,
     );
-  return (
-    (parts.length === 0 ? "" : `- Shared flags: ${parts.join("; ")}\n`) +
-    (defaults.length === 0 ? "" : `- Different defaults: ${defaults.join(", ")}\n`)
-  );
+  return defaults.length === 0 ? "" : `Different defaults: ${defaults.join(", ")}.`;
 }
 
 function section(command: Command, shared: readonly Option[]): string {
@@ -77,15 +56,23 @@ function section(command: Command, shared: readonly Option[]): string {
     const name = operand.name().toUpperCase() + (operand.variadic ? "..." : "");
     return operand.required ? name : `[${name}]`;
   });
-  const usage = ["quorlet bench", command.name(), ...operands].join(" ");
   const description = plain(command.description()).replace(/^./, (first) => first.toUpperCase());
+  const sentences = [
+    description.replace(/\.?$/, "."),
+    operands.length > 0 && `Arguments: ${code(operands.join(" "))}.`,
+    differentDefaults(flags, shared),
+  ];
   return blocks(
     `### ${command.name()}`,
-    description.replace(/\.?$/, "."),
-    (operands.length === 0 ? "" : `- Usage: ${code(usage)}\n`) + sharedList(flags, shared),
+    sentences.filter(Boolean).join(" "),
     flagTable(flags.filter((flag) => !shared.some((one) => isSameFlag(flag, one)))),
   );
 }
+
+const commandList = (commands: readonly Command[]): string =>
+  commands
+    .map((command) => `- ${code(command.name())}: ${plain(command.description())}\n`)
+    .join("");
 
 export function benchReference(): string {
   const { commands } = benchCommand("");
@@ -96,11 +83,19 @@ export function benchReference(): string {
     .filter(({ hidden, helpGroupHeading: group }) => group && (!hidden || group === "Requests:"));
   return blocks(
     head,
-    ...byHeading(commands, (command) => command.helpGroup()).flatMap(([heading, group]) => [
-      `## ${heading}`,
-      ...group.map((command) => section(command, shared)),
+    ...groupsOf(commands, (command) => titleOf(command.helpGroup())).flatMap(([title, group]) => [
+      `## ${title}`,
+      ...(describedGroups.includes(title)
+        ? group.map((command) => section(command, shared))
+        : [
+            "`quorlet bench COMMAND --help` lists the flags of these commands.",
+            commandList(group),
+          ]),
     ]),
     "## Shared flags",
-    ...flagGroups(shared).flatMap(([heading, flags]) => [`### ${heading}`, flagTable(flags)]),
+    ...groupsOf(shared, (flag) => titleOf(flag.helpGroupHeading)).flatMap(([title, flags]) => [
+      `### ${title}`,
+      flagTable(flags),
+    ]),
   );
 }

@@ -23,7 +23,7 @@ test("the metrics reference has every metric that the source names, also conditi
   const names = source.join("").match(/(?<=["`])(quorlet|etcd|grpc_server|process|go)_\w+/g) ?? [];
   assert.notEqual(names.length, 0);
   assert.deepEqual(
-    names.filter((name) => !page.includes(`| \`${name}`)),
+    names.filter((name) => !page.includes(`\`${name}`)),
     [],
     "make the member in fullMetricsPages.ts report them",
   );

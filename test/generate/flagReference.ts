@@ -2,9 +2,25 @@
 
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import { globalFlags } from "../../src/cli/globals.ts";
-import { devFlags, memberAliasFlags, serverFlagGroups } from "../../src/cli/serve/flags.ts";
+import {
+  devFlags,
+  memberAliasFlags,
+  serverFlagGroups,
+  serverFlags,
+} from "../../src/cli/serve/flags.ts";
 import { type SettingDefinition, settingTable } from "../../src/protocol/config/settings.ts";
-import { code, flagTable, plain, table } from "./markdown.ts";
+import {
+  blocks,
+  code,
+  commonFlags,
+  flagDefault,
+  flagNames,
+  flagSyntax,
+  groupsOf,
+  plain,
+  table,
+  withoutFlags,
+} from "./markdown.ts";
 
 const head = `# Flags
 
@@ -12,15 +28,36 @@ This page is generated from the flag definitions. The sections before [quorlet d
 which can also be set by [environment variables or a configuration file](configuration.md).
 `;
 
-const section = ([title, flags]: readonly [string, FlagTable]): string =>
-  `\n## ${title}\n\n${flagTable(flags)}`;
+const flagTable = (flags: FlagTable): string =>
+  table(
+    ["Flag", "Default", "Description"],
+    Object.entries(flags).map(([name, flag]) => [
+      flagSyntax(name, flag),
+      flagDefault(flag),
+      plain(flag.help),
+    ]),
+  );
 
-const groups = {
-  ...serverFlagGroups,
-  "quorlet dev": devFlags,
-  "quorlet member": memberAliasFlags,
-  "Client commands": globalFlags,
-};
+/** For flags without an effect, whose help is the reason for that. */
+const reasonTable = (flags: FlagTable): string =>
+  table(
+    ["Flags", "Reason"],
+    groupsOf(Object.entries(flags), ([, { help }]) => help).map(([reason, group]) => [
+      flagNames(group.map(([name]) => name)),
+      plain(reason),
+    ]),
+  );
+
+const serverSections = Object.entries(serverFlagGroups).flatMap(([title, flags]) => [
+  `## ${title}`,
+  Object.values(flags).every(({ status }) => status === "ignored")
+    ? reasonTable(flags)
+    : flagTable(flags),
+]);
+
+const serverFlagsOfDev = commonFlags(devFlags, serverFlags);
+/** These have no effect, and are accepted only so that existing scripts keep working. */
+const obsoleteDevFlags = ["warm-up", "no-warm-up"];
 
 const settings = table(
   ["Setting", "Value", "Default", "Overridden by", "Description"],
@@ -34,9 +71,17 @@ const settings = table(
 );
 
 export const flagReference = (): string =>
-  `${head}${Object.entries(groups).map(section).join("")}
-## Cluster settings
-
-These are not flags. [\`quorlet config\`](configuration.md#cluster-settings) changes them for all members.
-
-${settings}`;
+  blocks(
+    head,
+    ...serverSections,
+    "## quorlet dev",
+    flagTable(withoutFlags(devFlags, [...serverFlagsOfDev, ...obsoleteDevFlags])),
+    `It also accepts the server's ${flagNames(serverFlagsOfDev)}.`,
+    "## quorlet member",
+    flagTable(memberAliasFlags),
+    "## Client commands",
+    flagTable(globalFlags),
+    "## Cluster settings",
+    "These are not flags. [`quorlet config`](configuration.md#cluster-settings) changes them for all members. Each accepts the value `off`.",
+    settings,
+  );

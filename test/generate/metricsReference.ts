@@ -12,13 +12,16 @@ requires \`--metrics extensive\`, and the \`process_\` and \`os_\` metrics requi
 \`quorlet_event_loop_delay_seconds\` starts with the first scrape, which reports zero, and stops five minutes after the last one.
 `;
 
-/** A member's metric belongs to the first section that matches its name. */
+/** Metrics that etcd does not keep stable, and the standard ones of other libraries, are only listed. */
+const listedNames =
+  /^(etcd_debugging|etcd_network_snapshot|etcd_snap|grpc|go|os|process|promhttp)_/;
+
+/** Any other metric of a member belongs to the first section that matches its name. */
 const sections: readonly (readonly [title: string, names: RegExp])[] = [
   ["Quorlet's own metrics", /^quorlet_/],
-  ["Server", /^etcd_(debugging_)?(server|cluster|auth|lease)_/],
-  ["Network", /^(etcd_network|grpc)_/],
-  ["Storage", /^etcd_/],
-  ["Process", /./],
+  ["Server", /^etcd_(server|cluster)_/],
+  ["Network", /^etcd_network_/],
+  ["Storage", /./],
 ];
 
 interface Metric {
@@ -41,19 +44,19 @@ function metricsIn(pages: string): readonly Metric[] {
 
 const metricTable = (metrics: readonly Metric[]): string =>
   table(
-    ["Metric", "Type", "Labels", "Description"],
+    ["Metric and labels", "Type", "Description"],
     metrics.map(({ name, type, labels, help }) => [
-      code(name),
+      code(labels.length === 0 ? name : `${name}{${labels.join(",")}}`),
       type,
-      codeList(labels),
       plain(help),
     ]),
   );
 
 export function metricsReference(): string {
   const ofMember = metricsIn(fullMetricsPages());
+  const listed = ofMember.map(({ name }) => name).filter((name) => listedNames.test(name));
   const titleOf = ({ name }: Metric): string | undefined =>
-    sections.find(([, names]) => names.test(name))?.[0];
+    listed.includes(name) ? undefined : sections.find(([, names]) => names.test(name))?.[0];
   const ofBackup = metricsPage({
     state: "active",
     revision: 0,
@@ -72,6 +75,9 @@ export function metricsReference(): string {
       `## ${title}`,
       metricTable(ofMember.filter((metric) => titleOf(metric) === title)),
     ]),
+    "## Other metrics of etcd",
+    "The `# HELP` lines of `/metrics` describe these. The `go_` metrics report the nearest equivalent in Node.",
+    codeList(listed).replaceAll(", ", ",\n"),
     "## Backup",
     "`quorlet backup run` serves these with `--listen-metrics-urls`. The [backup reference](backup.md#metrics) has the details.",
     metricTable(metricsIn(ofBackup)),

@@ -40,7 +40,7 @@ export const constantFamilies: readonly ConstantFamily[] = [
   {
     name: "etcd_mvcc_hash_duration_seconds",
     bounds: exponentialBounds(0.01, 2, 15),
-    reason: "the Hash RPC is not supported; use HashKV",
+    reason: "the Hash RPC counts towards etcd_mvcc_hash_rev_duration_seconds",
   },
 ];
 
