@@ -11,14 +11,23 @@ export function packagesIn({ outputs }) {
 }
 
 export function licensesOf(directories) {
-  const texts = read(directories).map(({ directory, name, version, license, author }) => {
-    const file = readdirSync(directory).find((entry) => /^licen[cs]e/i.test(entry));
-    if (file === undefined && !(license && author)) throw new Error(`${directory} has no license`);
-    // Some packages of the AWS SDK and of the proxy agents omit the text that their siblings include.
-    const text = file ? readFileSync(join(directory, file), "utf8") : `By ${author.name ?? author}. Licensed under ${license}.`;
-    return `${name} ${version}\n\n${text.trim()}\n`;
-  });
+  const packages = read(directories).map((manifest) => ({ ...manifest, text: licenseIn(manifest.directory) }));
+  const texts = packages.map((one) => `${one.name} ${one.version}\n\n${one.text ?? licenseOfSibling(one, packages)}\n`);
   return texts.join(`\n${"-".repeat(80)}\n\n`);
+}
+
+function licenseIn(directory) {
+  const file = readdirSync(directory).find((entry) => /^licen[cs]e/i.test(entry));
+  return file && readFileSync(join(directory, file), "utf8").trim();
+}
+
+/** Some packages of the AWS SDK and of the proxy agents omit the text that others from their repository include. */
+function licenseOfSibling({ directory, license, repository }, packages) {
+  const url = repository?.url;
+  const sibling = url && packages.find((other) => other.text && other.license === license && other.repository?.url === url);
+  if (!sibling) throw new Error(`${directory} has no license file, nor has a bundled package from its repository`);
+  const origin = `The package declares the license ${license}, but lacks its text.\nThis is that of ${sibling.name}, from the same repository.`;
+  return `${origin}\n\n${sibling.text}`;
 }
 
 /** @returns a CycloneDX document. It has no timestamp or serial number, so that builds are reproducible. */

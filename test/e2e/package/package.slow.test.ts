@@ -137,6 +137,21 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
   );
 });
 
+test("the package has the license text of every bundled package", () => {
+  const read = (name: string) =>
+    readFileSync(join(project, "node_modules/quorlet/.build/bundle", name), "utf8");
+  const entries = read("LICENSES.txt").split(`\n${"-".repeat(80)}\n\n`);
+  const { components }: { components: { name: string; version: string }[] } = JSON.parse(
+    read("sbom.cdx.json"),
+  );
+  assert.notEqual(components.length, 0);
+  for (const { name, version } of components) {
+    const entry = entries.find((text) => text.startsWith(`${name} ${version}\n`));
+    // Each of these licenses ends with a disclaimer of warranty.
+    assert.match(entry ?? "", /\bAS\s+IS\b/, name);
+  }
+});
+
 test("the bytecode cache is reused by the next run, and replaced only if it is invalid", async () => {
   const bundle = join(project, "node_modules/quorlet/.build/bundle");
   const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
