@@ -17,16 +17,16 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           ref: ${{ inputs.previous }}
           path: previous
       - run: mv previous "$RUNNER_TEMP"
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 26
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
         with:
           version: v4.0.0
       - run: sudo apt-get update && sudo apt-get install --yes golang-go golang-etcd-server-dev
@@ -44,7 +44,7 @@ jobs:
           networking: { ipFamily: ${{ matrix.ip-family }} }
           nodes: [{ role: control-plane }, { role: worker }, { role: worker }, { role: worker }]
           END
-      - uses: helm/kind-action@v1
+      - uses: helm/kind-action@ef37e7f390d99f746eb8b610417061a60e82a6cc # v1.14.0
         with:
           cluster_name: quorlet
           config: ${{ runner.temp }}/kind.yaml

@@ -18,13 +18,13 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           node-version: 26
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
         with:
           version: v4.0.0
       - name: Compare the tag with the package's version
@@ -41,7 +41,7 @@ jobs:
           /usr/bin/quorlet dev -- /usr/bin/quorlet put greeting hello
           npm run test:containers -- image --image quorlet:${{ matrix.architecture }} --docker-host unix:///var/run/docker.sock
       - run: docker save --output "$RUNNER_TEMP/files/image.tar" quorlet:${{ matrix.architecture }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: ${{ matrix.architecture }}
           path: ${{ runner.temp }}/files
@@ -58,7 +58,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
       - name: Collect the files
         run: |
           for architecture in amd64 arm64; do (cd "$architecture" && sha256sum --check SHA256SUMS); done
