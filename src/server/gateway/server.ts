@@ -56,6 +56,10 @@ const timeoutMsMin = 0.05;
 const apiPrefix = "/v3/";
 const htmlType = ["Content-Type", "text/html; charset=utf-8"] as const;
 const getOnly: Fields = [["Allow", "GET"], ...plainType];
+const toDashboard: Fields = [
+  ["Location", "ui/"],
+  ["Vary", "Accept"],
+];
 
 export class Gateway {
   readonly limits: GatewayLimits;
@@ -139,7 +143,8 @@ export class Gateway {
 
   #page(request: HttpRequest, reply: HttpReply): void {
     const page = this.#pages.get(request.path);
-    if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
+    if (opensRoot(request) && this.#pages.has("/ui/")) reply.respond(302, toDashboard, "");
+    else if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
     // As in etcd, metrics accept any method.
     else if (request.method === "GET" || request.path === "/metrics") page(request, reply);
     else reply.respond(405, getOnly, "Method Not Allowed\n");
@@ -199,6 +204,12 @@ export class Gateway {
     return begin(route, { request, reply, messages, environment, stats, timeoutMs, utf8 });
   }
 }
+
+/** Whether a browser opens the root URL. Browsers list HTML first; Java's default lists GIF next. */
+const opensRoot = (request: HttpRequest): boolean =>
+  request.path === "/" &&
+  request.method === "GET" &&
+  /^text\/html\s*($|,(?! image\/gif))/i.test(request.header("accept") ?? "");
 
 // Accepts longer numbers than gRPC does.
 function timeoutMsOf(text: string): number | undefined {
