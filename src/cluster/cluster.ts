@@ -135,6 +135,7 @@ export class Cluster implements AsyncDisposable {
       name: supervisor.name,
       id: supervisor.id,
       endpoint: supervisor.endpoint,
+      ...(supervisor.peerAddress && { peerUrl: supervisor.peerAddress.url }),
       state: supervisor.state,
       role: supervisor.role === "leader" ? "leader" : "follower",
       kill: () => this.faults.kill(supervisor.name),

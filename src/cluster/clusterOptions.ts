@@ -4,6 +4,7 @@ import { configuredBytesMin } from "../base/memory/memoryBudget.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
 import { requestLimitsOf } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
+import { type Transport, transports } from "../base/transport.ts";
 import { type UiMode, uiModes } from "../base/uiMode.ts";
 import { limitsOf, type QuotaLimits, type SettingName } from "../client/config.ts";
 import { describe } from "../client/numbers.ts";
@@ -28,6 +29,11 @@ export interface ClusterOptions {
    * member can. Clients do not use it, and `endpoints` omits it. Default false.
    */
   readonly arbiter?: boolean;
+  /**
+   * Connects the members by MessagePorts ("port"), or by WebSockets on free ports of 127.0.0.1 ("ws").
+   * Both have the same faults and use the same data. Default "port".
+   */
+  readonly transport?: Transport;
   /** Data directory, created if missing. Without it, everything stays in memory. */
   readonly dataDir?: string;
   /** Separate directory for the write-ahead logs, with a subdirectory for each member. */
@@ -134,6 +140,8 @@ export interface MemberHandle {
   readonly id: bigint;
   /** host:port for clients. */
   readonly endpoint: string;
+  /** Where it accepts its peers with `transport: "ws"`, until its thread ends. */
+  readonly peerUrl?: string | undefined;
   readonly state: MemberState;
   readonly role: "leader" | "follower";
   /** Crashes its thread, which writes nothing more. The member stays down until `restart`. */
@@ -146,6 +154,7 @@ export interface MemberHandle {
 export const clusterOptions: OptionsOf<ClusterOptions> = {
   members: true,
   arbiter: true,
+  transport: true,
   dataDir: true,
   walDir: true,
   clientPorts: true,
@@ -219,6 +228,11 @@ export function checkOptions(options: ClusterOptions): void {
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(
       `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
+    );
+  }
+  if (!transports.includes(options.transport ?? "port")) {
+    throw new RangeError(
+      `transport must be one of ${transports.join(", ")}; received ${describe(options.transport)}`,
     );
   }
   if (!uiModes.includes(options.ui ?? "off")) {

@@ -1,6 +1,7 @@
 // The first start of a cluster in this process, from spawning its threads until it accepts writes.
 
 import { StartError } from "../base/startError.ts";
+import { openFilesMax } from "../base/system.ts";
 import { Client } from "../client/client.ts";
 import { retryTransient } from "../client/connection/retry.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
@@ -12,7 +13,8 @@ import type { MemberGroup } from "./memberGroup.ts";
 export async function startMembers(group: MemberGroup, options: ClusterOptions): Promise<void> {
   const { supervisors, seed, log } = group;
   const { dataDir, storeEngine, walDir } = options;
-  checkOpenFiles(supervisors.length);
+  const usesSockets = options.transport === "ws";
+  checkOpenFiles(supervisors.length, openFilesMax(), usesSockets);
   for (const supervisor of supervisors) supervisor.spawn();
   await group.until(() => supervisors.every(({ state }) => state === "bound"));
   const location = await openDataLocation(seed, dataDir, {
@@ -22,6 +24,7 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   });
   await group.bootAll(location);
   await untilMajorityServes(group);
+  if (usesSockets) await untilConnected(group);
   // All logs are known, so the best candidate need not wait for an election timeout.
   group.newestLogOwner?.post({ kind: "campaign" });
   await untilLeaderCommits(group);
@@ -34,6 +37,14 @@ async function untilMajorityServes(group: MemberGroup): Promise<void> {
   await group.until(() => serving() + group.failures.length >= supervisors.length, []);
   if (2 * serving() > supervisors.length) return;
   throw new StartError(group.failures[0] ?? "a majority of the members failed to start");
+}
+
+/** Frames that are sent earlier would be dropped, and the election would wait for its timeout. */
+function untilConnected(group: MemberGroup): Promise<void> {
+  return group.until(() => {
+    const serving = group.supervisors.filter(({ state }) => state === "serving");
+    return serving.every((a) => serving.every((b) => a === b || a.connectedPeers.has(b.id)));
+  }, []);
 }
 
 /**

@@ -18,7 +18,7 @@ export interface ClusterSeed {
 }
 
 /**
- * Members m1, m2, ... of one process. They have no peer port; `inproc://` names the thread.
+ * Members m1, m2, ... of one process. With either transport, `inproc://` names the thread.
  *
  * @param token distinguishes this cluster from others with the same names.
  */

@@ -15,6 +15,7 @@ import { Faults } from "./faults/faults.ts";
 import type { ClusterSeed, MemberSeed } from "./identity.ts";
 import { feedTo } from "./logFeed.ts";
 import { Mesh } from "./mesh.ts";
+import { SocketMesh } from "./socketMesh.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
 
@@ -32,7 +33,7 @@ export class MemberGroup {
   readonly supervisors: Supervisor[];
   /** The members' initial data, by id. */
   readonly #seeds: Map<MemberId, MemberSeed>;
-  readonly #mesh: Mesh;
+  readonly #mesh: Mesh | SocketMesh;
   readonly clients: EmbeddedClients;
   /** The end of each member's log when it began to serve. */
   readonly #logEnds = new Map<MemberId, { lastIndex: number; lastTerm: number }>();
@@ -79,9 +80,12 @@ export class MemberGroup {
       log: this.log,
       ...(options.onWaiting && { onWaiting: options.onWaiting }),
     });
-    this.#mesh = new Mesh((member, { peer, port }) =>
-      this.#supervisor(member).post({ kind: "peer", peer, port }),
-    );
+    this.#mesh =
+      options.transport === "ws"
+        ? new SocketMesh((member) => this.#supervisor(member))
+        : new Mesh((member, { peer, port }) =>
+            this.#supervisor(member).post({ kind: "peer", peer, port }),
+          );
     const present = seed.members.filter(({ removed }) => !removed);
     this.#seeds = new Map(present.map((member) => [member.id, member]));
     this.supervisors = present.map((member, i) =>
@@ -214,6 +218,7 @@ export class MemberGroup {
       listeners: this.#listeners,
       settings: settingsOf(this.#options, { arbiter }),
       localMembers: this.seed.members.length,
+      usesLoopback: this.#options.transport === "ws",
     };
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));
@@ -269,6 +274,7 @@ export class MemberGroup {
         this.#notify(supervisor, "serving", "");
       },
       onLeader: () => this.#waiters.wake(),
+      onConnected: () => this.#waiters.wake(),
       onDown: (supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.
         if (!this.#ready) this.#failures.set(supervisor.id, reason);

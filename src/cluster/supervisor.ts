@@ -16,6 +16,7 @@ import { addressText } from "../server/host/listeners/address.ts";
 import { progressText } from "../server/host/startProgress.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
+import type { LoopbackAddress } from "../server/transport/loopbackNetwork.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
 import type { Boot, DataLocation } from "./dataLocation.ts";
@@ -36,6 +37,8 @@ export interface SupervisorHooks {
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
   onAcceptsClients?(): void;
   onLeader(supervisor: Supervisor): void;
+  /** `connectedPeers` has changed. */
+  onConnected?(): void;
   onDown(supervisor: Supervisor, reason: string): void;
   /** A restart cannot help. */
   onFailed(supervisor: Supervisor, reason: string): void;
@@ -86,6 +89,9 @@ export class Supervisor {
   featureLevel = 0;
   /** False until the thread has finished --initial-corrupt-check. */
   acceptsClients = false;
+  /** With `usesLoopback`: the address of the thread, and the peers to which it has had a connection. */
+  peerAddress: LoopbackAddress | undefined;
+  readonly connectedPeers = new Set<bigint>();
 
   constructor(
     data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
@@ -260,6 +266,7 @@ export class Supervisor {
     switch (message.kind) {
       case "bound":
         this.#port = message.port;
+        this.peerAddress = message.peerAddress;
         this.#state = "bound";
         this.#startupStatus = "has bound its ports";
         this.#hooks.onBound(this);
@@ -282,6 +289,10 @@ export class Supervisor {
         this.leader = message.leader;
         this.term = message.term;
         this.#hooks.onLeader(this);
+        break;
+      case "connected":
+        this.connectedPeers.add(message.peer);
+        this.#hooks.onConnected?.();
         break;
       case "advanced":
         this.#advanceCallbacks.shift()?.(message.isBehind);
@@ -333,6 +344,8 @@ export class Supervisor {
     this.role = "follower";
     this.leader = 0n;
     this.acceptsClients = false;
+    this.peerAddress = undefined;
+    this.connectedPeers.clear();
     this.#state = "down";
     const reason = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
     if (this.#fault?.removed === true) {

@@ -9,8 +9,11 @@ export interface ServerCommand {
   readonly environment: NodeJS.ProcessEnv;
   /** Printed once the format of the log is known. */
   readonly warnings?: readonly string[];
-  /** Called just before the member is reported as ready. Such output is for people, not JSON. */
-  readonly printNextSteps?: () => Promise<void>;
+  /**
+   * Set by `init` and `join`, whose messages are for people, not JSON. It is called just before the
+   * member is reported as ready, and returns the next steps.
+   */
+  readonly finishSetup?: () => Promise<string>;
   /** Called after a stop signal, while the member is still running. Must not reject. */
   readonly beforeStop?: () => Promise<void>;
 }

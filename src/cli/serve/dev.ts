@@ -66,6 +66,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     ...(!inMemory && { dataDir: settings.text("data-dir") }),
     host,
     clientPorts: clientPorts(settings, members, isTemporary ? [] : defaultPorts),
+    ...(settings.isSet("transport") && { transport: settings.choice("transport") }),
     scenario: scenarioOf(settings, command, seedFiles),
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",

@@ -1,5 +1,6 @@
 // Every flag of the server, of `quorlet dev` and of `quorlet member`, grouped as in the help.
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
+import { type Transport, transports } from "../../base/transport.ts";
 import { uiModes } from "../../base/uiMode.ts";
 import { coldStoreModes } from "../../storage/engine.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
@@ -315,6 +316,7 @@ export const serverFlags: ServerFlagTable = Object.assign({}, ...Object.values(s
 /** The flags that have choices, with the types of their values. */
 export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions> & {
   readonly format: FormatName;
+  readonly transport: Transport;
 };
 type ChoicesOf<Table> = {
   [Name in keyof Table]: Table[Name] extends { choices: readonly (infer Value)[] } ? Value : never;
@@ -326,6 +328,10 @@ export const devFlags: ServerFlagTable = {
   memory: flag(false, "keep all data in memory; it is lost when the process exits"),
   host: flag("127.0.0.1", "address to listen on"),
   "client-ports": list("", "one port per member; 0 picks a free port (default: 2379,22379,...)"),
+  transport: choice(
+    transports,
+    "connect the members by MessagePorts (port), or by WebSockets on free loopback ports (ws)",
+  ),
   ui: {
     ...choice(
       uiModes,

@@ -34,6 +34,17 @@ export function logOutputs(settings: Settings): LogOutputs {
   return { targets, format: settings.choice("log-format") === "json" ? "json" : "text" };
 }
 
+/** Selects the log of `quorlet dev` if the log goes only to a terminal, and the user has chosen no format. */
+export function preferTextAtTerminal(settings: Settings): void {
+  const isTerminal = logOutputs(settings).targets.every(
+    (target) => "stream" in target && process[target.stream].isTTY,
+  );
+  if (!isTerminal || settings.isSet("log-format")) return;
+  settings.set("log-format", { text: "console", source: "--log-format" });
+  if (!settings.isSet("log-level"))
+    settings.set("log-level", { text: "warn", source: "--log-level" });
+}
+
 function rotationOf(settings: Settings): LogRotation {
   const flag = "log-rotation-config-json";
   const given = parseRecord(settings.text(flag));

@@ -30,7 +30,12 @@ export const printInfo = (text: string): void => print(process.stdout, "info", t
 export const printWarning = (text: string): void => print(process.stderr, "warn", text);
 export const printError = (text: string): void => print(process.stderr, "error", text);
 
-/** Scripts wait for this line, so it is never JSON. */
-export function printReady(endpoints: string): void {
-  process.stdout.write(`ready ETCDCTL_ENDPOINTS=${printable(endpoints)}\n`);
+/**
+ * Scripts wait for this line, so it is never JSON, and they have received `nextSteps` by then. At a
+ * terminal, the steps come last.
+ */
+export function printReady(endpoints: string, nextSteps?: string): void {
+  const parts = [`ready ETCDCTL_ENDPOINTS=${endpoints}`, ...(nextSteps ? [nextSteps] : [])];
+  const text = (process.stdout.isTTY ? parts : parts.toReversed()).join("\n\n");
+  process.stdout.write(`${printable(text)}\n`);
 }

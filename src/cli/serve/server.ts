@@ -46,6 +46,7 @@ import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, helpOf } from "./help.ts";
+import { preferTextAtTerminal } from "./logging.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { hideProxyPassword, nameProcess } from "./processName.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
@@ -96,17 +97,18 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   }
 }
 
-async function runServe({ printNextSteps, beforeStop, ...command }: ServerCommand): Promise<void> {
+async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand): Promise<void> {
   const environment = withoutImageDefault(command.environment);
   const sources = { ...command, environment, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
   const container = isImage(environment) ? thisContainer() : undefined;
   if (container) await chooseDirectories(settings, container);
   const secured = await openSecured(settings);
+  if (finishSetup !== undefined) preferTextAtTerminal(settings);
   const config = serveConfig(sources, settings);
   setDefaultProxy(config.settings.proxy);
   checkBitnamiImport(config, { settings, container });
-  if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
+  if (config.log.format === "json" && finishSetup === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
   for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);
   if (isImage(environment) && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
@@ -119,7 +121,7 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
   const planned = secured?.planned ?? (await bootstrap(config, server));
   if (planned === undefined) return;
   await runSolo(
-    { ...server, secured, printNextSteps, beforeStop },
+    { ...server, secured, finishSetup, beforeStop },
     {
       ...config,
       ...planned,
@@ -197,12 +199,12 @@ const excludedStatus = 78;
 
 interface SoloServer extends Server {
   readonly secured: SecuredMember | undefined;
-  readonly printNextSteps: ServerCommand["printNextSteps"];
+  readonly finishSetup: ServerCommand["finishSetup"];
   readonly beforeStop: ServerCommand["beforeStop"];
 }
 
 async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> {
-  const { manager, shutdown, secured, printNextSteps } = server;
+  const { manager, shutdown, secured, finishSetup } = server;
   const waiting = awaited(options);
   const member = new SoloMember({
     ...options,
@@ -233,13 +235,13 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
     printMember(member, options, waiting);
     await member.acceptsClients();
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);
-    await member
+    const nextSteps = await member
       .leaderKnown()
       .then(() => secured?.untilReady())
-      .then(printNextSteps)
+      .then(() => finishSetup?.())
       .finally(() => clearTimeout(timer));
     member.logReady();
-    printReady(member.clientUrls.join().replace(/(?<=^|,)http:\/\//g, ""));
+    printReady(member.clientUrls.join().replace(/(?<=^|,)http:\/\//g, ""), nextSteps);
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
     if (shutdown.signal.aborted || member.failed) return;
@@ -284,14 +286,16 @@ function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
   return `Waiting for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must be running.`;
 }
 
-function printCluster(cluster: Cluster, { dataDir, ui }: ClusterOptions): void {
-  const rows = cluster.members.map(({ name, id, endpoint, role }) => [
+function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptions): void {
+  const rows = cluster.members.map(({ name, id, peerUrl, endpoint, role }) => [
     name,
     id.toString(16),
+    ...(transport === "ws" ? [peerUrl ?? ""] : []),
     `http://${endpoint}`,
     role,
   ]);
-  printInfo(table([["NAME", "ID", "CLIENT URL", "ROLE"], ...rows]));
+  const peerColumn = transport === "ws" ? ["PEER URL"] : [];
+  printInfo(table([["NAME", "ID", ...peerColumn, "CLIENT URL", "ROLE"], ...rows]));
   printInfo("");
   printInfo(
     dataDir === undefined ? "Data: in memory (lost when this process exits)." : `Data: ${dataDir}`,

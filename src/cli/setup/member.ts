@@ -1,10 +1,9 @@
-// `quorlet init` and `quorlet join`: read their flags, and print the next steps.
+// `quorlet init` and `quorlet join`: read their flags, and prepare the member.
 
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
-import { shellWord } from "../../base/text/shellWord.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
-import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
@@ -13,20 +12,18 @@ import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/pre
 import { prepareRecovery } from "../../setup/prepareRecovery.ts";
 import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import { findHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { ownName } from "../output/printedCommand.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { printError, printInfo, printWarning } from "../serve/print.ts";
+import { printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
 import { memberFlags } from "./memberFlags.ts";
+import { nextSteps, type TokenChoice } from "./nextSteps.ts";
 import { prepareProduction, wantsProduction } from "./production.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import { reporter } from "./reporter.ts";
 import { urlsOf } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
-import { sharedFlags } from "./sharedFlags.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
 export async function initMember(
@@ -41,16 +38,20 @@ export async function initMember(
   // Under systemd, standard output is a log.
   const isLogged = process.env.JOURNAL_STREAM !== undefined && !process.stdout.isTTY;
   const tokenMs = action === "restart" || isLogged ? 0 : ttlMs;
-  return { ...command, printNextSteps: () => finishSetup(local, line, tokenMs) };
+  return { ...command, finishSetup: () => finishSetup(local, line, { tokenMs }) };
 }
 
 /**
  * The part of `init` and `join` that needs the running member.
- * @param tokenMs lifetime of the join token to print; 0 for none.
+ * @returns the next steps, for the user.
  */
-export async function finishSetup(local: LocalMember, line: SetupLine, tokenMs = 0): Promise<void> {
+export async function finishSetup(
+  local: LocalMember,
+  line: SetupLine,
+  token: TokenChoice = {},
+): Promise<string> {
   if (wantsProduction(line)) await prepareProduction(local);
-  await printNextSteps(local, line, tokenMs);
+  return nextSteps(local, line, token);
 }
 
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
@@ -64,7 +65,8 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   const { command, member } = validateFlags(local, line);
   const replace = settings.text("replace");
   await prepareJoin(local, { ...member, token, replace, timeoutMs }, reporter);
-  return { ...command, printNextSteps: () => finishSetup(local, line) };
+  const usedToken = isRestart ? undefined : line.operands[0];
+  return { ...command, finishSetup: () => finishSetup(local, line, { usedToken }) };
 }
 
 export async function joinTokenOf(
@@ -138,29 +140,4 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
     listenPeers: server.listenPeers.map(({ address }) => address),
   };
   return { command, member: { name, urls, ...addresses, config, walDir, storeEngine } };
-}
-
-async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: number): Promise<void> {
-  const quorlet = ownName(process.env);
-  const directory = ` --data-dir ${shellWord(local.dataDir)}`;
-  const isFound =
-    !line.settings.isSet("data-dir") && (await findHostMember(new Map(), process.env));
-  const own = isFound ? "" : directory;
-  try {
-    if (tokenMs > 0) {
-      const token = await local.createToken(tokenMs);
-      printInfo("To add a member, run this on another host. Keep the token secret.");
-      // Without --data-dir, the other hosts also run their members as a service.
-      const place = line.settings.isSet("data-dir") ? directory : "";
-      const { config, peerUrls } = await local.record();
-      const shared = sharedFlags(config?.flags ?? {});
-      const address = peerUrls?.some(isTunnelUrl) ? "--tunnel URL" : "--advertise HOST";
-      printInfo([`  ${quorlet} join ${token}${place}`, ...shared, address].join(" "));
-    } else printInfo(`To add a member, create a token:\n  ${quorlet} token create${own}`);
-  } catch (error) {
-    printError(`cannot create a join token: ${reasonOf(error)}`);
-  }
-  printInfo(
-    `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${own} --out DIR\n`,
-  );
 }

@@ -71,8 +71,8 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
       : `Starting ${unit} with the data in ${dataDir}. Its log: journalctl -u quorlet\n`,
   );
   await start(local);
-  await (command?.printNextSteps?.() ?? finishSetup(local, line));
-  printReady((await local.record()).clientUrls?.join() ?? "");
+  const nextSteps = await (command?.finishSetup?.() ?? finishSetup(local, line));
+  printReady((await local.record()).clientUrls?.join() ?? "", nextSteps);
 }
 
 /** The stored settings change only while the member is stopped, so a running member uses them. */

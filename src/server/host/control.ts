@@ -14,6 +14,7 @@ import type { LogFeed } from "../logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../proxy/protocol.ts";
 import type { PeerTlsSettings } from "../tls/peerTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
+import type { LoopbackAddress } from "../transport/loopbackNetwork.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
 import type { DiskFault } from "./diskFaults.ts";
 import type { Address } from "./listeners/address.ts";
@@ -102,6 +103,8 @@ export interface MemberThreadData {
   readonly listeners?: ClientListeners;
   /** Missing if all members are in this process. */
   readonly mesh?: MeshEndpoint;
+  /** Whether the members of this process use WebSockets instead of MessagePorts. */
+  readonly usesLoopback?: boolean;
   readonly settings: ServerSettings;
   /** The members of its cluster that run in this process. Default: 1. */
   readonly localMembers?: number;
@@ -151,6 +154,12 @@ export type ToMember =
     }
   /** A channel to a peer; replaces an earlier one. */
   | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }
+  /** With `usesLoopback`: a peer has started at this address, or has ended. */
+  | {
+      readonly kind: "peerAddress";
+      readonly peer: bigint;
+      readonly address: LoopbackAddress | undefined;
+    }
   /** A channel to an embedded client. */
   | { readonly kind: "client"; readonly port: MessagePort; readonly clientKind: ClientKind }
   | { readonly kind: "campaign" }
@@ -178,7 +187,9 @@ export type ToMember =
   | { readonly kind: "crash" };
 
 export type FromMember =
-  | { readonly kind: "bound"; readonly port: number }
+  | { readonly kind: "bound"; readonly port: number; readonly peerAddress?: LoopbackAddress }
+  /** With `usesLoopback`: a connection to this peer has opened. */
+  | { readonly kind: "connected"; readonly peer: bigint }
   /** Sent regularly between "start" and "started". */
   | ({ readonly kind: "progress" } & StartProgress)
   | { readonly kind: "started"; readonly lastIndex: number; readonly lastTerm: number }

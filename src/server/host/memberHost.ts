@@ -50,7 +50,7 @@ export class MemberHost implements Lifecycle {
   /** Binds the ports for clients and peers. Everything else waits for the message "start". */
   bind(): void {
     this.#host.bind().then(
-      (port) => this.#host.post({ kind: "bound", port }),
+      (bound) => this.#host.post({ kind: "bound", ...bound }),
       (error: unknown) => this.fail(error, { permanent: true }),
     );
   }
@@ -75,6 +75,9 @@ export class MemberHost implements Lifecycle {
         break;
       case "peer":
         peers.attach(MemberId(message.peer), message.port);
+        break;
+      case "peerAddress":
+        peers.loopback?.setPeer(MemberId(message.peer), message.address);
         break;
       case "client":
         embedded.attach(overMessagePort(message.port, message.clientKind === "owner"));

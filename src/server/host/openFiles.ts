@@ -37,9 +37,16 @@ export interface FileShares {
 
 const filesMin = (members: number): number => filesOfProcessMin + members * filesOfMemberMin;
 
-/** @throws {StartError} if the limit is too low to start this many members. */
-export function checkOpenFiles(members: number, filesMax = openFilesMax()): void {
-  const needed = filesMin(members);
+/**
+ * @param usesLoopback whether each member has a peer port, and two sockets to each other member.
+ * @throws {StartError} if the limit is too low to start this many members.
+ */
+export function checkOpenFiles(
+  members: number,
+  filesMax = openFilesMax(),
+  usesLoopback = false,
+): void {
+  const needed = filesMin(members) + (usesLoopback ? members * (2 * members - 1) : 0);
   if (filesMax >= needed) return;
   throw new StartError(
     `this process may open ${filesMax} files and needs ${needed}, with one more for each client: raise ulimit -n`,

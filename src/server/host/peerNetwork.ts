@@ -1,5 +1,5 @@
-// The peers of a member: MessagePorts to members of this process, at any time, and sockets to
-// members of others, according to the list of members. Until `open`, callers are asked to retry.
+// The peers of a member: MessagePorts or loopback sockets to members of this process, at any time, and
+// sockets to members of others, according to the list of members. Until `open`, callers are asked to retry.
 //
 // In a cluster of `init`, both the member that receives `member add` or `member update` and the
 // leader reject a peer URL without TLS. If a release before 0.4.0 stored one, members log a
@@ -27,6 +27,7 @@ import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import { fetchMembers } from "../transport/fetchMembers.ts";
 import { type PeerIdentity, type PeerStatusOf, senderIn } from "../transport/handshake.ts";
 import { PeerInstances } from "../transport/instances.ts";
+import { LoopbackNetwork, type LoopbackOptions } from "../transport/loopbackNetwork.ts";
 import {
   type ClientPort,
   listenForPeers,
@@ -67,6 +68,8 @@ export class PeerNetwork {
   /** Receives new and lost connections, and evidence that a peer has exited. */
   onEvent: ((event: MemberEvent) => void) | undefined;
   enrollment: EnrollmentService | undefined;
+  /** Set by `useLoopback`. */
+  loopback: LoopbackNetwork | undefined;
   readonly instances = new PeerInstances();
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
@@ -110,12 +113,29 @@ export class PeerNetwork {
 
   /** The link to all peers that `attach` and `follow` have set. */
   get link(): PeerLink {
-    return this.#relay ?? this.#ports;
+    return this.#relay ?? this.loopback?.link ?? this.#ports;
   }
 
   /** Undefined if all peers are in this process. */
   get relay(): Pick<RelayLink, "prepareToStop" | "dependents"> | undefined {
     return this.#relay;
+  }
+
+  /** Replaces the MessagePorts with WebSockets. Called instead of `open`, before anyone uses `link`. */
+  useLoopback(
+    self: Pick<LoopbackOptions, "clusterId" | "id" | "electionTicks">,
+    onConnected: (peer: MemberId) => void,
+  ): void {
+    this.loopback = new LoopbackNetwork({
+      ...self,
+      log: this.#log,
+      limits: { redialMsMax },
+      budgetBytes: this.#budgetBytes,
+      onEvent: (event) => {
+        this.onEvent?.(event);
+        if (event.kind === "peerConnected") onConnected(event.peer);
+      },
+    });
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
@@ -209,6 +229,7 @@ export class PeerNetwork {
   tick(): void {
     this.#sockets?.tick(systemClock.nowMs());
     this.#relay?.tick();
+    this.loopback?.tick();
   }
 
   /** Sets the peers in other processes. Those in this process are set by `attach`. */
@@ -240,17 +261,17 @@ export class PeerNetwork {
 
   /** Delays frames to these peers in this process, and to no others. */
   slow(peers: ReadonlyMap<bigint, LinkConditions>): void {
-    this.#ports.slow(peers);
+    (this.loopback?.faults ?? this.#ports).slow(peers);
   }
 
   /** Drops frames to these peers in this process, and to no others. */
   mute(peers: ReadonlySet<MemberId>): void {
-    this.#ports.mute(peers);
+    (this.loopback?.faults ?? this.#ports).mute(peers);
   }
 
   close(): void {
     this.enrollment?.close();
-    this.link.close();
+    (this.loopback ?? this.link).close();
     for (const listener of this.#listeners) void listener.close();
   }
 

@@ -1,5 +1,6 @@
 // What a member's thread has before its data is opened: its log, its listeners and its event loop.
 
+import { MemberId } from "../../base/brand.ts";
 import { MemoryAccounts } from "../../base/memory/memoryAccounts.ts";
 import type { Log } from "../../base/ports.ts";
 import { largeMessagesBytes } from "../../base/requestLimits.ts";
@@ -82,6 +83,11 @@ export class HostResources {
     // It exceeds what Raft and the write window have in flight, also with the largest requests.
     const peerBacklogBytes = (): number => memoryLimits.storeBacklogBytes;
     this.peers = new PeerNetwork(this.log, files?.shares.peers, peerBacklogBytes);
+    if (data.usesLoopback) {
+      const { electionTicks } = settings.timing;
+      const self = { clusterId: data.clusterId, id: MemberId(data.id), electionTicks };
+      this.peers.useLoopback(self, (peer) => post({ kind: "connected", peer }));
+    }
     this.pages = new MemberPages({
       isTimed: settings.metrics === "extensive",
       peerTls: data.mesh?.tls,
@@ -134,15 +140,13 @@ export class HostResources {
     return listeners?.connectionsMax ?? (listeners?.tls ? tlsConnections : connections);
   }
 
-  /**
-   * Binds the ports for clients and peers.
-   * @returns the client port.
-   */
-  async bind(): Promise<number> {
+  /** Binds the ports for clients and peers. */
+  async bind(): Promise<Omit<Extract<FromMember, { kind: "bound" }>, "kind">> {
     const { listen, mesh, listeners } = this.data;
     const port = await bindClientListeners(this.listener, listen, listeners);
     if (mesh !== undefined) await this.peers.listen(mesh, this.trust?.peers, this.listener);
-    return port;
+    const peerAddress = await this.peers.loopback?.listen();
+    return { port, ...(peerAddress && { peerAddress }) };
   }
 
   /** Sends the responses that are waiting. */
@@ -154,12 +158,12 @@ export class HostResources {
 }
 
 function fileBudgetOf(
-  { files, mesh, listeners }: MemberThreadData,
+  { files, mesh, usesLoopback, listeners }: MemberThreadData,
   log: Log,
 ): FileBudget | undefined {
   if (files === undefined) return undefined;
   const budget = new FileBudget(files, {
-    hasPeerPort: mesh !== undefined,
+    hasPeerPort: mesh !== undefined || usesLoopback === true,
     hasMetricsPort: listeners?.more?.some(({ serves }) => serves === "metrics") === true,
   });
   const { clients } = budget.shares;

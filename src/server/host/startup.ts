@@ -392,6 +392,7 @@ function openDashboard(
     methods,
     hostWhitelist,
     mayWrite: ui === "write",
+    transport: host.data.mesh !== undefined || host.data.usesLoopback ? "ws" : "port",
     clock: systemClock,
     log: host.log,
     syncSec: host.pages.disk.syncSec,

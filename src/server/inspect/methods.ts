@@ -2,6 +2,7 @@
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
+import type { Transport } from "../../base/transport.ts";
 import { clientOf } from "../../member/requester.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Access } from "../../state/auth/access.ts";
@@ -24,6 +25,7 @@ import { listWatchers } from "./watchers.ts";
 export interface InspectParts extends ActivityParts {
   readonly methods: BoundMethods;
   readonly mayWrite: boolean;
+  readonly transport: Transport;
   /**
    * Asks the process that runs all members. Without an action, it returns the active faults.
    * Undefined if the members run in several processes. Rejects with an EtcdError.
@@ -121,6 +123,7 @@ function callsOf(
       id: member.id.toString(16),
       mayWrite,
       hasFaults: requestAction !== undefined,
+      transport: parts.transport,
     })),
     queryMethod("List", (context, request) =>
       listKeys(context, {

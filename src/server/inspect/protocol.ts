@@ -4,6 +4,7 @@
 // the members of all releases must be understood.
 
 import type { Interval } from "../../base/collections/rangeTree.ts";
+import type { Transport } from "../../base/transport.ts";
 import type { MemberReport } from "../../protocol/agreementText.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodPath } from "../../protocol/methods.ts";
@@ -53,6 +54,8 @@ export interface Hello {
   readonly mayWrite: boolean;
   /** Whether all members run in one process, which can inject faults. */
   readonly hasFaults: boolean;
+  /** Releases before 0.11.0 omit it. */
+  readonly transport?: Transport;
   /** Set by `quorlet ui`, which has a WebSocket for each member at `members/ID/ws`. */
   readonly isProxy?: boolean;
 }

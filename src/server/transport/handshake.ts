@@ -7,6 +7,7 @@
 //   x-quorlet-lane       "bulk"; omitted for the main connection
 //   x-quorlet-birth      optional: the sender's log ID, hexadecimal
 //   x-quorlet-instance   optional: 16 random hexadecimal digits, new at each start (instances.ts)
+//   x-quorlet-key        only between the members of one process: the receiver's key (loopbackNetwork.ts)
 //   x-quorlet-peer-url   the sender's peer URLs, separated by commas
 //   x-quorlet-standing   optional: how the sender stands towards the receiver (verdict.ts); with it:
 //   x-quorlet-knows      the log ID with which the sender knows the receiver, hexadecimal; 0 for none
@@ -20,8 +21,8 @@
 // its reason in x-quorlet-refused, with one of these statuses:
 //
 //   400  no common protocol version, an unknown lane or a malformed ID
-//   403  an Origin header, an unknown sender, a duplicate connection, a dial by the higher ID in
-//        version 1, or a certificate that does not match the sender's address
+//   403  an Origin header, a wrong key, an unknown sender, a duplicate connection, a dial by the higher
+//        ID in version 1, or a certificate that does not match the sender's address
 //   404  unknown path
 //   409  the sender is known with a different log ID, so it has lost its data or was restored
 //   410  the sender was removed from the cluster
@@ -31,6 +32,7 @@
 // member/agreement/verdict.ts chooses among 409, 410 and 503, and decides whether the sender stops.
 // Repeated rejections for the same reason are logged at most once in ten minutes.
 
+import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import { levelRejection, supportedLevel } from "../../base/features.ts";
@@ -55,6 +57,7 @@ const header = {
   cluster: "x-quorlet-cluster",
   from: "x-quorlet-from",
   to: "x-quorlet-to",
+  key: "x-quorlet-key",
   logId: "x-quorlet-birth",
   peerUrl: "x-quorlet-peer-url",
   connectionKind: "x-quorlet-lane",
@@ -106,6 +109,8 @@ export interface PeerIdentity {
   readonly logId?: number;
   /** URLs at which peers reach it; missing or empty: unknown. */
   readonly peerUrls?: readonly string[];
+  /** Secrets that handshakes must contain; missing: none. */
+  readonly keys?: { readonly own: string; readonly ofPeers: ReadonlyMap<MemberId, string> };
   /** Protocol versions; missing: those of this release. */
   readonly versions?: ProtocolVersions;
   /** The feature level that its cluster uses; missing: 0. */
@@ -143,6 +148,7 @@ export function handshakeHeaders(
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
     [instanceHeader]: ownInstance.id,
+    ...(self.keys && { [header.key]: self.keys.ofPeers.get(to) ?? "" }),
     ...(connectionKind === "main" ? {} : { [header.connectionKind]: connectionKind }),
     ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
     ...(urls === "" ? {} : { [header.peerUrl]: urls }),
@@ -259,6 +265,7 @@ export function reportRejection(
   { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: PeerStatusOf },
 ): void {
   const isPeer =
+    hasOwnKey(headers, self) &&
     headers[header.cluster] === self.clusterId.toString(16) &&
     memberIdOf(headers[header.from]) === peer;
   if (!isPeer || (statusCode !== 409 && statusCode !== 410 && statusCode !== 503)) return;
@@ -272,7 +279,8 @@ export function responseHeaders(
   request: IncomingHttpHeaders,
 ): readonly string[] {
   const from = memberIdOf(request[header.from]);
-  if (from === undefined) return [];
+  // The response contains the key of the member that the sender claims to be.
+  if (from === undefined || !hasOwnKey(request, self)) return [];
   return Object.entries(handshakeHeaders(self, from)).map(([name, value]) => `${name}: ${value}`);
 }
 
@@ -301,6 +309,7 @@ function checkCommonHeaders(
   headers: IncomingHttpHeaders,
   self: PeerIdentity,
 ): HandshakeRejection | undefined {
+  if (!hasOwnKey(headers, self)) return rejected(403, "the sender belongs to another process");
   const { versions = ownVersions } = self;
   const theirs = parseVersions(headers[header.protocol]);
   if (theirs === undefined) return rejected(400, "unknown protocol version");
@@ -314,6 +323,12 @@ function checkCommonHeaders(
   if (memberIdOf(headers[header.to]) !== self.id)
     return rejected(412, "the request is addressed to another member");
   return undefined;
+}
+
+function hasOwnKey(headers: IncomingHttpHeaders, { keys }: PeerIdentity): boolean {
+  if (keys === undefined) return true;
+  const [given, own] = [Buffer.from(`${headers[header.key]}`), Buffer.from(keys.own)];
+  return given.length === own.length && timingSafeEqual(given, own);
 }
 
 function memberIdOf(text: string | readonly string[] | undefined): MemberId | undefined {

@@ -174,6 +174,7 @@ function methodsOf(member: Member): readonly MethodTable[] {
     methods.bindMore(() => stages.methods),
     methods.bindMore(credentials.tableFor),
     pageMethods({
+      transport: "port",
       member,
       methods,
       clock: observers.clock,

@@ -22,6 +22,7 @@ import { pageChannel, sampleOf } from "./pageCalls.ts";
 const cluster = await Cluster.start({ members: 2, ui: "read", cors: ["*"] });
 after(() => cluster.close());
 const [own = "", peer = ""] = cluster.endpoints;
+const browser = { accept: "text/html,application/xhtml+xml,*/*;q=0.8" };
 const rebound = own.replace("127.0.0.1", "other.example");
 
 async function responseTo(url: string, headers = {}): Promise<IncomingMessage> {
@@ -32,9 +33,29 @@ async function responseTo(url: string, headers = {}): Promise<IncomingMessage> {
 test("the dashboard is disabled unless it is requested or dev listens on loopback", async () => {
   await using plain = await Cluster.start({ members: 1 });
   assert.equal((await responseTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
+  assert.equal((await responseTo(`http://${plain.endpoints[0]}/`, browser)).statusCode, 404);
   const lines = [[], ["--host=::1"], ["--host=0.0.0.0"], ["--host=0.0.0.0", "--ui=write"]];
   const modes = lines.map((args) => devConfig(args).ui);
   assert.deepEqual(modes, ["write", "write", "off", "write"]);
+});
+
+test("the root URL redirects only a browser to the dashboard", async () => {
+  const { statusCode, headers } = await responseTo(`http://${own}/`, browser);
+  assert.deepEqual([statusCode, headers.location], [302, "ui/"]);
+  const java = "text/html, image/gif, image/jpeg, */*; q=0.2";
+  for (const accept of ["", "*/*", "application/json", "text/html;q=0", java])
+    assert.equal((await responseTo(`http://${own}/`, { accept })).statusCode, 404, accept);
+  assert.equal((await responseTo(`http://${own}/other`, browser)).statusCode, 404);
+  assert.equal((await fetch(`http://${own}/`, { method: "POST", headers: browser })).status, 404);
+});
+
+test("dev accepts a transport, and rejects an unknown one", async () => {
+  assert.equal(devConfig(["--transport", "ws"]).transport, "ws");
+  assert.throws(() => devConfig(["--transport=tcp"]), /"tcp" for flag --transport: .* port or ws/);
+  await assert.rejects(
+    Cluster.start({ transport: "tcp" as "ws" }),
+    /^RangeError: transport must be one of port, ws; received "tcp"$/,
+  );
 });
 
 test("a member started with etcd's flags rejects dashboard actions and logs the requester", async (t) => {
