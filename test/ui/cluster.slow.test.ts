@@ -22,6 +22,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await tab.waitForText("3 of 3 up");
     await tab.waitForText(/m\d is leader in term \d/);
     await tab.waitForText("read only");
+    await tab.waitForText("MessagePorts", "Members");
     await tab.waitForText(/History ID: [0-9a-f]{16}/);
     await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
     assert.equal(await tab.button("Kill").count(), 0);
@@ -33,6 +34,20 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     const names = new Set(files.map(({ name }) => name.replace(byName, "/")));
     assert.deepEqual([...names].sort(), ["/", "/icon.svg", "/page.css", "/page.js"]);
     assert.ok(files.reduce((bytes, { transferSize }) => bytes + transferSize, 0) < 200_000);
+  });
+
+  test("the root URL opens the dashboard, whose faults and plots fit on a laptop's screen", async () => {
+    await using cluster = await Cluster.start({ ui: "write", transport: "ws" });
+    // What a browser's toolbars leave of 1366 × 768.
+    const viewport = { width: 1366, height: 660 };
+    await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}`, { viewport });
+    await tab.waitForText("3 of 3 up");
+    await tab.waitForText("WebSockets", "Members");
+    await tab.waitForText(/direct \d+\.\d ms/, "Links");
+    for (const part of [tab.button("Heal all"), tab.button("Kill"), tab.card("Recent activity")]) {
+      const { y, height } = (await part.boundingBox()) ?? assert.fail(`${part}`);
+      assert.ok(y + height <= viewport.height, `${part} ends at ${y + height}`);
+    }
   });
 
   test("the fault buttons inject faults, and the dashboard shows them", async (t) => {

@@ -18,6 +18,7 @@ import { SlowedClients } from "./slowedClients.tsx";
 import { Storage } from "./storage.tsx";
 
 const spanMsMin = 20_000;
+const transportNames = { port: "MessagePorts", ws: "WebSockets" } as const;
 
 /** While one looks back, the history on screen stands still. */
 interface FrozenHistory {
@@ -40,6 +41,17 @@ export function ClusterView({ session }: ViewProps) {
   const mayInjectFaults = hasFaults && session.mayWrite && session.isRoot.value;
   const chosen = scene.members.find(({ id }) => id === chosenId) ?? scene.members[0];
   const upCount = scene.members.filter(({ health }) => health === "up").length;
+  const transport = session.hello.value?.transport;
+  const summary = (
+    <>
+      {transport && (
+        <span class="tag" title="Transport between the members">
+          {transportNames[transport]}
+        </span>
+      )}
+      <span>{`${upCount} of ${scene.members.length} up`}</span>
+    </>
+  );
   const clock = (
     <>
       {clockText(scene.atMs)}
@@ -54,8 +66,8 @@ export function ClusterView({ session }: ViewProps) {
   );
 
   return (
-    <div class="stage">
-      <Card title="Members" class="members" aside={`${upCount} of ${scene.members.length} up`}>
+    <div class="stage live">
+      <Card title="Members" class="members" aside={summary}>
         <Ring
           scene={scene}
           isMoving={!past}
@@ -76,9 +88,7 @@ export function ClusterView({ session }: ViewProps) {
         )}
       </Card>
       <Logs scene={scene} />
-      <Events events={eventsOf(scenes)} timeText={clockText} onSeek={goTo} />
-      <Changes changes={scene.changes} />
-      <Card title="Recent activity" class="whole" aside={clock}>
+      <Card title="Recent activity" class="activity" aside={clock}>
         <Timeline
           span={span}
           leaderTerms={leaderTermsOf(scenes)}
@@ -89,6 +99,8 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
+      <Events events={eventsOf(scenes)} timeText={clockText} onSeek={goTo} />
+      <Changes changes={scene.changes} />
       <SlowedClients session={session} />
       <Storage scene={scene} historyId={session.historyId.value} />
       <LinkMatrix scene={scene} />

@@ -45,6 +45,10 @@ export function FaultButtons({
       aria-busy={action.isBusy}
       disabled={isPast}
     >
+      <Group label="Cluster">
+        {button("Heal all", { kind: "mend" })}
+        {button("Add member", { kind: "add" })}
+      </Group>
       <Group label={`Member ${name}`}>
         {health === "down"
           ? button("Restart", { kind: "restart", member })
@@ -83,10 +87,6 @@ export function FaultButtons({
         {button("Slow disk", { kind: "slowDisk", member, latencyMs: 100 })}
         {button("Hang disk", { kind: "hangDisk", member })}
         {button("Fill disk", { kind: "fillDisk", member })}
-      </Group>
-      <Group label="Cluster">
-        {button("Heal all", { kind: "mend" })}
-        {button("Add member", { kind: "add" })}
       </Group>
       {!isPast &&
         session.faultDescriptions.map((text) => (
