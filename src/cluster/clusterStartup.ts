@@ -4,6 +4,7 @@ import { StartError } from "../base/startError.ts";
 import { openFilesMax } from "../base/system.ts";
 import { Client } from "../client/client.ts";
 import { retryTransient } from "../client/connection/retry.ts";
+import { majorityOf } from "../raft/quorum.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import { memberDirectory } from "../storage/directory/dataDir.ts";
 import type { ClusterOptions } from "./clusterOptions.ts";
@@ -35,7 +36,7 @@ async function untilMajorityServes(group: MemberGroup): Promise<void> {
   const { supervisors } = group;
   const serving = (): number => supervisors.filter(({ state }) => state === "serving").length;
   await group.until(() => serving() + group.failures.length >= supervisors.length, []);
-  if (2 * serving() > supervisors.length) return;
+  if (serving() >= majorityOf(supervisors.length)) return;
   throw new StartError(group.failures[0] ?? "a majority of the members failed to start");
 }
 

@@ -6,9 +6,11 @@
 // heartbeat, at `deferredBytesMax`, and as soon as a command other than a put, a deletion or a
 // transaction is applied. Nothing is deferred during a leadership transfer or a membership change,
 // or while the leader's own disk is slow.
+
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core, LeaderState } from "./core.ts";
 import type { Progress } from "./progress.ts";
+import { majorityOf } from "./quorum.ts";
 
 /** "entries": the peer learns the commit index only together with new entries. */
 export type Due = "everything" | "entries" | "nothing";
@@ -63,7 +65,7 @@ function isInQuorum(core: Core, { peers }: LeaderState, peer: Progress): boolean
     const other = peers.get(id);
     if (other?.state === "replicate" && precedes(other, peer)) ahead++;
   }
-  return ahead < voters.length >> 1 && voters.includes(peer.id);
+  return ahead < majorityOf(voters.length) - 1 && voters.includes(peer.id);
 }
 
 const precedes = (a: Progress, b: Progress): boolean =>

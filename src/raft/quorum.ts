@@ -2,6 +2,9 @@
 import { LogIndex, type MemberId } from "../base/brand.ts";
 import type { Membership } from "./types.ts";
 
+/** The smallest number that is more than half of `voterCount`. */
+export const majorityOf = (voterCount: number): number => Math.floor(voterCount / 2) + 1;
+
 /**
  * Highest log index that a majority of `voters` has stored.
  *
@@ -54,7 +57,7 @@ export function voteResult(
     if (vote === true) granted++;
     if (vote === false) rejected++;
   }
-  const majority = majorityOf(voters);
+  const majority = majorityOf(voters.length);
   if (voters.length === 0 || granted >= majority) return "won";
   return voters.length - rejected < majority ? "lost" : "pending";
 }
@@ -75,17 +78,16 @@ export function areQuorum(ids: readonly MemberId[], { voters, outgoing }: Member
   return areMajority(ids, voters) && (outgoing.length === 0 || areMajority(ids, outgoing));
 }
 
-function areMajority(ids: readonly MemberId[], voters: readonly MemberId[]): boolean {
+/** Whether these members include a majority of `voters`. */
+export function areMajority(ids: readonly MemberId[], voters: readonly MemberId[]): boolean {
   let count = 0;
   for (const id of voters) if (ids.includes(id)) count++;
-  return count >= majorityOf(voters);
+  return count >= majorityOf(voters.length);
 }
-
-const majorityOf = (voters: readonly MemberId[]): number => Math.floor(voters.length / 2) + 1;
 
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
-  const majority = majorityOf(voters);
+  const majority = majorityOf(voters.length);
   // Quadratic, but the list is short, and sorting would allocate for every acknowledgement.
   let highest = 0;
   for (const id of voters) {

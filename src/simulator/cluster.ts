@@ -4,6 +4,7 @@ import { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import { everyMember } from "../raft/membership.ts";
+import { majorityOf } from "../raft/quorum.ts";
 import type { Membership } from "../raft/types.ts";
 import { restoredRow } from "../state/apply/restoredState.ts";
 import { Table } from "../storage/engine.ts";
@@ -275,7 +276,7 @@ export class SimCluster {
   #mayDamage(id: MemberId): boolean {
     const others = this.members.filter((member) => member.id !== id);
     const damaged = 1 + others.filter(({ disk }) => disk.isDamaged).length;
-    return 2 * damaged < this.members.length;
+    return this.members.length - damaged >= majorityOf(this.members.length);
   }
 
   #memberOf(id: MemberId): SimMember {

@@ -2,6 +2,7 @@
 
 import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
@@ -53,7 +54,7 @@ export function diagnose(
   const working = voters.filter(
     (voter) => isWorking(voter, members) && acceptsEntries(voter, members) !== false,
   );
-  const quorum = Math.floor(voters.length / 2) + 1;
+  const quorum = majorityOf(voters.length);
   const mayHaveQuorum = working.length + voters.filter((one) => one.isUnchecked).length >= quorum;
   const failuresTolerated = Math.max(toleranceOf(working, quorum), mayHaveQuorum ? 0 : -1);
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.

@@ -4,6 +4,7 @@
 import { reasonIndexFull } from "../../base/errors.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import type { CommandText } from "../output/printedCommand.ts";
 import type { Problem } from "./comparison.ts";
@@ -52,7 +53,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
     (one) => one.indexBytes >= nearlyFullShare * one.indexBytesMax,
   );
   const fullVoterCount = full.filter(({ isLearner }) => !isLearner).length;
-  const stopsWrites = 2 * (voterCount - fullVoterCount) <= voterCount;
+  const stopsWrites = voterCount - fullVoterCount < majorityOf(voterCount);
   for (const { name, isLearner, status, budgetBytes, indexBytes, indexBytesMax } of full) {
     let effect = "The cluster keeps accepting writes, so this member may run out of memory.";
     if (stopsWrites && !isLearner) effect = "At 100%, the cluster rejects writes with NOSPACE.";

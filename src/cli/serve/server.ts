@@ -16,6 +16,7 @@ import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
@@ -283,7 +284,7 @@ function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
   // The seed lists the initial members, which may have changed since.
   if (isInUse(dataDir)) return "Waiting for a leader: a majority of the members must be running.";
   const voters = Math.max(1, seed.members.length);
-  return `Waiting for a leader: ${Math.floor(voters / 2) + 1} of ${voters} members must be running.`;
+  return `Waiting for a leader: ${majorityOf(voters)} of ${voters} members must be running.`;
 }
 
 function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptions): void {

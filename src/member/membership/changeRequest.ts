@@ -14,6 +14,7 @@ import {
   errTooManyLearners,
   errUnhealthy,
 } from "../../base/errors.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { fitsRecord, type MemberAttributes } from "../../state/apply/memberRecord.ts";
 import type { ChangePolicy } from "../settings.ts";
 import type { MemberInfo } from "./memberInfo.ts";
@@ -94,7 +95,7 @@ function addRejection(request: Adding, view: ClusterView): EtcdError | undefined
     // The active voters must be a quorum of the enlarged cluster, unless there is only one voter.
     const voters = votersOf(members);
     const active = voters.filter(({ id }) => view.isActive(id)).length;
-    if (active < voters.length && 2 * active <= voters.length + 1) return errUnhealthy;
+    if (active < voters.length && active < majorityOf(voters.length + 1)) return errUnhealthy;
   }
   if (view.isRemoved(request.id)) return errMemberNotFound;
   if (members.some(({ id }) => id === request.id)) return errMemberExists;
@@ -123,8 +124,7 @@ function removeRejection(
     // Removing a member that is down does not reduce the number of working members.
     const isDown = id !== view.self && !view.isActive(id);
     const active = voters.filter((voter) => view.isActive(voter.id)).length;
-    const quorumBefore = 1 + Math.floor((voters.length - 1) / 2);
-    if (!isDown && active - 1 < quorumBefore) return errUnhealthy;
+    if (!isDown && active - 1 < majorityOf(voters.length - 1)) return errUnhealthy;
   }
   if (found === undefined) return errMemberNotFound;
   // etcd rejects removing the last voter even without the strict check.
@@ -139,7 +139,7 @@ function promoteRejection(
   if (found !== undefined && !view.isInSync(id)) return errLearnerNotReady;
   const voters = votersOf(view.members);
   const started = 1 + voters.filter(isStarted).length;
-  if (view.policy.strict && started < quorumOf(voters.length + 1)) return errNotEnoughStarted;
+  if (view.policy.strict && started < majorityOf(voters.length + 1)) return errNotEnoughStarted;
   if (found === undefined) return errMemberNotFound;
   return found.isLearner ? undefined : errMemberNotLearner;
 }
@@ -151,14 +151,13 @@ function promoteRejection(
 function mayGrow(voters: readonly MemberInfo[]): boolean {
   const started = voters.filter(isStarted).length;
   if (started === 1 && voters.length === 1) return true;
-  return started >= quorumOf(voters.length + 1);
+  return started >= majorityOf(voters.length + 1);
 }
 
 function mayShrink(rest: readonly MemberInfo[]): boolean {
-  return rest.length > 0 && rest.filter(isStarted).length >= quorumOf(rest.length);
+  return rest.length > 0 && rest.filter(isStarted).length >= majorityOf(rest.length);
 }
 
-const quorumOf = (voterCount: number): number => Math.floor(voterCount / 2) + 1;
 const votersOf = (members: readonly MemberInfo[]): readonly MemberInfo[] =>
   members.filter((member) => !member.isLearner);
 const isStarted = ({ name }: MemberInfo): boolean => name !== "";

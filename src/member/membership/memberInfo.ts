@@ -23,3 +23,6 @@ export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
 
 /** Attributes that a member publishes about itself. */
 export type PublishedAttributes = Omit<MemberAttributes, "id" | "peerUrls">;
+
+export const voterIdsOf = (members: readonly MemberInfo[]): readonly MemberId[] =>
+  members.flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));

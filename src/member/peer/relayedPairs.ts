@@ -3,7 +3,9 @@
 //
 // A peer without a direct route sends pings through every other member, so a pair is recorded
 // before it has selected a relay, and also while one of its members is down.
+
 import type { MemberId } from "../../base/brand.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 
 /** A link that has been relayed for this long is not expected to become direct soon. */
 export const relayedMsMax = 60_000;
@@ -79,14 +81,14 @@ export class RelayedPairs {
     tick: number,
   ): readonly MemberId[] {
     const remaining = voters.filter((id) => running.includes(id));
-    const isMajority = (ids: readonly MemberId[]): boolean => 2 * ids.length > voters.length;
-    if (!isMajority(remaining)) return [];
+    const majority = majorityOf(voters.length);
+    if (remaining.length < majority) return [];
     const isLinked = (a: MemberId, b: MemberId): boolean =>
       !this.#needsRelay(this.#pairs.get(keyOf(a, b)), tick);
     // A member is linked to itself, so this includes the direct link.
     const reaches = (a: MemberId, b: MemberId): boolean =>
       running.some((via) => isLinked(a, via) && isLinked(via, b));
-    return remaining.filter((a) => !isMajority(remaining.filter((b) => reaches(a, b))));
+    return remaining.filter((a) => remaining.filter((b) => reaches(a, b)).length < majority);
   }
 
   /** A pair continues to use its relay for a while after its direct link is up. */

@@ -6,6 +6,7 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { runbookText } from "../../protocol/agreementText.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
 import type { DataCheckSettings } from "../settings.ts";
 import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
@@ -264,9 +265,10 @@ function minorityOf(
   decides: (id: MemberId) => boolean,
 ): readonly MemberId[] {
   const all = [...hashes];
+  const deciderCount = [...hashes.keys()].filter(decides).length;
   for (const [, right] of all) {
     const wrong = all.filter(([, hash]) => hash !== right).map(([id]) => id);
-    if (2 * wrong.filter(decides).length < [...hashes.keys()].filter(decides).length) return wrong;
+    if (deciderCount - wrong.filter(decides).length >= majorityOf(deciderCount)) return wrong;
   }
   return [noMember];
 }

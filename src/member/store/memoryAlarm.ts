@@ -8,6 +8,7 @@
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 
 /** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
@@ -140,7 +141,7 @@ export class MemoryAlarm {
     const withSpace = others.filter(
       (id) => nowMs - (this.#reportsMs.get(id) ?? Number.NEGATIVE_INFINITY) > reportLifetimeMs,
     );
-    if (2 * withSpace.length > voters.length || this.#isRaising || isRaised()) return;
+    if (withSpace.length >= majorityOf(voters.length) || this.#isRaising || isRaised()) return;
     this.#isRaising = true;
     raise((error) => {
       this.#isRaising = false;

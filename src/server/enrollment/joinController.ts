@@ -1,13 +1,16 @@
 // The membership changes of joining, replacing and leaving. Each can be repeated safely.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberId } from "../../base/brand.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Member } from "../../member/member.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import { voterIdsOf } from "../../member/membership/memberInfo.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { areMajority } from "../../raft/quorum.ts";
 import { EnrollmentError, reasonOf, Status } from "./protocol.ts";
-import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
+import type { TokenExchange } from "./tokenExchange.ts";
 
 /** A learner is stable when this many consecutive linearizable reads complete promptly. */
 const stableReads = 5;
@@ -114,9 +117,9 @@ export class JoinController {
         `cannot leave without a quorum (${reasonOf(error)}): restart any members that are down, and repeat the command`,
       );
     });
-    const others = votersOf(this.#member.service).filter((voter) => voter !== id);
+    const others = voterIdsOf(this.#member.service.members()).filter((voter) => voter !== id);
     if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
-    if (!(await this.#exchange.until((ids) => isMajority(others, ids)))) {
+    if (!(await this.#exchange.until((ids) => areMajority([...ids], others)))) {
       throw conflict(
         "the remaining members would have no quorum: first restart, replace or remove those that are down",
       );

@@ -26,9 +26,11 @@
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
+import { voterIdsOf } from "../../member/membership/memberInfo.ts";
 import { FrameKind } from "../../member/peer/frame.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import type { MemberService } from "../../member/service.ts";
+import { areMajority } from "../../raft/quorum.ts";
 import { EnrollmentError, fieldsOf, type Json, parseFields, Status } from "./protocol.ts";
 import { parseRecords, type TokenStore } from "./tokenStore.ts";
 import { hasReached, type Page, type Position, startOf } from "./trustIndex.ts";
@@ -52,13 +54,7 @@ const clockStepMsMin = 1_000;
 export const isTokenFrame = (bytes: Uint8Array): boolean =>
   bytes[1] === FrameKind.tokens && bytes[0] === 1;
 
-export const isMajority = (voters: readonly MemberId[], ids: ReadonlySet<MemberId>): boolean =>
-  2 * voters.filter((id) => ids.has(id)).length > voters.length;
-
 type Membership = Pick<MemberService, "id" | "members">;
-
-export const votersOf = (member: Membership): readonly MemberId[] =>
-  member.members().flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));
 
 type SharedTrust = Pick<TrustStore, "index" | "merge">;
 
@@ -133,7 +129,9 @@ export class TokenExchange {
   #startOrQueueRound(): Promise<boolean> {
     const start = (): Promise<boolean> => {
       this.#nextRound = undefined;
-      this.#round = this.until((ids) => isMajority(votersOf(this.#member), ids)).finally(() => {
+      this.#round = this.until((ids) =>
+        areMajority([...ids], voterIdsOf(this.#member.members())),
+      ).finally(() => {
         this.#round = undefined;
       });
       return this.#round;

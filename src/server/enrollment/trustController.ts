@@ -3,15 +3,18 @@
 // Any member can advance the phase of a rotation. Of two rotations that start together, only one
 // can be confirmed by all members. In phases 2 and 3, the client port also presents the new client
 // CA signed by the old one, so that a client needs only one of the two in its ca.crt.
+
 import { randomUUID, type X509Certificate } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
+import { voterIdsOf } from "../../member/membership/memberInfo.ts";
 import type { MemberService } from "../../member/service.ts";
+import { areMajority } from "../../raft/quorum.ts";
 import { issueCertificate } from "../tls/issue.ts";
 import { familyOf, nameLabel } from "./clientCertificate.ts";
 import { authorityRequest, fingerprintOf, type PkiDirectory } from "./pkiDirectory.ts";
 import { EnrollmentError, type Json, Status } from "./protocol.ts";
-import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
+import type { TokenExchange } from "./tokenExchange.ts";
 import { generationOf, isRotating, Phase, type Rotation } from "./trustState.ts";
 import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
@@ -86,7 +89,7 @@ export class TrustController {
   async revoke(target: string): Promise<Json> {
     const { store, exchange, member } = this.#parts;
     // Without a majority, the revocation still applies wherever it arrives.
-    await exchange.until((ids) => isMajority(votersOf(member), ids));
+    await exchange.until((ids) => areMajority([...ids], voterIdsOf(member.members())));
     await store.merge();
     const { certificates, names } = store.state;
     if (certificates.filter((one) => one.revoked).length + names.length >= certificateRecordsMax) {
@@ -123,7 +126,7 @@ export class TrustController {
       isSerial,
       listed: own.length,
       otherNames: [...new Set(others.map(({ name }) => name))].sort(),
-      hasMajority: isMajority(votersOf(member), responded),
+      hasMajority: areMajority([...responded], voterIdsOf(member.members())),
       ...this.#unconfirmed(responded),
     };
   }

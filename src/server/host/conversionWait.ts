@@ -3,6 +3,7 @@
 
 import type { Member } from "../../member/member.ts";
 import { leaderWaitText, quorumWaitText } from "../../protocol/conversionText.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { isConverted } from "../../state/apply/restoredState.ts";
 import type { HostResources } from "./resources.ts";
 
@@ -49,7 +50,7 @@ function missingQuorumOf(
 ): { readonly message: string; readonly names: string } | undefined {
   const voters = internals.directory.list().filter(({ isLearner }) => !isLearner);
   const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));
-  const quorum = Math.floor(voters.length / 2) + 1;
+  const quorum = majorityOf(voters.length);
   if (voters.length - absent.length >= quorum) return undefined;
   const names = absent.map(({ id, name }) => name || id.toString(16)).join(", ");
   return { message: quorumWaitText(quorum, voters.length), names };

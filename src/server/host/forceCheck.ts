@@ -5,6 +5,7 @@ import path from "node:path";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { NotForcedError, recordedMembers } from "../../member/membership/forceAlone.ts";
 import { testSystemText } from "../../protocol/agreementText.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { recordForced } from "../../storage/directory/forcedFile.ts";
 import type { Engine } from "../../storage/engine.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
@@ -72,7 +73,7 @@ export function objectionTo(
     const listed = listOf(members).map(fieldsOf);
     const voters = listed.filter(({ isLearner }) => !isLearner);
     // The members may be electing a leader, and releases before 0.9.2 do not report one.
-    if (hasLeader !== true && 2 * voters.filter(isRunning).length <= voters.length) continue;
+    if (hasLeader !== true && voters.filter(isRunning).length < majorityOf(voters.length)) continue;
     const names = listed.filter(isRunning).map(({ name, id }) => `${name || id}`);
     return {
       reason: `the cluster still has a quorum, and ${escapeControls(names.sort().join(", ") || url)} may have newer data`,

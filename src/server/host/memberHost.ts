@@ -1,7 +1,9 @@
 // Runs one member in a thread: it starts the member, performs the main thread's control messages, and ends
 // the thread after a stop or a failure.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId, Term } from "../../base/brand.ts";
+import { systemClock } from "../../base/system.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
@@ -173,7 +175,8 @@ export class MemberHost implements Lifecycle {
 
   #onStarted(running: RunningMember): void {
     this.#running = running;
-    this.#shutdown = new Shutdown(this.#host, running);
+    // The host's own clock is unsuitable, because tests advance it.
+    this.#shutdown = new Shutdown(this.#host, running, { ...systemClock, sleep });
     const lastIndex = running.raftLog.lastIndex();
     const lastTerm = running.raftLog.term(lastIndex) ?? Term(0);
     this.#host.post({ kind: "started", lastIndex, lastTerm });

@@ -2,9 +2,13 @@
 // calls that wait for a lock, relays until the other voters can continue without it, and waits until
 // clients have read their responses.
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberId } from "../../base/brand.ts";
-import { isMajority, votersOf } from "../enrollment/tokenExchange.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { MemberTiming } from "../../member/events.ts";
+import type { Member } from "../../member/member.ts";
+import { voterIdsOf } from "../../member/membership/memberInfo.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { areMajority } from "../../raft/quorum.ts";
 import type { HostResources } from "./resources.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax, relayMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
@@ -17,21 +21,45 @@ const pollMs = 10;
 /** A shorter wait for the peers is not logged, since it only confirms that they are linked. */
 const quietRelayMs = 200;
 
+export interface ShutdownClock extends Clock {
+  sleep(ms: number): Promise<void>;
+}
+
+/** The parts of `HostResources` that a shutdown uses. */
+interface Host extends Pick<HostResources, "log" | "post" | "flush"> {
+  readonly data: { readonly settings: { readonly timing: MemberTiming } };
+  readonly listener: Pick<HostResources["listener"], "close" | "output">;
+  readonly embedded: Pick<HostResources["embedded"], "drain" | "hasOpenRequests">;
+  readonly sockets: Pick<HostResources["sockets"], "goAway">;
+  readonly pages: { readonly stats: { readonly hasOpenRequests: boolean } };
+  readonly peers: Pick<HostResources["peers"], "relay"> & {
+    readonly link: Pick<PeerLink, "connected">;
+  };
+}
+
+/** The parts of `RunningMember` that a shutdown uses. */
+interface Running extends Pick<RunningMember, "dashboard"> {
+  readonly member: Pick<Member, "id" | "service" | "mayReachQuorum" | "handOver" | "handle">;
+  readonly claims: Pick<RunningMember["claims"], "calls" | "isStopping" | "stop">;
+}
+
 export class Shutdown {
-  readonly #host: HostResources;
-  readonly #running: RunningMember;
+  readonly #host: Host;
+  readonly #running: Running;
+  readonly #clock: ShutdownClock;
   /** Set once the listener is closing. */
   #deadlineMs: number | undefined;
   #hasClients = true;
 
-  constructor(host: HostResources, running: RunningMember) {
+  constructor(host: Host, running: Running, clock: ShutdownClock) {
     this.#host = host;
     this.#running = running;
+    this.#clock = clock;
   }
 
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     if (handOver) {
-      const relayUntilMs = performance.now() + relayMsMax;
+      const relayUntilMs = this.#clock.nowMs() + relayMsMax;
       this.#host.peers.relay?.prepareToStop();
       await this.#handOver();
       await this.drain();
@@ -50,14 +78,14 @@ export class Shutdown {
     const { data, listener, embedded, pages, log } = this.#host;
     if (this.#deadlineMs !== undefined) return;
     const limitMs = drainMsMax(data.settings.timing);
-    this.#deadlineMs = performance.now() + limitMs;
+    this.#deadlineMs = this.#clock.nowMs() + limitMs;
     void listener.close({ graceMs: limitMs + graceMs }).then(() => {
       this.#hasClients = false;
     });
     embedded.drain();
     const isBusy = (): boolean => pages.stats.hasOpenRequests || embedded.hasOpenRequests;
-    const arrivedMs = performance.now() + inTransitMs;
-    await this.#waitWhile(this.#deadlineMs, () => performance.now() < arrivedMs);
+    const arrivedMs = this.#clock.nowMs() + inTransitMs;
+    await this.#waitWhile(this.#deadlineMs, () => this.#clock.nowMs() < arrivedMs);
     await this.endWaiters();
     await this.#waitWhile(this.#deadlineMs, isBusy);
     if (this.#hasClients && isBusy())
@@ -68,37 +96,43 @@ export class Shutdown {
   async endWaiters(): Promise<void> {
     const { claims, member } = this.#running;
     if (claims.isStopping) return;
-    const deadlineMs = Math.min(performance.now() + endWaitersMsMax, this.#deadlineMs ?? Infinity);
+    const deadlineMs = Math.min(
+      this.#clock.nowMs() + endWaitersMsMax,
+      this.#deadlineMs ?? Infinity,
+    );
     claims.stop();
-    while (claims.calls.size > 0 && member.mayReachQuorum && performance.now() < deadlineMs)
-      await sleep(pollMs);
+    while (claims.calls.size > 0 && member.mayReachQuorum && this.#clock.nowMs() < deadlineMs)
+      await this.#clock.sleep(pollMs);
     if (claims.calls.size === 0) return;
     const message = "the keys of lock and campaign calls may remain until their leases expire";
     this.#host.log.warn(message, { calls: claims.calls.size });
   }
 
   /** Ends early if the others are stopping too, since no successor can be elected without a majority. */
-  #handOver(): Promise<void> {
+  async #handOver(): Promise<void> {
     const { member } = this.#running;
     const { link } = this.#host.peers;
-    const deadlineMs = performance.now() + handOverMsMax;
-    let timer: NodeJS.Timeout | undefined;
-    return new Promise<void>((resolve) => {
-      timer = setInterval(() => {
-        const voters = votersOf(member.service);
-        const running = new Set(voters.filter((id) => id === member.id || link.connected(id)));
-        if (!isMajority(voters, running) || performance.now() >= deadlineMs) resolve();
-      }, pollMs);
-      member.handOver(resolve);
-    }).finally(() => clearInterval(timer));
+    const deadlineMs = this.#clock.nowMs() + handOverMsMax;
+    const hasMajority = (): boolean => {
+      const voters = voterIdsOf(member.service.members());
+      return areMajority(
+        voters.filter((id) => id === member.id || link.connected(id)),
+        voters,
+      );
+    };
+    const handedOver = new Promise<true>((resolve) => member.handOver(() => resolve(true)));
+    do {
+      if (await Promise.race([handedOver, this.#clock.sleep(pollMs)])) return;
+    } while (hasMajority() && this.#clock.nowMs() < deadlineMs);
   }
 
   /** Continues to vote and to relay, without clients, while other voters need this member as their relay. */
   async #relayWhileNeeded(deadlineMs: number): Promise<void> {
     const { log, post, sockets } = this.#host;
-    const startMs = performance.now();
+    const startMs = this.#clock.nowMs();
     const waitUntil = async (untilMs: number): Promise<string> => {
-      while (this.#dependents.length > 0 && performance.now() < untilMs) await sleep(pollMs);
+      while (this.#dependents.length > 0 && this.#clock.nowMs() < untilMs)
+        await this.#clock.sleep(pollMs);
       return this.#dependents.map((id) => id.toString(16)).join();
     };
     if (this.#dependents.length === 0 || startMs >= deadlineMs) return;
@@ -122,7 +156,9 @@ export class Shutdown {
   }
 
   get #dependents(): readonly MemberId[] {
-    return this.#host.peers.relay?.dependents(votersOf(this.#running.member.service)) ?? [];
+    return (
+      this.#host.peers.relay?.dependents(voterIdsOf(this.#running.member.service.members())) ?? []
+    );
   }
 
   /** Waits while clients are still reading their responses. */
@@ -131,13 +167,14 @@ export class Shutdown {
     let activeMs = 0;
     return this.#waitWhile(deadlineMs, () => {
       const { bytes, isInTransit } = this.#host.listener.output;
-      if (isInTransit || bytes > written) activeMs = performance.now();
+      if (isInTransit || bytes > written) activeMs = this.#clock.nowMs();
       written = bytes;
-      return performance.now() - activeMs < graceMs;
+      return this.#clock.nowMs() - activeMs < graceMs;
     });
   }
 
   async #waitWhile(deadlineMs: number, isBusy: () => boolean): Promise<void> {
-    while (this.#hasClients && performance.now() < deadlineMs && isBusy()) await sleep(pollMs);
+    while (this.#hasClients && this.#clock.nowMs() < deadlineMs && isBusy())
+      await this.#clock.sleep(pollMs);
   }
 }

@@ -5,6 +5,7 @@ import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errStopped, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { type PeerReport, type StagesReport, stagesPath } from "../../protocol/stages.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import {
   type MethodTable,
   noopStreamHandler,
@@ -137,5 +138,6 @@ function quorumRoundTripMs(peers: readonly PeerReport[], voters: number): number
   const nearestFirst = peers
     .filter((peer) => !peer.isLearner && (peer.isDirect || peer.roundTripMs !== undefined))
     .sort((a, b) => (a.roundTripMs ?? 0) - (b.roundTripMs ?? 0));
-  return nearestFirst[Math.floor(voters / 2) - 1]?.roundTripMs;
+  const peersNeeded = majorityOf(voters) - 1;
+  return nearestFirst[peersNeeded - 1]?.roundTripMs;
 }

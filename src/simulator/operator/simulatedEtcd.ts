@@ -1,6 +1,7 @@
 // A model of the etcd cluster that is converted: a majority of running members appends each put to its logs.
 
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
 import { convertedState, restoredRow } from "../../state/apply/restoredState.ts";
@@ -18,7 +19,7 @@ export class SimulatedEtcd {
 
   /** The keys that a linearizable read returns; undefined without a quorum. */
   get keys(): readonly string[] | undefined {
-    if (2 * this.#running.size < allHosts.length) return undefined;
+    if (this.#running.size < majorityOf(allHosts.length)) return undefined;
     const logs = [...this.#running].map((directory) => this.#logs.get(directory) ?? []);
     return logs.reduce((a, b) => (b.length > a.length ? b : a));
   }

@@ -7,6 +7,7 @@
 
 import { EtcdError } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
 import { requestFor } from "../../state/read/range.ts";
 import { Table } from "../../storage/engine.ts";
@@ -81,7 +82,7 @@ class Restores {
     });
     this.#cluster.afterEvent = (machine) => this.#checkNotOverwritten(machine);
     this.#voters = this.#cluster.machines.slice(0, voters);
-    this.#quorum = Math.floor(voters / 2) + 1;
+    this.#quorum = majorityOf(voters);
   }
 
   /** The first member was restored from another file than the others. */
