@@ -1,4 +1,4 @@
-// The gateway: responses every request that is not gRPC, on any kind of connection.
+// The gateway: responds to every request that is not gRPC, on any kind of connection.
 
 import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";

@@ -1,4 +1,4 @@
-// Watchers which keys. Each member knows only its own watchers, so all are asked.
+// Lists who watches which keys. Each member knows only its own watchers, so all are asked.
 import { Card, Empty, Problem, Scroller, Table } from "../kit/parts.tsx";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { inspect } from "../live/inspect.ts";

@@ -29,7 +29,7 @@ async function runDuringFaults(meanwhile: (name: FaultName) => Promise<void>): P
     // Not every example has a lease at all times.
     if (name === "leaseExpiry") await run.client().lease({ ttl: 600 });
     const fault = await run.injectFault(name);
-    // Nothing can be done while no member responses.
+    // Nothing can be done while no member responds.
     if (name === "clusterCrash") await fault.heal();
     await meanwhile(name);
     await fault.heal();

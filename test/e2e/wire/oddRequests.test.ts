@@ -149,7 +149,7 @@ function putOf(valueBytes: number): Uint8Array {
   return encodeMessage("PutRequest", { key, value: Buffer.alloc(valueBytes) });
 }
 
-/** Written by hand: builders of messages rejecte such depths themselves. */
+/** Written by hand: builders of messages reject such depths themselves. */
 function nestedTxn(depth: number): Uint8Array {
   let message: Uint8Array = new Uint8Array(0);
   for (let level = 0; level < depth; level++) message = field(2, field(4, message));
