@@ -1,21 +1,32 @@
-// snapshot save --data-dir for a member with etcd's flags that runs, was killed, or has lost a file.
+// snapshot save --data-dir for a member that runs, was killed or has lost a file, and for a local cluster.
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { MemberId } from "../../src/base/brand.ts";
 import { withDatabase } from "../../src/cli/commands/snapshot.ts";
-import { connect } from "../../src/quorlet.ts";
-import { stateDirectory } from "../../src/storage/directory/dataDir.ts";
+import { Cluster, connect } from "../../src/quorlet.ts";
+import { memberDirectory, stateDirectory } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
+import { stableTiming } from "../support/timing.ts";
 import { retryTransient } from "../support/turns.ts";
-import { contentsOf } from "./support.ts";
+import { contentsOf, stoppedReport } from "./support.ts";
 
 /** @returns the exit code and all output, in one line. */
 async function quorlet(args: readonly string[], environment = {}): Promise<string> {
   const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args, environment });
   return `${code} ${stdout}${stderr}`.replace(/\s+/g, " ");
+}
+
+function untilLogged(logDirectory: string, text: string): Promise<void> {
+  const hasText = (name: string): boolean => readFileSync(join(logDirectory, name)).includes(text);
+  return retryTransient(
+    () => assert.ok(readdirSync(logDirectory).some(hasText)),
+    `the log has ${text}`,
+  );
 }
 
 test("a stopped member's snapshot has its whole log, and its directory is unchanged", async () => {
@@ -42,17 +53,13 @@ test("a stopped member's snapshot has its whole log, and its directory is unchan
 
   await cluster.kill9(1 - leader);
   const unanswered = on(leader, "put", "unconfirmed", "value", "--command-timeout=2s");
-  const hasValue = (): boolean =>
-    readdirSync(logDirectory).some((name) =>
-      readFileSync(join(logDirectory, name)).includes("unconfirmed"),
-    );
   const root = stateDirectory(dataDir);
   const logDirectory = join(
     root,
     readdirSync(root).find((name) => name.startsWith("member-")) ?? "",
     "log",
   );
-  await retryTransient(async () => assert.ok(hasValue()), "the write is in the leader's log");
+  await untilLogged(logDirectory, "unconfirmed");
   await cluster.kill9(leader);
   assert.doesNotMatch(await unanswered, /^0 /);
 
@@ -96,4 +103,35 @@ test("a stopped member's snapshot has its whole log, and its directory is unchan
   assert.deepEqual(readdirSync(folder), ["state.db"]);
   assert.match(await save("--wal-dir", moved), /^0 .* revision 4,/);
   assert.match(await quorlet(["snapshot", "save", file, "--data-dir", folder]), /^1 .* has none/);
+});
+
+test("after a partition, the snapshot comes from the log with the latest term, not the longest", async () => {
+  const dataDir = tempDir();
+  await using cluster = await Cluster.start({ members: 3, dataDir, timing: stableTiming });
+  const { name, id, endpoint } = await cluster.leader();
+  const others = cluster.members.filter((member) => member.name !== name);
+  await using stale = connect(endpoint);
+  await stale.put("before", "value");
+  for (const other of others) cluster.faults.partition(name, other.name);
+  await cluster.faults.applied();
+  const logDirectory = join(memberDirectory(stateDirectory(dataDir), MemberId(id)), "log");
+  for (let i = 0; i < 4; i++) {
+    stale.put(`uncommitted${i}`, "value").catch(() => {});
+    await untilLogged(logDirectory, `uncommitted${i}`);
+  }
+  await cluster.faults.kill(name);
+  cluster.faults.heal();
+  await using current = connect((await cluster.leader({ except: name })).endpoint);
+  await current.put("acknowledged", "value");
+  for (const other of others) await cluster.faults.kill(other.name);
+  await cluster.close();
+
+  const { members } = await stoppedReport(dataDir);
+  const longest = members.toSorted((a, b) => (b.lastEntry?.index ?? 0) - (a.lastEntry?.index ?? 0));
+  assert.equal(longest[0]?.name, name);
+  assert.notEqual(longest[0]?.lastEntry?.index, longest[1]?.lastEntry?.index);
+  const file = join(tempDir(), "state.db");
+  assert.match(await quorlet(["snapshot", "save", file, "--data-dir", dataDir]), /^0 /);
+  const exported = await quorlet(["export", "--from-snapshot", file]);
+  assert.deepEqual(exported.match(/(?<="key":")\w+/g), ["acknowledged", "before"]);
 });
