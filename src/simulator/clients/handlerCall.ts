@@ -47,7 +47,7 @@ export function callHandler(
   const call = new SimCall(request);
   const unary = new Map([[path, handler]]);
   const methods = withMethodRules(service, { unary, stream: new Map() });
-  (removals?.wrap(methods) ?? methods).unary.get(path)?.(call, message);
+  lend(message, (lent) => (removals?.wrap(methods) ?? methods).unary.get(path)?.(call, lent));
   return () => call.cancel();
 }
 
@@ -61,9 +61,16 @@ export function callStreamHandler(
   const stream = new Map([[path, handler]]);
   const methods = withMethodRules(service, { unary: new Map(), stream });
   call.stream = methods.stream.get(path)?.(call) ?? noopStreamHandler;
-  call.stream.onMessage(message);
+  lend(message, (lent) => call.stream.onMessage(lent));
   call.stream.onHalfClose();
   return () => call.cancel();
+}
+
+/** Passes a copy that is overwritten afterwards, as a listener reuses the memory of a request. */
+export function lend(message: Uint8Array, use: (lent: Uint8Array) => void): void {
+  const lent = copyBytes(message);
+  use(lent);
+  lent.fill(0xff);
 }
 
 class SimCall implements UnaryCall, StreamCall {

@@ -19,6 +19,7 @@ import {
   type MemoryEngineOptions,
 } from "../../../src/storage/memory/memoryEngine.ts";
 import { FakeCall } from "../../server/api/fakeMember.ts";
+import { callUnary } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { encodeMessage } from "../../support/messages.ts";
 
@@ -67,7 +68,7 @@ function slowMember(): {
   const { unary } = bindMethods(cluster.leader().service);
   const ask = (method: string, type: string, request: object): void => {
     const call = new FakeCall();
-    unary.get(`/etcdserverpb.${method}`)?.(call, encodeMessage(type, request));
+    callUnary(unary.get(`/etcdserverpb.${method}`), call, encodeMessage(type, request));
     cluster.settle();
     assert.equal(call.responses.length, 1, method);
   };

@@ -1,9 +1,11 @@
 // Calls the handlers of whole members, in one thread and with a virtual clock.
+
 import assert from "node:assert/strict";
 import type { MemberId } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import type { StreamedParts } from "../../../src/server/api/call.ts";
 import { type BoundMethods, bindMethods } from "../../../src/server/api/methods.ts";
+import { callUnary } from "../../support/lentMessages.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 
 export interface CallState {
@@ -56,7 +58,8 @@ export class LocalServer {
       state.result = result;
     };
     const method = this.methods.get(at)?.unary.get(path) ?? assert.fail(path);
-    method(
+    callUnary(
+      method,
       {
         address,
         get cancelled() {

@@ -1,4 +1,5 @@
 // Members in one thread that serve every method, with a user for each kind of permission.
+
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { MemberId } from "../../../src/base/brand.ts";
@@ -21,6 +22,7 @@ import { withReflection } from "../../../src/server/grpc/reflection.ts";
 import { pageMethods } from "../../../src/server/inspect/methods.ts";
 import { DiskCounters } from "../../../src/server/metrics/diskCounters.ts";
 import { StageStreams } from "../../../src/server/tracing/stageStreams.ts";
+import { callUnary, sendToStream } from "../../support/lentMessages.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 import { decodeMessage } from "../../support/messages.ts";
 import { turnsUntil } from "../../support/turns.ts";
@@ -125,9 +127,9 @@ export class SecuredServer {
       .get(at)
       ?.find((each) => each.unary.has(path) || each.stream.has(path));
     assert.ok(table, `${path} has no handler`);
-    table.unary.get(path)?.(call, encodeRequest(path, fields));
+    callUnary(table.unary.get(path), call, encodeRequest(path, fields));
     call.stream = table.stream.get(path)?.(call);
-    call.stream?.onMessage(encodeRequest(path, fields));
+    sendToStream(call.stream, encodeRequest(path, fields));
     return call;
   }
 

@@ -1,4 +1,5 @@
 // Cluster, Maintenance and health over a fake member.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, noMember, Revision } from "../../../src/base/brand.ts";
@@ -20,6 +21,7 @@ import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
+import { callUnary, sendToStream } from "../../support/lentMessages.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
 
@@ -287,8 +289,8 @@ test("health: Watch sends the status once and stays open", () => {
       call,
     );
     const message = encodeMessage("HealthCheckRequest", { service });
-    handler?.onMessage(message);
-    handler?.onMessage(message);
+    sendToStream(handler, message);
+    sendToStream(handler, message);
     handler?.onHalfClose();
     assert.deepEqual(call.written, [want], reason);
     assert.equal(call.ended, false, reason);
@@ -301,7 +303,7 @@ test("every service method rejects a malformed request with INTERNAL", () => {
   for (const [path, method] of unary) {
     if (path.endsWith("/List")) continue;
     const call = new FakeCall();
-    method(call, Buffer.from("0b", "hex"));
+    callUnary(method, call, Buffer.from("0b", "hex"));
     const [error] = call.responses;
     assert.ok(error instanceof EtcdError, path);
     assert.equal(error.code, StatusCode.internal, path);
@@ -351,7 +353,7 @@ function run(member: FakeMember, path: string, message: Uint8Array): FakeCall {
   const method = bindMethods(member).unary.get(path);
   assert.ok(method !== undefined, path);
   const call = new FakeCall();
-  method(call, message);
+  callUnary(method, call, message);
   return call;
 }
 

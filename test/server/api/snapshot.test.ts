@@ -1,4 +1,5 @@
 // Snapshot streams: the messages that the client receives, and the member's notifications.
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
@@ -10,6 +11,7 @@ import type {
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { SnapshotCall } from "../../../src/server/api/snapshot.ts";
+import { sendToStream } from "../../support/lentMessages.ts";
 import { decodeMessage } from "../../support/messages.ts";
 
 class FakeCall implements StreamCall {
@@ -60,8 +62,8 @@ function opened() {
   const snapshots = new FakeSnapshots();
   const handler = new SnapshotCall(snapshots, call, new Writer());
   assert.ok(!snapshots.isAsked, "nothing happens before the request");
-  handler.onMessage(Buffer.alloc(0));
-  handler.onMessage(Buffer.alloc(0));
+  sendToStream(handler, Buffer.alloc(0));
+  sendToStream(handler, Buffer.alloc(0));
   assert.ok(snapshots.sink);
   return { call, snapshots, handler, sink: snapshots.sink };
 }
@@ -99,7 +101,7 @@ test("a snapshot call fails if the request is malformed or the member rejects it
   assert.equal(rejected.call.ending, errStopped);
   const call = new FakeCall();
   const snapshots = new FakeSnapshots();
-  new SnapshotCall(snapshots, call, new Writer()).onMessage(Buffer.of(0x0a));
+  sendToStream(new SnapshotCall(snapshots, call, new Writer()), Buffer.of(0x0a));
   assert.ok(!snapshots.isAsked);
   assert.ok(call.ending instanceof Error);
 });

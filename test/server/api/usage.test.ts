@@ -1,4 +1,5 @@
 // The Usage call checks its request, and the caller's permissions in every step.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errPermissionDenied, StatusCode } from "../../../src/base/errors.ts";
@@ -10,6 +11,7 @@ import { usageStream } from "../../../src/server/api/usage.ts";
 import type { Access } from "../../../src/state/auth/access.ts";
 import type { ReadTask } from "../../../src/state/read/readTask.ts";
 import { StoreHarness } from "../../state/mvcc/support.ts";
+import { sendToStream } from "../../support/lentMessages.ts";
 
 function setUp() {
   const harness = new StoreHarness();
@@ -48,7 +50,7 @@ const request = usageRequest(new Uint8Array(), { serializable: true });
 
 test("a scan fails if one of its permissions is revoked between two steps", () => {
   const { stream, auth, errors, reads } = setUp();
-  stream.onMessage(encodeUsage(request));
+  sendToStream(stream, encodeUsage(request));
   reads[0]?.onReady();
   auth.revision++;
   reads[0]?.onReady();
@@ -63,7 +65,7 @@ test("a malformed or excessive request is rejected", () => {
   const messages = changes.map((change) => encodeUsage({ ...request, ...change }));
   for (const message of [...messages, Buffer.from("{"), Buffer.from("null")]) {
     const { stream, errors } = setUp();
-    stream.onMessage(message);
+    sendToStream(stream, message);
     assert.deepEqual(
       errors.map(({ code }) => code),
       [StatusCode.invalidArgument],

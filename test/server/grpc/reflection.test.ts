@@ -1,10 +1,12 @@
 // Reflection as grpcurl uses it: list, find a symbol, fetch its file and what that needs.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import protobuf from "protobufjs";
 import descriptorTypes from "protobufjs/ext/descriptor.js";
 import type { MethodTable, StreamCall } from "../../../src/server/api/call.ts";
 import { withReflection } from "../../../src/server/grpc/reflection.ts";
+import { sendToStream } from "../../support/lentMessages.ts";
 
 const schema = `
   syntax = "proto3";
@@ -71,7 +73,7 @@ function ask(version: string, ...ttlRequests: readonly object[]): readonly Asked
   };
   const handler = method(call);
   for (const question of ttlRequests) {
-    handler.onMessage(Request.encode(Request.fromObject(question)).finish());
+    sendToStream(handler, Request.encode(Request.fromObject(question)).finish());
   }
   handler.onHalfClose();
   assert.ok(ended);

@@ -1,9 +1,11 @@
 // What the dashboard's plots count.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../../src/cli/message.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { Probe } from "../../../src/server/inspect/probe.ts";
+import { callUnary } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { FakeCall } from "../api/fakeMember.ts";
 
@@ -16,7 +18,7 @@ test("a put that the state machine rejects is not counted as a write", () => {
   const put = bindMethods(service).unary.get("/etcdserverpb.KV/Put");
   const unknownLease = 7;
   for (const lease of [0, unknownLease, unknownLease])
-    put?.(new FakeCall(), encode("etcdserverpb.PutRequest", { key: "k", lease }));
+    callUnary(put, new FakeCall(), encode("etcdserverpb.PutRequest", { key: "k", lease }));
   cluster.settle();
   const { writes, batchCommands } = probe.takeBatches();
   assert.deepEqual([writes, batchCommands.total], [1, 3]);

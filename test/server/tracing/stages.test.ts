@@ -1,4 +1,5 @@
 // Inspect.Stages on members with a virtual clock. test/bench/explainRun.slow.test.ts covers users and TLS.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { EtcdError } from "../../../src/base/errors.ts";
@@ -18,6 +19,7 @@ import {
   stageStreamsMax,
 } from "../../../src/server/tracing/stageStreams.ts";
 import { threadTotals } from "../../../src/server/tracing/threadTotals.ts";
+import { callUnary, sendToStream } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 
 const [putPath, rangePath] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
@@ -45,7 +47,7 @@ function setUp(t: TestContext) {
   const streams = new StageStreams({ ...parts, link: {} });
   t.after(() => streams.close());
   const call = (path: string, message: Uint8Array, mark?: string): void =>
-    unary.get(path)?.(callWith(mark), message);
+    callUnary(unary.get(path), callWith(mark), message);
   /** The requests wait this long for the member's next turn. */
   const finish = async (ms: number): Promise<void> => {
     await Promise.resolve();
@@ -77,7 +79,7 @@ class Client {
 
   report(samplesPerMillion = 0): StagesReport {
     const request = { recording: this.#recording, samplesPerMillion };
-    this.handler.onMessage(Buffer.from(JSON.stringify(request)));
+    sendToStream(this.handler, Buffer.from(JSON.stringify(request)));
     assert.doesNotMatch(this.#text, /secret/);
     return JSON.parse(this.#text);
   }
@@ -170,7 +172,7 @@ test("a member is observed only while a recording is open", (t) => {
       assert.match(`${client.error}`, /no report was requested for 30 s/);
     },
     (client) => {
-      client.handler.onMessage(Buffer.from("{}"));
+      sendToStream(client.handler, Buffer.from("{}"));
       assert.match(`${client.error}`, /samplesPerMillion must be a non-negative integer/);
     },
     (client) => {

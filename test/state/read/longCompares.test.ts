@@ -1,5 +1,6 @@
 // Compares that were checked before their txn: the result is that of the plain compare, whatever
 // happens meanwhile, and applying them reads little.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -17,6 +18,7 @@ import { changedRowsMax } from "../../../src/state/apply/checkedCompares.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { LongCompares } from "../../../src/state/read/longCompares.ts";
 import { FakeCall, FakeMember } from "../../server/api/fakeMember.ts";
+import { callUnary } from "../../support/lentMessages.ts";
 import { scaled } from "../../support/scale.ts";
 import {
   type Command,
@@ -133,7 +135,7 @@ function called({ applier }: Machine, { body }: Command) {
   const member = new FakeMember();
   member.store = applier.store;
   const call = new FakeCall();
-  new KvService(member, new Headers(member), new Writer()).txn(call, body);
+  callUnary(new KvService(member, new Headers(member), new Writer()).txn, call, body);
   const finish = (): number => {
     const [read] = member.reads;
     let steps = 0;

@@ -1,4 +1,5 @@
 // Caller identification on a member that has not yet learned that authentication is enabled.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Callers } from "../../../../src/server/api/auth/callers.ts";
@@ -6,6 +7,7 @@ import type { TokenLookup } from "../../../../src/server/api/auth/tokens.ts";
 import type { MethodTable } from "../../../../src/server/api/call.ts";
 import { CallObservers } from "../../../../src/server/api/observers/callObservers.ts";
 import type { AuthChange } from "../../../../src/state/auth/changes.ts";
+import { callUnary } from "../../../support/lentMessages.ts";
 import { FakeCall, FakeMember } from "../fakeMember.ts";
 
 const path = "/etcdserverpb.KV/Put";
@@ -28,7 +30,7 @@ const setUp = (callerOf: () => TokenLookup) => {
   const put = callers.wrap(tableOf("of all")).unary.get(path);
   const ask = (token?: string): FakeCall => {
     const call = new FakeCall(token === undefined ? {} : { token });
-    put?.(call, new Uint8Array());
+    callUnary(put, call, new Uint8Array());
     return call;
   };
   const enable = (): void => {

@@ -1,4 +1,5 @@
 // A member whose users and roles are out of date denies no request that a current member allows.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -14,6 +15,7 @@ import { decodeWatchResponse } from "../../../../src/protocol/proto/watchCodec.t
 import { bufferedMessagesMax } from "../../../../src/server/api/auth/bufferedStream.ts";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../../src/server/api/call.ts";
 import { bindMethods } from "../../../../src/server/api/methods.ts";
+import { callUnary, sendToStream } from "../../../support/lentMessages.ts";
 import { LocalCluster } from "../../../support/localCluster.ts";
 
 type Request = readonly [method: string, fields: Fields];
@@ -57,9 +59,9 @@ class Caller implements UnaryCall, StreamCall {
     const path = method.startsWith("/") ? method : `/etcdserverpb.${method}`;
     const type = findMethod(path)?.request.name ?? assert.fail(path);
     this.#isWatch = method === "Watch/Watch";
-    methods.unary.get(path)?.(this, encode(type, fields));
+    callUnary(methods.unary.get(path), this, encode(type, fields));
     const stream = methods.stream.get(path)?.(this);
-    for (const each of [fields, ...more]) stream?.onMessage(encode(type, each));
+    for (const each of [fields, ...more]) sendToStream(stream, encode(type, each));
     return this;
   }
 }

@@ -1,9 +1,11 @@
 // Lease requests that wait, stream or take several steps are checked against the current keys.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../../../src/cli/message.ts";
 import { listedPerStepMax } from "../../../../src/member/leases/leaseRequests.ts";
 import { followerOf } from "../../../member/membership/changeSupport.ts";
+import { sendToStream } from "../../../support/lentMessages.ts";
 import { type Fields, leases } from "../methodCases.ts";
 import { SecuredServer } from "../securedServer.ts";
 
@@ -45,7 +47,7 @@ test("every renewal of a stream needs the permission for the keys of its lease",
   server.cluster.settle();
   assert.equal(call.result, "ok");
   attachForeignKey(server);
-  call.stream?.onMessage(encode("etcdserverpb.LeaseKeepAliveRequest", { ID }));
+  sendToStream(call.stream, encode("etcdserverpb.LeaseKeepAliveRequest", { ID }));
   server.cluster.settle();
   assert.equal(call.result, denied);
 });
@@ -56,7 +58,7 @@ test("a denied renewal ends its stream only after the responses to earlier renew
   const { id } = followerOf(server.cluster);
   const call = server.send("writer", `${service}/LeaseKeepAlive`, { ID: 404 }, id);
   for (const lease of [ID, 404])
-    call.stream?.onMessage(encode("etcdserverpb.LeaseKeepAliveRequest", { ID: lease }));
+    sendToStream(call.stream, encode("etcdserverpb.LeaseKeepAliveRequest", { ID: lease }));
   server.cluster.settle();
   assert.equal(call.result, denied);
   assert.notEqual(call.received, "");

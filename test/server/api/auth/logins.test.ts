@@ -1,4 +1,5 @@
 // Passwords, tokens and open streams while users change, on members in one thread.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -18,6 +19,7 @@ import {
   type StreamMethod,
 } from "../../../../src/server/api/call.ts";
 import { bindMethods } from "../../../../src/server/api/methods.ts";
+import { callUnary, sendToStream } from "../../../support/lentMessages.ts";
 import { LocalCluster } from "../../../support/localCluster.ts";
 import { decodeMessage } from "../../../support/messages.ts";
 import { FakeMember } from "../fakeMember.ts";
@@ -84,8 +86,8 @@ function start(kind: "simple" | "jwt", size = 1) {
       callOf(credentials, path),
       encode(findMethod(path)?.request.name ?? "", fields),
     ];
-    tables[at]?.unary.get(path)?.(call, request);
-    tables[at]?.stream.get(path)?.(call).onMessage(request);
+    callUnary(tables[at]?.unary.get(path), call, request);
+    sendToStream(tables[at]?.stream.get(path)?.(call), request);
     cluster.settle();
     return call;
   };
@@ -123,7 +125,7 @@ function start(kind: "simple" | "jwt", size = 1) {
     });
     const stream = table?.stream.get(path)?.(call) ?? assert.fail();
     const deliverAll = (): string => {
-      stream.onMessage(Buffer.of());
+      sendToStream(stream, Buffer.of());
       cluster.settle();
       stream.onDrain();
       stream.onHalfClose();
@@ -295,7 +297,7 @@ test("every Auth method rejects a truncated request", () => {
   for (const [path, method] of tables[0]?.unary ?? assert.fail()) {
     if (!path.includes(".Auth/")) continue;
     const call = callOf(owner, path);
-    method(call, Buffer.of(0x0a, 9));
+    callUnary(method, call, Buffer.of(0x0a, 9));
     assert.match(`${call.result}`, /unexpected EOF/, path);
   }
 });
@@ -309,7 +311,7 @@ test("a stream that is restarted after a denial keeps its request, its half-clos
     onMessage: (request) => void inner.writeInParts([request], 0),
     onHalfClose: () => void events.push(`${inner.mustPostpone?.(1, { onCapacity: () => {} })}`),
   }));
-  stream.onMessage(Buffer.from("request"));
+  sendToStream(stream, Buffer.from("request"));
   stream.onHalfClose();
   stream.fail(errInvalidAuthToken);
   member.reads[0]?.onReady();

@@ -1,10 +1,12 @@
 // A watcher or observer whose user has lost the permission receives no later write.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../../../src/base/brand.ts";
 import { encode } from "../../../../src/cli/message.ts";
 import { defaultLongDeletes } from "../../../../src/state/mvcc/state.ts";
 import { followerOf } from "../../../member/membership/changeSupport.ts";
+import { sendToStream } from "../../../support/lentMessages.ts";
 import { type RecordedCall, SecuredServer } from "../securedServer.ts";
 
 const kv = "/etcdserverpb.KV";
@@ -13,7 +15,7 @@ const kv = "/etcdserverpb.KV";
 function watch(server: SecuredServer, at: MemberId): RecordedCall {
   const request = { create_request: { key: "p/key" } };
   const call = server.send("reader", "/etcdserverpb.Watch/Watch", request, at);
-  call.stream?.onMessage(encode("etcdserverpb.WatchRequest", request));
+  sendToStream(call.stream, encode("etcdserverpb.WatchRequest", request));
   server.cluster.settle();
   assert.equal(call.result, "ok");
   return call;

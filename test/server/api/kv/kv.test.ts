@@ -1,4 +1,5 @@
 // The KV handlers on a fake member: routing, proposed bytes and responses.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noLease, Revision, Term } from "../../../../src/base/brand.ts";
@@ -24,6 +25,7 @@ import { KvService } from "../../../../src/server/api/kv/kv.ts";
 import { bindMethods } from "../../../../src/server/api/methods.ts";
 import { CommandKind } from "../../../../src/state/apply/command.ts";
 import type { Outcome } from "../../../../src/state/apply/outcome.ts";
+import { callUnary } from "../../../support/lentMessages.ts";
 import { decodeMessage, encodeMessage } from "../../../support/messages.ts";
 import { encodeKeyValue } from "../../../support/rows.ts";
 import { emptyRange, emptyTxn, FakeCall, FakeMember } from "../fakeMember.ts";
@@ -202,7 +204,7 @@ test("the number of operations in a txn is limited by the member's setting", () 
       request_put: { key: utf8(`${i}`) },
     }));
     const service = new KvService(member, new Headers(member), new Writer(), requests);
-    service.txn(call, encodeMessage("TxnRequest", { success }));
+    callUnary(service.txn, call, encodeMessage("TxnRequest", { success }));
     assert.deepEqual(call.responses, rejections, `${count} operations`);
   }
 });
@@ -392,7 +394,7 @@ test("a response above the send limit is rejected, and the next response is sent
   for (const rows of [1000, 1]) {
     const call = new FakeCall();
     member.rangeResult = () => ({ ...emptyRange, rows: Array(rows).fill(row) });
-    kv.range(call, message);
+    callUnary(kv.range, call, message);
     const [response] = call.responses;
     if (rows === 1) assert.deepEqual(responseOf(call, "RangeResponse").kvs, [pair]);
     else assert.ok(response instanceof EtcdError && response.code === StatusCode.resourceExhausted);
@@ -411,7 +413,7 @@ test("a request with hasleader: true fails immediately if there is no leader", (
     const member = new FakeMember();
     Object.assign(member, { leader });
     const call = new FakeCall(headers);
-    bindMethods(member).unary.get("/etcdserverpb.KV/Range")?.(call, message);
+    callUnary(bindMethods(member).unary.get("/etcdserverpb.KV/Range"), call, message);
     assert.equal(call.responses[0] === errNoLeader, want, reason);
   }
 });
@@ -421,7 +423,7 @@ function run(method: string, message: Uint8Array): { member: FakeMember; call: F
   const call = new FakeCall();
   const unary = bindMethods(member).unary.get(`/etcdserverpb.KV/${method}`);
   assert.ok(unary !== undefined, method);
-  unary(call, message);
+  callUnary(unary, call, message);
   return { member, call };
 }
 

@@ -1,5 +1,6 @@
 // Deletions of many keys as the KV service answers them when their rows are wanted: read behind the deletion,
 // with the bytes that one response at once would have.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -18,6 +19,7 @@ import { KvService } from "../../../../src/server/api/kv/kv.ts";
 import { heldRowsOf, type Outcome, rowBytesOf } from "../../../../src/state/apply/outcome.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { command, Machine, op, rangeOf, show } from "../../../state/apply/support.ts";
+import { callUnary } from "../../../support/lentMessages.ts";
 import { FakeCall, FakeMember } from "../fakeMember.ts";
 
 const keyCount = 1_000;
@@ -46,7 +48,7 @@ function served(outcome: Outcome) {
   const member = new FakeMember();
   const kv = new KvService(member, new Headers(member), new Writer());
   const call = new FakeCall();
-  kv.deleteRange(call, command.delete("k", "l", true).body);
+  callUnary(kv.deleteRange, call, command.delete("k", "l", true).body);
   member.proposed[0]?.completion.onOutcome(outcome);
   const [read] = member.longReads;
   assert.ok(read);

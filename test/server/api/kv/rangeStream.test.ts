@@ -1,4 +1,5 @@
 // RangeStream: all messages together are the response of Range at one revision, read as the client takes them.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../../../src/base/errors.ts";
@@ -8,6 +9,7 @@ import { Headers } from "../../../../src/server/api/header.ts";
 import { KvService } from "../../../../src/server/api/kv/kv.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { StoreHarness } from "../../../state/mvcc/support.ts";
+import { sendToStream } from "../../../support/lentMessages.ts";
 import { decodeMessage, encodeMessage } from "../../../support/messages.ts";
 import { FakeMember } from "../fakeMember.ts";
 
@@ -55,7 +57,7 @@ function ask(harness: StoreHarness, request: object, member = new FakeMember()) 
   const kv = new KvService(member, new Headers(member), new Writer());
   const call = new FakeCall();
   const stream = kv.rangeStream(call);
-  stream.onMessage(encodeMessage("RangeRequest", request));
+  sendToStream(stream, encodeMessage("RangeRequest", request));
   stream.onHalfClose();
   /** One turn of the member. */
   const turn = (): boolean => {

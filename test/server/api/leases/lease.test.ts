@@ -1,4 +1,5 @@
 // The Lease service: requests become calls of the member, and its words become responses.
+
 import assert from "node:assert/strict";
 import { beforeEach, mock, test } from "node:test";
 import { LeaseId, Revision } from "../../../../src/base/brand.ts";
@@ -20,6 +21,7 @@ import { Headers } from "../../../../src/server/api/header.ts";
 import { LeaseService } from "../../../../src/server/api/leases/lease.ts";
 import { CallObservers } from "../../../../src/server/api/observers/callObservers.ts";
 import { CommandKind } from "../../../../src/state/apply/command.ts";
+import { callUnary, sendToStream } from "../../../support/lentMessages.ts";
 import { decodeMessage, encodeMessage } from "../../../support/messages.ts";
 import { FakeCall, FakeMember } from "../fakeMember.ts";
 
@@ -97,7 +99,7 @@ test("a grant is proposed with its lease ID and effective TTL", () => {
     { asked: { TTL: "9223372036854775807", ID: "9223372036854775807" }, entered: undefined },
   ];
   for (const [i, { asked, entered }] of rows.entries()) {
-    service.grant(new FakeCall(), encodeMessage("LeaseGrantRequest", asked));
+    callUnary(service.grant, new FakeCall(), encodeMessage("LeaseGrantRequest", asked));
     const proposed = member.proposed[i];
     assert.equal(proposed?.kind, CommandKind.leaseGrant);
     const fields = decodeMessage("LeaseGrantRequest", proposed.body);
@@ -108,7 +110,7 @@ test("a grant is proposed with its lease ID and effective TTL", () => {
 
 test("a grant and a revoke return their applied outcomes", () => {
   const call = new FakeCall();
-  service.grant(call, encodeMessage("LeaseGrantRequest", { TTL: 10 }));
+  callUnary(service.grant, call, encodeMessage("LeaseGrantRequest", { TTL: 10 }));
   const revision = Revision(9);
   member.proposed[0]?.completion.onOutcome({
     kind: "leaseGrant",
@@ -120,7 +122,7 @@ test("a grant and a revoke return their applied outcomes", () => {
   const revoked = new FakeCall();
   const rejected = new FakeCall();
   for (const each of [revoked, rejected]) {
-    service.revoke(each, encodeMessage("LeaseRevokeRequest", { ID: "-1" }));
+    callUnary(service.revoke, each, encodeMessage("LeaseRevokeRequest", { ID: "-1" }));
   }
   member.proposed[1]?.completion.onOutcome({ kind: "leaseRevoke", revision });
   member.proposed[2]?.completion.onOutcome({ kind: "rejected", error: errLeaseNotFound });
@@ -131,7 +133,11 @@ test("a grant and a revoke return their applied outcomes", () => {
 test("TimeToLive returns a lease's keys, and handles unknown leases and rejections", () => {
   const calls = [new FakeCall(), new FakeCall(), new FakeCall()];
   for (const call of calls) {
-    service.timeToLive(call, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
+    callUnary(
+      service.timeToLive,
+      call,
+      encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }),
+    );
   }
   const [first, second, third] = ttlRequests;
   assert.ok(first?.keys && first.id === 5n);
@@ -158,7 +164,7 @@ test("TimeToLive returns a lease's keys, and handles unknown leases and rejectio
 test("the lease list contains the member's leases in the same order", () => {
   listed = [LeaseId(9n), LeaseId(-1n)];
   const call = new FakeCall();
-  service.leases(call, new Uint8Array());
+  callUnary(service.leases, call, new Uint8Array());
   assert.deepEqual(responseOf(call, "LeaseLeasesResponse"), {
     leases: [{ ID: "9" }, { ID: "-1" }],
   });
@@ -188,7 +194,7 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   const open = mock.fn(() => list);
   member.leases = { ...member.leases, longList: () => open, hasManyKeys: () => true };
   const listing = new FakeCall();
-  service.leases(listing, new Uint8Array());
+  callUnary(service.leases, listing, new Uint8Array());
   assert.equal(open.mock.callCount(), 0, "a read that waits for its turn holds no list");
   finish(listing);
   const byEnd = ends.toSorted((a, b) => a.endMs - b.endMs).map(({ id }) => ({ ID: `${id}` }));
@@ -205,7 +211,11 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
     return new SortSteps({ count, at: (i) => keys[i] ?? assert.fail(), order, release });
   };
   const requesting = new FakeCall();
-  service.timeToLive(requesting, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
+  callUnary(
+    service.timeToLive,
+    requesting,
+    encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }),
+  );
   ttlRequests[0]?.done.onResponse({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
   assert.equal(isHeld, false, "it is not its turn yet");
   finish(requesting);
@@ -221,7 +231,7 @@ test("lease methods reject malformed requests", () => {
   const { grant, revoke, timeToLive, leases } = service;
   for (const method of [grant, revoke, timeToLive, leases]) {
     const call = new FakeCall();
-    method(call, Buffer.from("0aff", "hex"));
+    callUnary(method, call, Buffer.from("0aff", "hex"));
     assert.ok(call.responses[0] instanceof EtcdError && call.responses[0].code === 13);
   }
   assert.equal(member.proposed.length, 0);
@@ -236,7 +246,7 @@ const keepAlive = (ID: number | string): Uint8Array =>
 
 test("keep-alive: each request gets a response, with TTL 0 for an unknown lease", () => {
   const { stream, handler } = opened();
-  for (const id of [5, 6, "-1"]) handler.onMessage(keepAlive(id));
+  for (const id of [5, 6, "-1"]) sendToStream(handler, keepAlive(id));
   for (const { id, sink } of renewals) {
     sink.onRenewed(id, { ttlSec: id === 6n ? 0 : 10, revision: Revision(4) });
   }
@@ -245,7 +255,7 @@ test("keep-alive: each request gets a response, with TTL 0 for an unknown lease"
 
 test("keep-alive: a half-closed stream ends after its last response", () => {
   const { stream, handler } = opened();
-  handler.onMessage(keepAlive(5));
+  sendToStream(handler, keepAlive(5));
   handler.onHalfClose();
   assert.deepEqual(stream.messages, []);
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
@@ -257,23 +267,23 @@ test("keep-alive: a half-closed stream ends after its last response", () => {
 
 test("keep-alive: a rejection ends the stream once, and later results are dropped", () => {
   const { stream, handler } = opened();
-  for (const id of [5, 6, 7]) handler.onMessage(keepAlive(id));
+  for (const id of [5, 6, 7]) sendToStream(handler, keepAlive(id));
   renewals[0]?.sink.onRejected(errTooManyRequests);
   renewals[1]?.sink.onRejected(errTooManyRequests);
   renewals[2]?.sink.onRenewed(LeaseId(7n), { ttlSec: 10, revision: Revision(4) });
-  handler.onMessage(keepAlive(8));
+  sendToStream(handler, keepAlive(8));
   assert.deepEqual(stream.messages, [errTooManyRequests.message]);
   assert.equal(renewals.length, 3);
 });
 
 test("keep-alive: a cancelled stream gets no response, and a malformed request ends the stream", () => {
   const gone = opened();
-  gone.handler.onMessage(keepAlive(5));
+  sendToStream(gone.handler, keepAlive(5));
   gone.handler.onCancel();
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
   assert.deepEqual(gone.stream.messages, []);
   const bad = opened();
-  bad.handler.onMessage(Buffer.from("0aff", "hex"));
+  sendToStream(bad.handler, Buffer.from("0aff", "hex"));
   assert.match(bad.stream.messages[0] ?? "", /unmarshalling/);
 });
 

@@ -1,5 +1,6 @@
 // Ranges over many keys as the KV service answers them: step by step, in parts, with the bytes that one
 // answer at once would have.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, Term } from "../../../../src/base/brand.ts";
@@ -19,6 +20,7 @@ import { ResponseBytes } from "../../../../src/state/mvcc/queries/responseBytes.
 import { range } from "../../../../src/state/read/range.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { query, StoreHarness } from "../../../state/mvcc/support.ts";
+import { callUnary } from "../../../support/lentMessages.ts";
 import { encodeMessage } from "../../../support/messages.ts";
 import { FakeCall, FakeMember } from "../fakeMember.ts";
 
@@ -38,7 +40,7 @@ function served() {
   const headers = new Headers(member);
   const kv = new KvService(member, headers, new Writer());
   const call = new FakeCall();
-  kv.range(call, message);
+  callUnary(kv.range, call, message);
   const [read] = member.reads;
   assert.ok(read);
   const expected = (): Buffer => {
@@ -96,8 +98,7 @@ test("backpressure from the client delays the start of a read, and makes a finis
   const txn = new FakeCall();
   txn.hasSpace = false;
   const asked = Buffer.from(encodeMessage("TxnRequest", { success: [serializableRange] }));
-  kv.txn(txn, asked);
-  asked.fill(0);
+  callUnary(kv.txn, txn, asked);
   txn.hasSpace = true;
   txn.capacityWaiters.pop()?.onCapacity();
   assert.ok(txn.responses[0] instanceof Buffer && txn.responses[0].includes("k7"));
@@ -139,8 +140,8 @@ test("small ranges and read-only txns respect the client's size limit", () => {
     const [asked, guarded] = [new FakeCall(), new FakeCall()];
     for (const call of [asked, guarded]) call.responseBytesMax = responseBytesMax;
     member.reads.length = 0;
-    kv.range(asked, range);
-    kv.txn(guarded, txn);
+    callUnary(kv.range, asked, range);
+    callUnary(kv.txn, guarded, txn);
     for (const read of member.reads) read.onReady();
     return [asked, guarded].map(({ responses: [response] }) =>
       response instanceof EtcdError ? response.code : response !== undefined,
@@ -158,7 +159,7 @@ test("a large historical or sorted range is sent in parts that concatenate to th
   for (const fields of [{ revision: store.revision - 1 }, { sortOrder: 2 }]) {
     const asked = { ...request, ...fields };
     const call = new FakeCall();
-    kv.range(call, encodeRangeRequest(new Writer(), asked).slice());
+    callUnary(kv.range, call, encodeRangeRequest(new Writer(), asked).slice());
     const read = member.reads.pop();
     assert.ok(read);
     do read.onReady();
@@ -182,7 +183,7 @@ test("a txn over many keys is sent in parts that concatenate to the complete res
     success: [{ request_range: all }, { request_range: { key: Buffer.from("k7") } }],
   });
   const [whole, broken] = [new FakeCall(), new FakeCall()];
-  for (const call of [whole, broken]) kv.txn(call, asked);
+  for (const call of [whole, broken]) callUnary(kv.txn, call, asked);
   const [read, other] = member.reads.slice(-2);
   assert.ok(read && other);
   for (let i = 0; i < 3; i++) other.onReady();
