@@ -11,6 +11,7 @@ import { serverEntry } from "../support/paths.ts";
 import { base64, dumpState, everything, fill, Gateway } from "../support/sampleState.ts";
 import { scaled } from "../support/scale.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { initialClusterFlag } from "../support/servers/memberProcess.ts";
 import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 import { retryTransient } from "../support/turns.ts";
 
@@ -46,17 +47,12 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   const filled = await fill(before);
   await save(source.endpoints[0] ?? "", file);
 
-  for (const [i, name] of processes.names.entries()) {
+  for (const { identityFlags } of processes.members) {
     // The command as it is installed: it is bundled apart from servers.
-    await run(process.execPath, [
-      ...[serverEntry, "utl", "snapshot", "restore", file],
-      ...["--name", name, "--data-dir", processes.dataDir(name)],
-      ...["--initial-cluster", processes.initialCluster(name)],
-      ...["--initial-cluster-token", "mesh-test"],
-      ...["--initial-advertise-peer-urls", processes.peerUrl(i)],
-    ]);
+    const flags = [...identityFlags, initialClusterFlag(processes.members)];
+    await run(process.execPath, [serverEntry, "utl", "snapshot", "restore", file, ...flags]);
   }
-  await Promise.all(processes.names.map((name) => processes.run(name)));
+  await processes.runAll();
   await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
   const other = new Gateway(theirs.endpoints[0] ?? "");
   t.after(() => other.close());
@@ -64,7 +60,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   const wanted = (await dumpState(other, filled)).map((line) =>
     line.replace(/^alarms .*/, "alarms "),
   );
-  const members = processes.names.map((name) => new Gateway(processes.member(name).endpoint));
+  const members = processes.endpoints.map((endpoint) => new Gateway(endpoint));
   t.after(() => {
     for (const member of members) member.close();
   });
@@ -92,7 +88,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   // No log reaches back to the restored state, so a further member gets a snapshot.
   const added = await processes.plan();
   await first.request("/v3/cluster/member/add", { peerURLs: [added.peerUrl] });
-  const late = new Gateway((await processes.run(added.name)).endpoint);
+  const late = new Gateway((await added.run()).endpoint);
   t.after(() => late.close());
   const caughtUp = await retryTransient(
     () => late.request("/v3/kv/range", count),
@@ -102,7 +98,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
 
   // And back: etcd finds the same content in what came from it.
   const copy = join(processes.folder, "back.db");
-  await save(processes.member(added.name).endpoint, copy);
+  await save(added.endpoint, copy);
   await using again = await Etcd.start({ binary: etcd, snapshot: copy });
   const { revision } = filled;
   const hashed = await hashOf(source, revision);

@@ -1,12 +1,16 @@
 // Members that run either etcd or Quorlet on the same directories and flags, and a load on them.
+
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { Child } from "../../bench/harness/child.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { removeDir, tempDir } from "../../bench/harness/tempDir.ts";
-import { serverEntry } from "../support/paths.ts";
+import {
+  initialClusterFlag,
+  type MemberOptions,
+  MemberProcess,
+} from "../support/servers/memberProcess.ts";
 import { UserSession } from "./movedCluster.ts";
 
 export const waitMsMax = 120_000;
@@ -18,57 +22,22 @@ const timing = ["--heartbeat-interval=40", "--election-timeout=400"];
 
 export type Program = "etcd" | "quorlet";
 
-export class Host {
-  readonly name: string;
-  readonly dataDir: string;
-  readonly endpoint: string;
-  peerUrl: string;
-  /** In addition to those for its name, directory and addresses. */
-  flags: readonly string[] = [];
+export class Host extends MemberProcess {
   isLearner = false;
   isRemoved = false;
   /** The program that runs, or that ran last. */
   program: Program = "etcd";
-  #child: Child | undefined;
-  readonly #etcd: string;
+  readonly #executables: Readonly<Record<Program, readonly string[]>>;
 
-  constructor(etcd: string, dataDir: string, [client, peer]: readonly number[]) {
-    this.#etcd = etcd;
-    this.name = dataDir.slice(-2);
-    this.dataDir = dataDir;
-    this.endpoint = `127.0.0.1:${client}`;
-    this.peerUrl = `http://127.0.0.1:${peer}`;
-  }
-
-  get child(): Child {
-    assert.ok(this.#child);
-    return this.#child;
-  }
-
-  get isRunning(): boolean {
-    return this.#child?.running === true;
+  constructor(etcd: string, options: MemberOptions) {
+    super({ ...options, waitMsMax });
+    this.#executables = { etcd: [etcd, "--logger=zap"], quorlet: this.executable };
   }
 
   start(program: Program, more: readonly string[] = [`--from-etcd=${this.dataDir}`]): void {
-    const flags = [
-      `--name=${this.name}`,
-      `--data-dir=${this.dataDir}`,
-      `--listen-client-urls=http://${this.endpoint}`,
-      `--advertise-client-urls=http://${this.endpoint}`,
-      `--listen-peer-urls=${this.peerUrl}`,
-      `--initial-advertise-peer-urls=${this.peerUrl}`,
-      ...timing,
-      ...this.flags,
-    ];
     this.program = program;
-    this.#child =
-      program === "etcd"
-        ? new Child({ command: this.#etcd, args: [...flags, "--logger=zap"] })
-        : new Child({ command: process.execPath, args: [serverEntry, ...flags, ...more] });
-  }
-
-  async says(pattern: RegExp): Promise<void> {
-    await this.child.line({ pattern, timeoutMs: waitMsMax });
+    this.executable = this.#executables[program];
+    this.launch([...timing, ...this.serverFlags, ...(program === "etcd" ? [] : more)]);
   }
 
   async id(): Promise<unknown> {
@@ -83,7 +52,7 @@ export class Host {
         return await session.call(method, fields);
       } catch (cause) {
         if (repeatedChange.test(`${cause}`)) return {};
-        if (!this.isRunning || Date.now() > untilMs) throw new Error(this.child.output, { cause });
+        if (!this.isRunning || Date.now() > untilMs) throw new Error(this.output, { cause });
       }
     }
   }
@@ -122,8 +91,7 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   get #initialCluster(): string {
-    const present = this.hosts.filter(({ isRemoved }) => !isRemoved);
-    return `--initial-cluster=${present.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`;
+    return initialClusterFlag(this.hosts.filter(({ isRemoved }) => !isRemoved));
   }
 
   /** Whether a majority of the voters runs this program. */
@@ -152,7 +120,7 @@ export class MixedCluster implements AsyncDisposable {
     const ID = await host.id();
     host.peerUrl = `http://127.0.0.1:${(await freePorts(1))[0]}`;
     await host.call("Cluster/MemberUpdate", { ID, peerURLs: [host.peerUrl] });
-    await host.child.stop();
+    await host.stop();
     host.flags = [...host.flags, this.#initialCluster];
     host.start("etcd");
     await host.call("KV/Range", { key: Buffer.of(1) });
@@ -163,21 +131,20 @@ export class MixedCluster implements AsyncDisposable {
     const ID = await host.id();
     host.isRemoved = true;
     await this.voters[0]?.call("Cluster/MemberRemove", { ID });
-    await host.child.kill9();
+    await host.kill();
   }
 
   async #addHost(etcd: string): Promise<Host> {
-    const host = new Host(
-      etcd,
-      join(this.#folder, `m${this.hosts.length + 1}`),
-      await freePorts(2),
-    );
+    const name = `m${this.hosts.length + 1}`;
+    const [endpoint = "", peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const dataDir = join(this.#folder, name);
+    const host = new Host(etcd, { name, dataDir, endpoint, peerUrl: `http://${peer}` });
     this.hosts.push(host);
     return host;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.hosts.map((host) => host.isRunning && host.child.kill9()));
+    await Promise.all(this.hosts.map((host) => host.kill()));
     removeDir(this.#folder);
   }
 }

@@ -1,57 +1,20 @@
 // Members that begin with the data of an etcd, and the calls by which both are compared.
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
-import { Child } from "../../bench/harness/child.ts";
-import { freePorts } from "../../bench/harness/ports.ts";
-import { tempDir } from "../../bench/harness/tempDir.ts";
 import { WireClient } from "../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../support/messages.ts";
-import { serverEntry } from "../support/paths.ts";
+import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 
 const readyMsMax = 600_000;
 const pageKeys = 20_000;
 
-export interface MovedCluster extends AsyncDisposable {
-  readonly endpoints: readonly string[];
-  readonly output: string;
-}
-
 /** @param sources of --from-etcd, one for each member. */
-export async function moveFrom(sources: readonly string[]): Promise<MovedCluster> {
-  const folder = tempDir();
-  const peers = (await freePorts(sources.length)).map((port) => `http://127.0.0.1:${port}`);
-  const children = sources.map((source, i) => {
-    const args = [
-      serverEntry,
-      `--name=m${i}`,
-      `--from-etcd=${source}`,
-      `--data-dir=${join(folder, `m${i}`)}`,
-      "--listen-client-urls=http://127.0.0.1:0",
-      "--advertise-client-urls=http://127.0.0.1:0",
-      `--listen-peer-urls=${peers[i]}`,
-      `--initial-advertise-peer-urls=${peers[i]}`,
-      `--initial-cluster=${peers.map((url, n) => `m${n}=${url}`)}`,
-    ];
-    return new Child({ command: process.execPath, args });
-  });
-  const end = async (): Promise<void> => {
-    await Promise.all(children.map((child) => child.kill9()));
-    rmSync(folder, { recursive: true, force: true });
-  };
-  try {
-    const pattern = /^ready ETCDCTL_ENDPOINTS=(?:http:\/\/)?(\S+)$/;
-    const lines = await Promise.all(
-      children.map((one) => one.line({ pattern, timeoutMs: readyMsMax })),
-    );
-    const output = children.map((child) => child.output).join("\n");
-    return { endpoints: lines.map((line) => line[1] ?? ""), output, [Symbol.asyncDispose]: end };
-  } catch (error) {
-    await end();
-    throw error;
-  }
-}
+export const moveFrom = (sources: readonly string[]): Promise<MemberProcesses> =>
+  MemberProcesses.start(sources.length, (i) => ({
+    flags: [`--from-etcd=${sources[i]}`],
+    waitMsMax: readyMsMax,
+  }));
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,14 +1,14 @@
 // The command doctor against running clusters of Quorlet and etcd.
+
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
-import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
-import { quorlet } from "../../../bench/harness/programs.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { MemberProcesses } from "../../support/servers/memberProcesses.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -44,27 +44,16 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   await loseMembers(cluster, "3");
 });
 
-test("a member of a new cluster without a quorum is not shown as an arbiter", async (t) => {
-  const urls = (await freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
-  const [clientUrls, peerUrls] = [urls.slice(0, 2), urls.slice(2)];
-  for (const [i, url] of clientUrls.entries()) {
-    const args = [
-      quorlet.path,
-      `--name=m${i}`,
-      `--data-dir=${tempDir()}`,
-      `--listen-client-urls=${url}`,
-      `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=${peerUrls[i]}`,
-      `--initial-advertise-peer-urls=${peerUrls[i]}`,
-      `--initial-cluster=${peerUrls.map((peer, at) => `m${at}=${peer}`)}`,
-    ];
-    const member = new Child({ command: process.execPath, args });
-    t.after(() => member.kill9());
-  }
+test("a member of a new cluster without a quorum is not shown as an arbiter", async () => {
+  const endpoints = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
+  await using cluster = await MemberProcesses.unstarted(4, (i) => ({
+    endpoint: endpoints[i] ?? "",
+  }));
+  for (const member of cluster.members.slice(0, 2)) member.launch();
   await retryTransient(async () => {
-    const args = ["doctor", `--endpoints=${clientUrls}`];
+    const args = ["doctor", `--endpoints=${endpoints.slice(0, 2)}`];
     const { stdout } = await ownCtl({ tool: "quorlet", args });
-    assert.match(stdout, /^m0 +follower .*\nm1 +follower /m);
+    assert.match(stdout, /^m1 +follower .*\nm2 +follower /m);
   }, "both members");
 });
 

@@ -62,14 +62,15 @@ export async function injectFault(
   note(`${fault.kind} h${target}${target === leader ? ", the leader," : ""} for ${fault.ms} ms`);
   switch (fault.kind) {
     case "kill":
-      await cluster.kill(target);
+      await cluster.host(target).kill();
       await wait(fault.ms);
-      await cluster.restart(target);
+      await cluster.host(target).run();
       return;
     case "pause":
-      cluster.pause(target);
+      // Its kernel still acknowledges packets.
+      process.kill(cluster.host(target).child.pid, "SIGSTOP");
       await wait(fault.ms);
-      cluster.resume(target);
+      process.kill(cluster.host(target).child.pid, "SIGCONT");
       return;
     case "isolate":
       for (const other of others) await both(site, target, other);

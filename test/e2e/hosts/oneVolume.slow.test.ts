@@ -1,14 +1,15 @@
 // Containers that share one volume, as during a rolling update. Each has its own network, but the same
 // member name and directory. The serving one is killed repeatedly while clients write.
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { Child } from "../../../bench/harness/child.ts";
+import type { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { AckedLoad } from "../../support/ackedLoad.ts";
-import { serverEntry } from "../../support/paths.ts";
 import { scaled } from "../../support/scale.ts";
+import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
 const kills = scaled(10);
@@ -19,20 +20,10 @@ const writesPerProcess = 100;
 const readyMsMax = 60_000;
 
 function startOn(lab: Lab, host: number, dataDir: string): Child {
-  const [command = "", ...args] = lab.on(host, [
-    process.execPath,
-    serverEntry,
-    "member",
-    "--name",
-    "m1",
-    "--data-dir",
-    dataDir,
-    "--initial-cluster",
-    "m1=ws://127.0.0.1:2380",
-    "--listen-client",
-    lab.endpoint(host),
+  return new MemberProcess({ dataDir, prefix: lab.on(host, []) }).launch([
+    ...["member", "--name=m1", `--data-dir=${dataDir}`],
+    ...["--initial-cluster=m1=ws://127.0.0.1:2380", `--listen-client=${lab.endpoint(host)}`],
   ]);
-  return new Child({ command, args });
 }
 
 /** @returns the place of the one that serves first. */

@@ -1,7 +1,6 @@
 // Faults that leave a healthy majority of real processes. Each lasts until the cluster has recovered.
 import assert from "node:assert/strict";
 import { setTimeout as wait } from "node:timers/promises";
-import { encodeMessage } from "../../support/messages.ts";
 import type { HostCluster } from "./hostCluster.ts";
 import type { Lab } from "./lab.ts";
 import type { SlowDisks } from "./slowDisks.ts";
@@ -69,9 +68,9 @@ export const partialFaults: Readonly<Record<string, (context: Context) => Promis
 };
 
 async function killLeader(context: Context): Promise<void> {
-  await context.cluster.kill(context.leader);
+  await context.cluster.host(context.leader).kill();
   await leaderReplaced(context);
-  await context.cluster.restart(context.leader);
+  await context.cluster.host(context.leader).run();
 }
 
 async function partition({ lab, leader }: Context, hosts: readonly number[]): Promise<void> {
@@ -91,9 +90,9 @@ const largeWriteCommitted = (context: Context, host: number): Promise<void> =>
   until(`h${host} commits a write`, () => largeWrite(context, host));
 
 /** Deletes a long key that does not exist, which is replicated but adds no revision to the history. */
-async function largeWrite({ cluster }: Context, host: number): Promise<boolean> {
-  const request = encodeMessage("DeleteRangeRequest", { key: Buffer.alloc(4_000, "~") });
-  return (await cluster.call(host, "/etcdserverpb.KV/DeleteRange", request)).kind === "ok";
+function largeWrite({ cluster }: Context, host: number): Promise<boolean> {
+  const deleted = cluster.call(host, "KV/DeleteRange", { key: Buffer.alloc(4_000, "~") });
+  return deleted.then(Boolean, () => false);
 }
 
 async function until(what: string, isDone: () => Promise<boolean>): Promise<void> {

@@ -20,7 +20,7 @@ test("a member that is asked to stop relays until the others are linked, or stop
   await using lab = await LoopbackLab.start(3);
   await using cluster = new HostCluster(lab, { tickMs: 100, electionMs: 1_000 });
   const logs = (host: number, pattern: RegExp): Promise<void> =>
-    retryTransient(async () => assert.match(cluster.outputOf(host), pattern), `${pattern}`);
+    retryTransient(async () => assert.match(cluster.host(host).output, pattern), `${pattern}`);
   const put = (host: number): Promise<void> =>
     retryTransient(() => post(lab.endpoint(host), "kv/put", { key: btoa("k") }), "a put");
   /** Resolves when the relay has begun to wait. */
@@ -31,7 +31,7 @@ test("a member that is asked to stop relays until the others are linked, or stop
       const metrics = await (await fetch(`http://${lab.endpoint(a)}/metrics`)).text();
       assert.ok(metrics.includes(`{peer="${id}",state="relayed"} 1`));
     }, "the link is relayed");
-    const stopped = cluster.stop(relay);
+    const stopped = cluster.host(relay).stop();
     await logs(relay, /delaying the shutdown/);
     return { stopped };
   };
@@ -42,17 +42,18 @@ test("a member that is asked to stop relays until the others are linked, or stop
   const first = await stopRelay(leader, a, b);
   await Promise.all([put(a), put(b)]);
   await assert.rejects(fetch(`http://${lab.endpoint(leader)}/version`));
-  assert.ok(cluster.isRunning(leader));
+  assert.ok(cluster.host(leader).isRunning);
   await lab.heal();
   await first.stopped;
-  assert.match(cluster.outputOf(leader), /no voter needs this relay/);
+  assert.match(cluster.host(leader).output, /no voter needs this relay/);
   await put(a);
 
-  await cluster.restart(leader);
+  await cluster.host(leader).run();
   const second = await stopRelay(leader, a, b);
-  await Promise.all([second.stopped, cluster.stop(a), cluster.stop(b)]);
-  assert.match(cluster.outputOf(leader), /no voter needs this relay/);
-  for (const host of [a, b]) assert.doesNotMatch(cluster.outputOf(host), /delaying the shutdown/);
+  await Promise.all([second.stopped, cluster.host(a).stop(), cluster.host(b).stop()]);
+  assert.match(cluster.host(leader).output, /no voter needs this relay/);
+  for (const host of [a, b])
+    assert.doesNotMatch(cluster.host(host).output, /delaying the shutdown/);
 });
 
 test("a member is ready only after the initial corruption check", { skip }, async () => {

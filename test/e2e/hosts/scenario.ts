@@ -35,7 +35,7 @@ export async function runFullLifecycle(
   await play("another disk for one host", async (note) => {
     const host = await cluster.leader();
     note(`h${host} is lost with its disk`);
-    await cluster.kill(host);
+    await cluster.host(host).kill();
     await cluster.remove(host);
     await cluster.add(host);
   });
@@ -43,7 +43,11 @@ export async function runFullLifecycle(
     for (const host of [4, 5]) await cluster.add(host);
   });
   for (const host of [4, 5]) {
-    assert.match(cluster.outputOf(host), /applied snapshot/, "it joined by snapshot, under load");
+    assert.match(
+      cluster.host(host).output,
+      /applied snapshot/,
+      "it joined by snapshot, under load",
+    );
   }
   await play("from five hosts to one", async (note) => {
     while (cluster.occupiedHosts.length > 1) {

@@ -1,9 +1,10 @@
 // Three hosts for the operator's sequences, as real processes on loopback addresses of their own.
+
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Child } from "../../../bench/harness/child.ts";
+import type { Child } from "../../../bench/harness/child.ts";
 import { requireEtcd } from "../../../bench/harness/programs.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
@@ -18,6 +19,11 @@ import type {
 import { allHosts } from "../../../src/simulator/operator/operator.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { serverEntry } from "../../support/paths.ts";
+import {
+  initialClusterFlag,
+  MemberProcess,
+  outputOf,
+} from "../../support/servers/memberProcess.ts";
 
 const electionMs = 500;
 const startMsMax = 60_000;
@@ -40,7 +46,10 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   readonly unreachableHost = undefined;
   readonly #ports: { readonly client: number; readonly peer: number; readonly metrics: number };
   readonly #folder = tempDir();
-  readonly #children = new Map<number, Child | "refused">();
+  /** The last one is the spare host. */
+  readonly #hosts: readonly MemberProcess[];
+  /** A host that is off has no entry. */
+  readonly #states = new Map<number, "started" | "refused">();
   /** The arguments with which a host has joined. They stay in its configuration. */
   readonly #joinArguments = new Map<number, readonly string[]>();
   readonly #converted = new Set<number>();
@@ -51,22 +60,31 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   constructor(kind: ClusterKind, [client = 0, peer = 0, metrics = 0]: readonly number[]) {
     this.kind = kind;
     this.#ports = { client, peer, metrics };
+    this.#hosts = [...allHosts, spare].map(
+      (host) =>
+        new MemberProcess({
+          name: `h${host}`,
+          dataDir: this.#path(host),
+          endpoint: `${addressOf(host)}:${client}`,
+          peerUrl: `${kind === "init" ? "https" : "http"}://${addressOf(host)}:${peer}`,
+          flags: [
+            `--listen-metrics-urls=http://${addressOf(host)}:${metrics}`,
+            `--election-timeout=${electionMs}`,
+            `--heartbeat-interval=${electionMs / 10}`,
+          ],
+        }),
+    );
   }
 
   get output(): string {
-    const texts = [...this.#children].map(([host, child]) =>
-      child === "refused"
-        ? ""
-        : `h${host}:\n${child.output.replace(/^.*(heartbeat on time|established TCP).*\n/gm, "")}`,
-    );
-    return texts.join("\n");
+    return outputOf(this.#hosts).replace(/^.*(heartbeat on time|established TCP).*\n/gm, "");
   }
 
   async create(): Promise<void> {
     if (this.kind === "init") return this.#createWithInit();
     if (this.kind === "import") {
-      const alone = `--initial-cluster=h0=${this.#peerUrl(0)}`;
-      await this.#ready(0, [...this.#etcdFlags(0), alone]);
+      const first = this.#host(0);
+      await this.#ready(0, [...first.serverFlags, initialClusterFlag([first])]);
       assert.ok(await this.put(0, "migrated"));
       await this.#succeed(0, "snapshot", "save", this.#path("etcd"));
       await this.stop(0);
@@ -76,24 +94,22 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   async start(host: number, { force }: { readonly force: boolean }): Promise<void> {
-    const child = this.#children.get(host);
-    if (child !== "refused" && child?.running) return;
-    if (this.#runsEtcd(host)) {
-      this.#children.set(
-        host,
-        new Child({ command: requireEtcd().path, args: this.#etcdFlags(host) }),
-      );
-      return;
-    }
-    const args = this.#startArguments(host);
-    if (args === undefined) this.#children.set(host, "refused");
-    else await this.#spawn(host, force ? [...args, "--force-new-cluster"] : args);
+    const member = this.#host(host);
+    if (member.isRunning) return;
+    member.executable = this.#runsEtcd(host)
+      ? [requireEtcd().path]
+      : [process.execPath, serverEntry];
+    const args = this.#runsEtcd(host) ? this.#etcdFlags(host) : this.#startArguments(host);
+    this.#states.set(host, args === undefined ? "refused" : "started");
+    if (args === undefined) return;
+    member.launch(force && !this.#runsEtcd(host) ? [...args, "--force-new-cluster"] : args);
+    // Wait until the member has opened its data, has exited, or has begun to wait.
+    if (!this.#runsEtcd(host)) await member.says(/Data: |retrying/).catch(() => {});
   }
 
   async stop(host: number): Promise<void> {
-    const child = this.#children.get(host);
-    if (child !== "refused") await child?.kill9();
-    this.#children.delete(host);
+    await this.#host(host).kill();
+    this.#states.delete(host);
   }
 
   wipe(host: number): void {
@@ -133,7 +149,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const dataDir = this.#path(host);
     if (this.kind === "init")
       cpSync(this.#path(`keys${host}`), join(dataDir, "quorlet-pki"), { recursive: true });
-    const flags = this.kind === "init" ? [`--data-dir=${dataDir}`] : this.#identityFlags(host);
+    const identity = [...this.#host(host).identityFlags, this.#initialCluster(host)];
+    const flags = this.kind === "init" ? [`--data-dir=${dataDir}`] : identity;
     const args = ["snapshot", "restore", this.#path(file), ...flags];
     const { code, stderr } = await ownCtl({ tool: "quorlet", args });
     assert.equal(code, 0, stderr);
@@ -143,8 +160,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     if (!existsSync(join(this.#path(host), "member"))) return;
     cpSync(this.#path(host), this.#path(spare), { recursive: true });
     const args = this.kind === "init" ? this.#setupFlags(spare, "join") : this.#etcdFlags(spare);
-    const child = await this.#spawn(spare, [...args, "--force-new-cluster"]);
-    await child.line({ pattern: /^ready/, timeoutMs: startMsMax }).then(
+    await this.#ready(spare, [...args, "--force-new-cluster"]).then(
       () => this.put(spare, "clone"),
       () => this.observe(spare),
     );
@@ -155,7 +171,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   async remove(host: number, via: number): Promise<boolean> {
     if ((await this.observe(via)).state !== "serving") return false;
     const list = await this.#run(via, "member", "list");
-    const line = list?.split("\n").find((one) => one.includes(this.#peerUrl(host)));
+    const line = list?.split("\n").find((one) => one.includes(this.#host(host).peerUrl));
     if (line === undefined) return list !== undefined;
     return (await this.#run(via, "member", "remove", line.split(",")[0] ?? "")) !== undefined;
   }
@@ -163,13 +179,13 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   async join(host: number, via: number): Promise<boolean> {
     if (this.kind === "init") {
       const args = [serverEntry, "token", "create", `--data-dir=${this.#path(via)}`];
-      const child = new Child({ command: process.execPath, args });
+      const child = this.#host(via).spawn([process.execPath, ...args]);
       await child.ended({ timeoutMs: startMsMax });
       const token = /qjt1\.\S+/.exec(child.output)?.[0];
       if (token) this.#joinArguments.set(host, [...this.#setupFlags(host, "join"), token]);
       return token !== undefined;
     }
-    const url = `--peer-urls=${this.#peerUrl(host)}`;
+    const url = `--peer-urls=${this.#host(host).peerUrl}`;
     const output = await this.#run(via, "member", "add", `h${host}`, url);
     const [, members] = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(output ?? "") ?? [];
     const joining = [`--initial-cluster=${members}`, "--initial-cluster-state=existing"];
@@ -182,8 +198,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   async observe(host: number): Promise<Observation> {
-    const child = this.#children.get(host);
-    if (child === undefined || child === "refused") return { state: child ?? "off" };
+    const state = this.#states.get(host) ?? "off";
+    if (state !== "started") return { state };
+    const { child, endpoint } = this.#host(host);
     if (!child.running) return { state: this.#exitOf(host, child) };
     const metrics = await this.#metrics(host);
     if (/^quorlet_history_isolated 1/m.test(metrics)) return { state: "isolated" };
@@ -191,7 +208,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const reportsDifference = /^quorlet_peer_(history_difference|state_differs.* 1$)/m.test(
       metrics,
     );
-    const url = `${this.#tls ? "https" : "http"}://${addressOf(host)}:${this.#ports.client}`;
+    const url = `${this.#tls ? "https" : "http"}://${endpoint}`;
     const client = connect(url, this.#tls ? { tls: this.#tls } : {});
     const options = { timeoutMs: 4 * electionMs };
     const [historyId, list] = await Promise.all([
@@ -222,7 +239,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#children.keys()].map((host) => this.stop(host)));
+    await Promise.all(this.#hosts.map((host) => host.kill()));
     removeDir(this.#folder);
   }
 
@@ -273,16 +290,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     return exit;
   }
 
-  /** Resolves when the member has opened its data, has exited, or has begun to wait. */
-  async #spawn(host: number, args: readonly string[]): Promise<Child> {
-    const child = new Child({ command: process.execPath, args: [serverEntry, ...args] });
-    this.#children.set(host, child);
-    await child.line({ pattern: /Data: |retrying/, timeoutMs: startMsMax }).catch(() => {});
-    return child;
-  }
-
   async #ready(host: number, args: readonly string[]): Promise<void> {
-    await (await this.#spawn(host, args)).line({ pattern: /^ready/, timeoutMs: startMsMax });
+    this.#states.set(host, "started");
+    await this.#host(host).run(args);
   }
 
   #metrics(host: number): Promise<string> {
@@ -297,7 +307,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const target =
       this.kind === "init"
         ? `--data-dir=${this.#path(host)}`
-        : `--endpoints=${addressOf(host)}:${this.#ports.client}`;
+        : `--endpoints=${this.#host(host).endpoint}`;
     const args = [...words, target, `--command-timeout=${4 * electionMs}ms`];
     const { code, stdout } = await ownCtl({ tool: "quorlet", args });
     return code === 0 ? stdout : undefined;
@@ -308,25 +318,12 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
       assert.ok(attempts < 10, `${words.join(" ")} keeps failing`);
   }
 
-  #identityFlags(host: number): readonly string[] {
-    const members = host === spare ? [host] : allHosts;
-    return [
-      `--name=h${host}`,
-      `--data-dir=${this.#path(host)}`,
-      `--initial-advertise-peer-urls=${this.#peerUrl(host)}`,
-      `--initial-cluster=${members.map((one) => `h${one}=${this.#peerUrl(one)}`)}`,
-    ];
+  #initialCluster(host: number): string {
+    return initialClusterFlag((host === spare ? [host] : allHosts).map((one) => this.#host(one)));
   }
 
   #etcdFlags(host: number): readonly string[] {
-    const clientUrl = `http://${addressOf(host)}:${this.#ports.client}`;
-    return [
-      ...this.#identityFlags(host),
-      `--listen-peer-urls=${this.#peerUrl(host)}`,
-      `--listen-client-urls=${clientUrl}`,
-      `--advertise-client-urls=${clientUrl}`,
-      ...this.#commonFlags(host),
-    ];
+    return [...this.#host(host).serverFlags, this.#initialCluster(host)];
   }
 
   #setupFlags(host: number, command: "init" | "join"): readonly string[] {
@@ -336,20 +333,12 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
       `--advertise=${addressOf(host)}`,
       `--client-port=${this.#ports.client}`,
       `--peer-port=${this.#ports.peer}`,
-      ...this.#commonFlags(host),
+      ...this.#host(host).flags,
     ];
   }
 
-  #commonFlags(host: number): readonly string[] {
-    return [
-      `--listen-metrics-urls=http://${addressOf(host)}:${this.#ports.metrics}`,
-      `--election-timeout=${electionMs}`,
-      `--heartbeat-interval=${electionMs / 10}`,
-    ];
-  }
-
-  #peerUrl(host: number): string {
-    return `${this.kind === "init" ? "https" : "http"}://${addressOf(host)}:${this.#ports.peer}`;
+  #host(host: number): MemberProcess {
+    return this.#hosts[host] ?? assert.fail(`no host ${host}`);
   }
 
   #path(name: number | string): string {

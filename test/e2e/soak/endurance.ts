@@ -142,7 +142,7 @@ export async function runEndurance(durationMs: number, seed: number): Promise<vo
   /** Prints the members' total resource use. Growth excludes the first half, when caches fill. */
   async function report(): Promise<string> {
     const total = (of: (pid: number) => number): number =>
-      members.reduce((sum, { pid }) => sum + of(pid), 0);
+      members.reduce((sum, { child }) => sum + of(child.pid), 0);
     while (samples.length < reportsPerRun) {
       await sleep(durationMs / reportsPerRun);
       const mib = Math.round(total(anonMiB));

@@ -1,27 +1,14 @@
 // One member of the soak's cluster, with its ports, its data directory and its memory limit.
+
 import { join } from "node:path";
 import { type ControlGroup, ownControlGroups } from "../../../bench/conditions/controlGroups.ts";
-import { Child, type Environment } from "../../../bench/harness/child.ts";
+import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { type MetricValues, metricValues } from "../../../src/cli/metrics/metricValues.ts";
-import { serverEntry } from "../../support/paths.ts";
-import { ready } from "../../support/servers/setupHost.ts";
+import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
 
 const metricsTimeoutMs = 30_000;
-
-/** The user's variables describe another cluster. */
-const inheritedSettings: Environment = Object.fromEntries(
-  Object.keys(process.env)
-    .filter((name) => /^(ETCD|QUORLET_JOIN|JOURNAL_STREAM|NOTIFY_SOCKET)/.test(name))
-    .map((name) => [name, undefined]),
-);
-
-/** @param prefix a command that runs the rest of its arguments. */
-export function spawnQuorlet(words: readonly string[], prefix: readonly string[] = []): Child {
-  const [command = "", ...args] = [...prefix, process.execPath, serverEntry, ...words];
-  return new Child({ command, args, env: inheritedSettings });
-}
 
 export async function readMetrics(port: number): Promise<MetricValues> {
   const signal = AbortSignal.timeout(metricsTimeoutMs);
@@ -34,25 +21,20 @@ interface Ports {
   readonly metrics: number;
 }
 
-export class MemberHost implements AsyncDisposable {
-  readonly name: string;
-  readonly dataDir: string;
+export class MemberHost extends MemberProcess {
   readonly ports: Ports;
   /** Set if a control group enforces the limit. */
   readonly group: ControlGroup | undefined;
-  /** These apply to the next start. */
-  readonly flags: string[];
+  /** Applies to the next start. */
   environment: Environment = {};
   /** The limit that its use is compared with. */
   memoryBytes: number;
   /** Whether it was started, and not stopped on purpose. */
   shouldRun = false;
   #command: readonly string[] = [];
-  #child: Child | undefined;
 
   private constructor(name: string, folder: string, ports: Ports, limit: MemoryLimit | undefined) {
-    this.name = name;
-    this.dataDir = join(folder, name);
+    super({ name, dataDir: join(folder, name) });
     this.ports = ports;
     this.memoryBytes = limit?.bytes ?? Infinity;
     this.group = limit?.isEnforced
@@ -83,41 +65,21 @@ export class MemberHost implements AsyncDisposable {
     return `https://127.0.0.1:${this.ports.client}`;
   }
 
-  get pid(): number {
-    return this.#child?.pid ?? 0;
-  }
-
-  /** Undefined while it runs. */
-  get ending(): string | undefined {
-    return this.#child?.ending;
-  }
-
-  get output(): string {
-    return this.#child?.output ?? "";
-  }
-
   /** @param command `init` or `join` with its token. By default, that of the last start. */
   async start(command = this.#command): Promise<Child> {
     this.#command = command;
     // Node sizes its heap by the limit at its start, so the process enters the group before that.
-    const enter = (file: string): readonly string[] => [
-      "sh",
-      "-c",
-      'echo $$ >"$0" && exec "$@"',
-      file,
-    ];
+    const enter = (file: string): string[] => ["sh", "-c", 'echo $$ >"$0" && exec "$@"', file];
     const variables = Object.entries(this.environment).map(([name, text]) => `${name}=${text}`);
-    const prefix = [...(this.group?.processFiles.flatMap(enter) ?? []), "env", ...variables];
-    this.#child = spawnQuorlet([...command, ...this.flags], prefix);
-    await ready(this.#child);
+    this.prefix = [...(this.group?.processFiles.flatMap(enter) ?? []), "env", ...variables];
+    await this.run([...command, ...this.flags]);
     this.shouldRun = true;
-    return this.#child;
+    return this.child;
   }
 
-  /** Sends SIGTERM, and waits for the exit. */
-  async stop(): Promise<void> {
+  override stop(): Promise<void> {
     this.shouldRun = false;
-    await this.#child?.stop();
+    return super.stop();
   }
 
   /** @throws if the member has no such series. */
@@ -127,9 +89,9 @@ export class MemberHost implements AsyncDisposable {
     return value;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override async [Symbol.asyncDispose](): Promise<void> {
     this.shouldRun = false;
-    await this.#child?.kill9();
+    await this.kill();
     this.group?.[Symbol.dispose]();
   }
 }

@@ -1,5 +1,6 @@
 // The cluster of the production guide on loopback: two voters and an arbiter from `init` and `join`,
 // with TLS, users, quotas, retention, an access log, an encrypted backup and a renewal daemon.
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
@@ -10,9 +11,10 @@ import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { callMethod, keysUnder } from "../../../bench/load/requests.ts";
 import type { Fields } from "../../../src/cli/message.ts";
 import { type Client, type ConnectOptions, connect } from "../../../src/quorlet.ts";
+import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import { printedToken, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 import { Cleanup } from "./cleanup.ts";
-import { MemberHost, readMetrics, spawnQuorlet } from "./memberHost.ts";
+import { MemberHost, readMetrics } from "./memberHost.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
 import { poll } from "./waiting.ts";
 
@@ -113,9 +115,7 @@ export class ProductionCluster implements AsyncDisposable {
 
   /** Starts a subcommand, which is killed with the cluster. */
   command(args: readonly string[]): Child {
-    const child = spawnQuorlet(args);
-    this.#running.defer(() => child.kill9());
-    return child;
+    return this.#running.use(new MemberProcess({ dataDir: this.folder })).launch(args);
   }
 
   /** The flags with which a subcommand connects as root from another host. */

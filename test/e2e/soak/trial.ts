@@ -262,9 +262,9 @@ export class Trial {
   /** After the loss of a member, the other cells say nothing about the disturbance, so the row ends. */
   #watchMembers(): void {
     const sockets = socketBytesByPort();
-    for (const { name, shouldRun, ending, pid, ports, memoryBytes, output } of this.cluster
-      .members) {
+    for (const { name, shouldRun, child, ports, memoryBytes } of this.cluster.members) {
       if (!shouldRun || this.#failures.has("members")) continue;
+      const { ending, pid, output } = child;
       const [ownMiB, socketMiB] = [anonMiB(pid), (sockets.get(ports.client) ?? 0) / mebibyte];
       if (ending !== undefined) {
         const cause = ending.endsWith("SIGKILL")

@@ -1,4 +1,5 @@
 // Members behind nginx and HAProxy, with the configurations from the guide.
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -11,7 +12,8 @@ import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
-import { projectRoot, serverEntry } from "../../support/paths.ts";
+import { projectRoot } from "../../support/paths.ts";
+import { initialClusterFlag, MemberProcess } from "../../support/servers/memberProcess.ts";
 
 const hasProxies = ["nginx", "haproxy"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const skip = !(hasProxies && hasOpenssl()) && "no nginx, haproxy or openssl on the path";
@@ -55,7 +57,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
   });
   const { cert, key } = folder.issue("peer");
   folder.write("peer.pem", `${readFileSync(cert)}${readFileSync(key)}`);
-  const urls: string[] = [];
+  const members: MemberProcess[] = [];
   const start = async (name: string, existing?: string) => {
     const [front, back, client] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     const config = edit(template)
@@ -64,27 +66,26 @@ async function startPair(t: TestContext, section: string, edit = (config: string
       .replaceAll("/etc/quorlet", folder.path);
     children.push(startProxy(command, config, folder, `${name}.conf`));
     const url = isTcp ? `https://${front}` : `wss://${front}/mesh`;
-    urls.push(`${name}=${url}`);
+    const member = new MemberProcess({
+      name,
+      dataDir: folder.file(name),
+      endpoint: `${client}`,
+      peerUrl: url,
+      peerListenUrl: `${isTcp ? "https" : "http"}://${back}`,
+    });
+    members.push(member);
     if (existing)
       assert.match(await ctl(existing, "member", "add", name, `--peer-urls=${url}`), /added/);
-    const endpoint = `http://${client}`;
-    const flags = Object.entries({
-      name,
-      "data-dir": folder.file(name),
-      "listen-client-urls": endpoint,
-      "advertise-client-urls": endpoint,
-      "listen-peer-urls": `${isTcp ? "https" : "http"}://${back}`,
-      "initial-advertise-peer-urls": url,
-      "initial-cluster": urls,
-      "initial-cluster-state": existing ? "existing" : "new",
-      "peer-cert-file": cert,
-      "peer-key-file": key,
-      "peer-trusted-ca-file": folder.ca.cert,
-      "peer-skip-client-san-verification": isTcp,
-    }).map(([flag, value]) => `--${flag}=${value}`);
-    const child = new Child({ command: process.execPath, args: [serverEntry, ...flags] });
+    const child = member.launch([
+      ...member.serverFlags,
+      initialClusterFlag(members),
+      `--initial-cluster-state=${existing ? "existing" : "new"}`,
+      ...[`--peer-cert-file=${cert}`, `--peer-key-file=${key}`],
+      `--peer-trusted-ca-file=${folder.ca.cert}`,
+      `--peer-skip-client-san-verification=${isTcp}`,
+    ]);
     children.push(child);
-    return { child, endpoint, url, ca: folder.ca.cert };
+    return { child, endpoint: `http://${client}`, url, ca: folder.ca.cert };
   };
   const first = await start("m1");
   await first.child.line({ pattern: /^ready /, timeoutMs });

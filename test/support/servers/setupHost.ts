@@ -1,37 +1,21 @@
 // One host of a cluster that `quorlet init` and `quorlet join` set up.
+
 import assert from "node:assert/strict";
-import { join } from "node:path";
-import { Child, type Environment } from "../../../bench/harness/child.ts";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { serverEntry } from "../paths.ts";
+import type { Child, Environment } from "../../../bench/harness/child.ts";
+import { MemberProcess } from "./memberProcess.ts";
 
 export const timeoutMs = 60_000;
 
-export class SetupHost {
-  readonly dataDir = join(tempDir(), "data");
-  readonly #prefix: readonly string[];
-  readonly #children: Child[] = [];
-
+export class SetupHost extends MemberProcess {
   /** @param prefix the command that enters the host's network namespace. */
   constructor(prefix: readonly string[] = []) {
-    this.#prefix = prefix;
-  }
-
-  spawn(words: readonly string[], env: Environment = {}): Child {
-    const [command = "", ...args] = [...this.#prefix, ...words];
-    const child = new Child({ command, args, env: { JOURNAL_STREAM: undefined, ...env } });
-    this.#children.push(child);
-    return child;
+    super({ prefix });
   }
 
   /** Replaces a --data-dir in `args`. */
   quorlet(args: readonly string[], env: Environment = {}): Child {
     const rest = args.filter((word, at) => word !== "--data-dir" && args[at - 1] !== "--data-dir");
-    return this.spawn([process.execPath, serverEntry, ...rest, "--data-dir", this.dataDir], env);
-  }
-
-  async kill(): Promise<void> {
-    await Promise.all(this.#children.map((child) => child.kill9()));
+    return this.spawn([...this.executable, ...rest, "--data-dir", this.dataDir], env);
   }
 }
 

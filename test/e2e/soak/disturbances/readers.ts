@@ -129,7 +129,7 @@ export const readers: readonly Disturbance[] = [
       const count = 600;
       const prefix = await fillData(trial, count, 100_000);
       await trial.untilBackedUp();
-      trial.cleanup.use(await keepEvicting(trial.leader.dataDir, [trial.leader.pid]));
+      trial.cleanup.use(await keepEvicting(trial.leader.dataDir, [trial.leader.child.pid]));
       let served = 0;
       for (let i = 0; i < 20; i++) {
         const caller = await trial.grpc("batch");

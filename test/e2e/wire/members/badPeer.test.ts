@@ -43,8 +43,8 @@ suite("a three-process cluster withstands a bad peer", () => {
   before(async () => {
     cluster = await MemberProcesses.start();
     const seed = seedMembers(
-      cluster.names.map((name, i) => ({ name, peerUrls: [cluster.peerUrl(i)] })),
-      "mesh-test",
+      cluster.members.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] })),
+      "etcd-cluster",
     );
     clusterId = seed.clusterId;
     members = seed.members.map(({ id, peerUrls }) => ({ id, url: peerUrls[0] ?? "" }));
@@ -175,8 +175,7 @@ suite("a three-process cluster withstands a bad peer", () => {
 
   test("bad peer: an accepted peer cannot flood the log", async () => {
     const [low, high] = [at(0), at(2)];
-    const name = cluster.names.find((_, i) => cluster.peerUrl(i) === high.url) ?? "";
-    const { child } = cluster.member(name);
+    const { child } = cluster.members.find(({ peerUrl }) => peerUrl === high.url) ?? assert.fail();
     const linesOf = (): number => child.output.split("\n").length;
     const before = linesOf();
     for (let round = 0; round < 10; round++) {

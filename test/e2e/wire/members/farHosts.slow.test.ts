@@ -1,20 +1,15 @@
 // Members that are far from one another: what a put waits for is one round trip, not two, whether it comes
 // alone or among many.
+
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { Child } from "../../../../bench/harness/child.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
 import { DelayProxy } from "../../../../bench/harness/proxy.ts";
-import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
-import { serverEntry } from "../../../support/paths.ts";
+import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
-const startMsMax = 60_000;
-const names = ["n1", "n2", "n3"];
 /** One way; far above what a put costs on a busy machine. */
 const delayMs = 200;
 const roundTripMs = 2 * delayMs;
@@ -24,38 +19,21 @@ const attemptsMax = 6;
 async function withFarHosts(
   run: (leader: () => Promise<KvClient>) => Promise<void>,
 ): Promise<void> {
-  const folder = tempDir();
-  const ports = await freePorts(9);
-  const at = (i: number, kind: number): number => ports[3 * i + kind] ?? 0;
-  const ways = names.map((_, i) => ({ listenPort: at(i, 1), port: at(i, 2), delayMs }));
+  const ports = await freePorts(6);
+  const ways = [0, 1, 2].map((i) => ({
+    listenPort: ports[i] ?? 0,
+    port: ports[3 + i] ?? 0,
+    delayMs,
+  }));
   const proxies = await Promise.all(ways.map((way) => DelayProxy.start(way)));
-  const cluster = names.map((name, i) => `${name}=http://127.0.0.1:${at(i, 1)}`).join();
-  const children = names.map((name, i) => {
-    const client = `http://127.0.0.1:${at(i, 0)}`;
-    const args = [
-      "serve",
-      "--warm-up=false",
-      "--name",
-      name,
-      "--data-dir",
-      join(folder, name),
-      "--initial-cluster",
-      cluster,
-      "--listen-client-urls",
-      client,
-      "--advertise-client-urls",
-      client,
-      "--listen-peer-urls",
-      `http://127.0.0.1:${at(i, 2)}`,
-      "--initial-advertise-peer-urls",
-      `http://127.0.0.1:${at(i, 1)}`,
-    ];
-    return new Child({ command: process.execPath, args: [serverEntry, ...args] });
-  });
-  const clients = names.map((_, i) => new KvClient(`127.0.0.1:${at(i, 0)}`));
+  const clients: KvClient[] = [];
   try {
-    const ready = { pattern: /^ready /, timeoutMs: startMsMax };
-    await Promise.all(children.map((child) => child.line(ready)));
+    await using cluster = await MemberProcesses.start(3, (i) => ({
+      peerUrl: `http://127.0.0.1:${ports[i]}`,
+      peerListenUrl: `http://127.0.0.1:${ports[3 + i]}`,
+      flags: ["--warm-up=false"],
+    }));
+    clients.push(...cluster.endpoints.map((endpoint) => new KvClient(endpoint)));
     const findLeader = async (): Promise<KvClient> => {
       const leads = await Promise.all(clients.map((client) => client.isLeader()));
       return clients[leads.indexOf(true)] ?? assert.fail("no leader");
@@ -63,9 +41,7 @@ async function withFarHosts(
     await run(() => retryTransient(findLeader, "a leader is elected"));
   } finally {
     for (const client of clients) client.close();
-    await Promise.all(children.map((child) => child.kill9()));
     await Promise.all(proxies.map((proxy) => proxy[Symbol.asyncDispose]()));
-    rmSync(folder, { recursive: true, force: true });
   }
 }
 

@@ -31,7 +31,7 @@ interface PlannedMember {
   readonly name: string;
   readonly peerUrl: string;
   /** Resolves when it serves. */
-  readonly run: () => Promise<unknown>;
+  run(): Promise<unknown>;
 }
 
 /** One cluster under the client's hand. */
@@ -195,10 +195,10 @@ async function play(subject: Subject): Promise<Readonly<Record<string, CommandRe
 
 /** A learner that comes, catches up and becomes a voter. */
 async function promoteOne(subject: Subject, output: Record<string, CommandResult>): Promise<void> {
-  const { name, peerUrl, run } = await subject.plan();
-  const add = ["member", "add", name, `--peer-urls=${peerUrl}`, "--learner"];
+  const planned = await subject.plan();
+  const add = ["member", "add", planned.name, `--peer-urls=${planned.peerUrl}`, "--learner"];
   output["add one that comes"] = await subject.ctlWhenHealthy(...add);
-  await run();
+  await planned.run();
   const id = (await subject.members()).find((member) => member.learner)?.id ?? "";
   const endMs = performance.now() + waitMsMax;
   let printed = await subject.ctl("member", "promote", id);
@@ -244,15 +244,9 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
     assert.ok(binary && newest);
     await using etcd = await Etcd.start({ binary, members: 3 });
     await using ours = await MemberProcesses.start(3);
-    const endpoints = ours.names.map((name) => ours.member(name).endpoint);
     const [want, got] = await Promise.all([
       play(new Subject(newest, etcd.endpoints, () => etcd.plan())),
-      play(
-        new Subject(newest, endpoints, async () => {
-          const planned = await ours.plan();
-          return { ...planned, run: () => ours.run(planned.name) };
-        }),
-      ),
+      play(new Subject(newest, ours.endpoints, () => ours.plan())),
     ]);
     for (const [step, printed] of Object.entries(want)) {
       if (step === "the list") continue;
@@ -279,7 +273,7 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
       const { name, peerUrl } = await cluster.plan();
       const printed = await subject.ctlWhenHealthy("member", "add", name, `--peer-urls=${peerUrl}`);
       assert.ok(printed.ok, printed.text);
-      await cluster.run(name);
+      await cluster.member(name).run();
     }
     for (const name of ["m2", "m3"]) {
       const printed = await subject.ctlWhenHealthy("member", "remove", await idOf(name));
@@ -296,7 +290,7 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
     const names = (await subject.members()).map(({ name }) => name).sort();
     assert.deepEqual(names, ["m1", "m4", "m5"]);
     // A removed member that restarts learns of its removal from any peer.
-    const again = cluster.spawn({ name: "m2", dataDir: cluster.dataDir("m2") });
+    const again = cluster.member("m2").launch();
     await again.line({ pattern: /m2 was removed from the cluster/, timeoutMs: waitMsMax });
   });
 
@@ -310,8 +304,8 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
       ((await subject.ctl("member", "list")).text.match(/URL/g) ?? []).length === 6;
     while (!(await isKnown())) assert.ok(performance.now() < endMs, "all make themselves known");
     await cluster.member("m2").child.kill9();
-    rmSync(cluster.dataDir("m2"), { recursive: true });
-    const wiped = cluster.spawn({ name: "m2", dataDir: cluster.dataDir("m2") });
+    rmSync(cluster.member("m2").dataDir, { recursive: true });
+    const wiped = cluster.member("m2").launch();
     await wiped.line({ pattern: /remove this member from the cluster/, timeoutMs: waitMsMax });
     const client = new KvClient(cluster.member("m1").endpoint);
     await client.put("others", "go on");

@@ -1,14 +1,19 @@
 // Members in processes of their own, joined by WebSockets: load, kill -9, strangers, and bad settings.
+
 import assert from "node:assert/strict";
 import { type SpawnSyncReturns, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import type { Child } from "../../../../bench/harness/child.ts";
+import { freePorts } from "../../../../bench/harness/ports.ts";
+import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
 import { WireClient } from "../../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../../support/messages.ts";
-import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
+import { serverEntry } from "../../../support/paths.ts";
+import { MemberProcesses, onEngines } from "../../../support/servers/memberProcesses.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 /** Far above two election timeouts, for a loaded machine. */
@@ -69,12 +74,16 @@ async function putSoon(endpoint: string, key: string, value: string): Promise<vo
 suite("three members in three processes", () => {
   let cluster: MemberProcesses;
   before(async () => {
-    cluster = await MemberProcesses.start();
+    cluster = await MemberProcesses.start(3, (i, address) => ({
+      ...onEngines()(i),
+      peerUrl: `ws://${address}`,
+    }));
   });
   after(() => cluster[Symbol.asyncDispose]());
 
-  const endpoints = (): readonly string[] =>
-    cluster.names.map((name) => cluster.member(name).endpoint);
+  /** Starts a member with flags that override its own. */
+  const launchWith = (name: string, ...flags: readonly string[]): Child =>
+    cluster.member(name).launch([...cluster.member(name).serverFlags, ...flags]);
 
   const leaderName = (): Promise<string> => retryTransient(findLeader, "a leader is elected");
 
@@ -88,21 +97,21 @@ suite("three members in three processes", () => {
   }
 
   test("a key written to one member is readable from every other", async () => {
-    for (const [i, from] of endpoints().entries()) {
+    for (const [i, from] of cluster.endpoints.entries()) {
       await put(from, `from${i}`, `value${i}`);
-      for (const to of endpoints()) {
+      for (const to of cluster.endpoints) {
         assert.equal(await valueAt(to, `from${i}`), `value${i}`, `${from} to ${to}`);
       }
     }
   });
 
   test("every member lists all members with their advertised client URLs", async () => {
-    const want = cluster.names.map((name, i) => ({
+    const want = cluster.members.map(({ name, peerUrl, endpoint }) => ({
       name,
-      peerURLs: [cluster.peerUrl(i)],
-      clientURLs: [`http://${cluster.member(name).endpoint}`],
+      peerURLs: [peerUrl],
+      clientURLs: [`http://${endpoint}`],
     }));
-    for (const endpoint of endpoints()) {
+    for (const endpoint of cluster.endpoints) {
       // A member makes its URLs known once it is ready: it may take another moment.
       let listed: readonly Record<string, unknown>[] = [];
       const endMs = performance.now() + failoverMsMax;
@@ -125,7 +134,7 @@ suite("three members in three processes", () => {
     }
     const [one = "", two = ""] = rest.map((name) => cluster.member(name).endpoint);
     for (let i = 0; i < 100; i++) await put(i % 2 === 0 ? one : two, `missed${i}`, `${i}`);
-    const { endpoint } = await cluster.run(victim);
+    const { endpoint } = await cluster.member(victim).run();
     // A linearizable read waits until the member has applied all that was acknowledged.
     assert.equal(await valueAt(endpoint, "missed99"), "99");
     await putSoon(endpoint, "back", victim);
@@ -140,8 +149,7 @@ suite("three members in three processes", () => {
     await cluster.member(absent).child.kill9();
     const termBefore = (await statusOf(endpointsLeft[0] ?? "")).raftTerm;
     const dataDir = join(cluster.folder, "stranger");
-    const token = "another";
-    const outsider = cluster.spawn({ name: absent, dataDir, token });
+    const outsider = launchWith(absent, `--data-dir=${dataDir}`, "--initial-cluster-token=another");
     await outsider.line({ pattern: /cluster ID mismatch/, timeoutMs: 30_000 });
     for (const endpoint of endpointsLeft) await put(endpoint, "stranger", endpoint);
     for (const endpoint of endpointsLeft) {
@@ -150,7 +158,7 @@ suite("three members in three processes", () => {
     assert.doesNotMatch(outsider.output, /^ready/m);
     await outsider.stop();
     assert.equal(outsider.ending, "ended with 0", "it leaves in order while it waits");
-    const { endpoint } = await cluster.run(absent);
+    const { endpoint } = await cluster.member(absent).run();
     assert.equal(await valueAt(endpoint, "stranger"), endpointsLeft.at(-1));
   });
 
@@ -160,19 +168,19 @@ suite("three members in three processes", () => {
     const { child } = cluster.member(name);
     await child.stop();
     assert.equal(child.ending, "ended with 0");
-    const { endpoint } = await cluster.run(name);
+    const { endpoint } = await cluster.member(name).run();
     assert.equal(await valueAt(endpoint, "before-stop"), "kept");
   });
 
   test("a member with data ignores the initial cluster flags, or reports which process holds its data", async () => {
     const [name = "", other = ""] = cluster.names;
     await cluster.member(name).child.stop();
-    const dataDir = cluster.dataDir(name);
-    const changed = cluster.spawn({ name, dataDir, token: "another" });
+    const dataDir = cluster.member(name).dataDir;
+    const changed = launchWith(name, "--initial-cluster-token=another");
     await changed.line({ pattern: /^{"level":"warn".* are ignored"}$/, timeoutMs: 30_000 });
     await changed.line({ pattern: /^ready /, timeoutMs: 30_000 });
     await changed.stop();
-    const second = cluster.spawn({ name, dataDir: cluster.dataDir(other) });
+    const second = launchWith(name, `--data-dir=${cluster.member(other).dataDir}`);
     // Only the lock of Linux records its owner.
     const owner = process.platform === "linux" ? `: ${other}, process \\d+ on ` : "";
     await second.line({
@@ -181,10 +189,10 @@ suite("three members in three processes", () => {
     });
     await second.stop();
     assert.equal(second.ending, "ended with 0", "it leaves in order while it waits");
-    const dev = runToEnd([cluster.args({ name, dataDir })[0] ?? "", "dev", "--data-dir", dataDir]);
+    const dev = runToEnd(["dev", "--data-dir", dataDir]);
     assert.equal(dev.status, 1);
     assert.match(dev.stderr, /^quorlet: \S+ holds one member of a larger cluster: [^\n]+\n$/);
-    const { endpoint } = await cluster.run(name);
+    const { endpoint } = await cluster.member(name).run();
     assert.equal(await valueAt(endpoint, "before-stop"), "kept");
   });
 });
@@ -196,12 +204,15 @@ test("a port in use causes a one-line error and creates no data", async (t) => {
   const address = busy.address();
   assert.ok(address !== null && typeof address === "object");
   const taken = `127.0.0.1:${address.port}`;
-  await using cluster = await MemberProcesses.start(1);
-  const dataDir = join(cluster.folder, "never");
-  const args = cluster.args({ name: "m1", dataDir });
+  const dataDir = join(tempDir(), "never");
+  const members = `--initial-cluster=m1=ws://127.0.0.1:${await freePorts(1)}`;
+  const args = ["member", "--name=m1", `--data-dir=${dataDir}`, members];
   const rows = [
-    { line: [...args, "--listen-peer", taken], reason: "the peer port" },
-    { line: args.with(args.indexOf("--listen-client") + 1, taken), reason: "the client port" },
+    {
+      line: [...args, "--listen-client=127.0.0.1:0", "--listen-peer", taken],
+      reason: "the peer port",
+    },
+    { line: [...args, "--listen-client", taken], reason: "the client port" },
   ];
   for (const { line, reason } of rows) {
     const { status, stdout, stderr } = runToEnd(line);
@@ -217,5 +228,5 @@ test("a port in use causes a one-line error and creates no data", async (t) => {
 });
 
 function runToEnd(args: readonly string[]): SpawnSyncReturns<string> {
-  return spawnSync(process.execPath, args, { encoding: "utf8", timeout: 30_000 });
+  return spawnSync(process.execPath, [serverEntry, ...args], { encoding: "utf8", timeout: 30_000 });
 }

@@ -1,60 +1,34 @@
 // Members in processes of their own with etcd's flags for peer TLS, and one that has no certificate.
+
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Child } from "../../../../bench/harness/child.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
-import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../../support/certificates.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
-import { serverEntry } from "../../../support/paths.ts";
+import type { MemberProcess } from "../../../support/servers/memberProcess.ts";
+import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
 
 const skip = hasOpenssl() ? false : noOpensslReason;
-const ready = { pattern: /^ready ETCDCTL_ENDPOINTS=(\S+)$/, timeoutMs: 60_000 };
 
-/** Runs one member for each list of flags. */
-async function run(t: TestContext, rows: readonly (readonly string[])[]) {
-  const folder = tempDir();
-  const count = rows.length;
-  const ports = await freePorts(3 * count);
-  const peerUrl = (i: number): string => `https://127.0.0.1:${ports[i]}`;
-  const cluster = rows.map((_, i) => `m${i}=${peerUrl(i)}`).join();
-  const children = rows.map((flags, i) => {
-    const client = `http://127.0.0.1:${ports[count + i]}`;
-    const spare = `https://127.0.0.1:${ports[2 * count + i]}`;
-    const args = [
-      serverEntry,
-      "--warm-up=false",
-      "--name",
-      `m${i}`,
-      "--data-dir",
-      join(folder, `m${i}`),
-      "--listen-client-urls",
-      client,
-      "--advertise-client-urls",
-      client,
-      "--listen-peer-urls",
-      `${peerUrl(i)},${spare}`,
-      "--log-level",
-      "warn",
-      "--initial-advertise-peer-urls",
-      peerUrl(i),
-      "--initial-cluster",
-      cluster,
-    ];
-    return new Child({ command: process.execPath, args: [...args, ...flags] });
-  });
-  t.after(async () => {
-    await Promise.all(children.map((child) => child.kill9()));
-    rmSync(folder, { recursive: true, force: true });
-  });
-  return children;
+/** Starts one member for each list of flags. */
+async function run(
+  t: TestContext,
+  rows: readonly (readonly string[])[],
+): Promise<readonly MemberProcess[]> {
+  const spares = await freePorts(rows.length);
+  const cluster = await MemberProcesses.unstarted(rows.length, (i, address) => ({
+    peerUrl: `https://${address}`,
+    peerListenUrl: `https://${address},https://127.0.0.1:${spares[i]}`,
+    flags: ["--warm-up=false", "--log-level=warn", ...(rows[i] ?? [])],
+  }));
+  t.after(() => cluster[Symbol.asyncDispose]());
+  for (const member of cluster.members) member.launch();
+  return cluster.members;
 }
 
-async function putAndGet(children: readonly Child[]): Promise<void> {
-  const lines = await Promise.all(children.map((child) => child.line(ready)));
-  const clients = lines.map((line) => new KvClient(line[1] ?? ""));
+async function putAndGet(members: readonly MemberProcess[]): Promise<void> {
+  await Promise.all(members.map((member) => member.ready()));
+  const clients = members.map(({ endpoint }) => new KvClient(endpoint));
   await clients[0]?.put("key", "value");
   for (const client of clients) assert.equal((await client.get("key"))?.value, "value");
   for (const client of clients) client.close();
@@ -98,9 +72,9 @@ test("bad peer: a member with another issuer's certificate changes nothing", {
       from.ca.cert,
     ];
   };
-  const children = await run(t, [flags(folder, "a"), flags(folder, "b"), flags(foreign, "c")]);
-  await putAndGet(children.slice(0, 2));
-  assert.doesNotMatch(children[2]?.output ?? "", /^ready/m);
+  const members = await run(t, [flags(folder, "a"), flags(folder, "b"), flags(foreign, "c")]);
+  await putAndGet(members.slice(0, 2));
+  assert.doesNotMatch(members[2]?.output ?? "", /^ready/m);
 });
 
 test("unusable certificates cause a one-line error", async (t) => {
@@ -119,8 +93,7 @@ test("unusable certificates cause a one-line error", async (t) => {
     },
   ];
   for (const { flags, says } of rows) {
-    const [child] = await run(t, [flags]);
-    assert.ok(child);
+    const { child } = (await run(t, [flags]))[0] ?? assert.fail();
     await child.ended({ timeoutMs: 60_000 });
     assert.match(child.output, says);
     assert.equal(child.output.trim().split("\n").length, 1, child.output);

@@ -11,14 +11,14 @@ import { retryTransient } from "../../../support/turns.ts";
 test("a voter with a replaced log is detected from the stored log ID", async () => {
   // Two members of five cannot commit, so no log contains a log ID.
   await using cluster = await MemberProcesses.unstarted(5);
-  const start = (name: string): Child => cluster.spawn({ name, dataDir: cluster.dataDir(name) });
+  const start = (name: string): Child => cluster.member(name).launch();
   const first = [start("m1"), start("m2")];
   await retryTransient(async () => {
-    const files = readdirSync(cluster.dataDir("m1"), { recursive: true, encoding: "utf8" });
+    const files = readdirSync(cluster.member("m1").dataDir, { recursive: true, encoding: "utf8" });
     assert.ok(files.some((file) => file.endsWith(logIdsFileName)));
   }, "m1 stores the log ID of m2");
   await Promise.all(first.map((child) => child.kill9()));
-  rmSync(cluster.dataDir("m2"), { recursive: true });
+  rmSync(cluster.member("m2").dataDir, { recursive: true });
   start("m1");
   const emptied = start("m2");
   assert.equal(await emptied.ended({ timeoutMs: 60_000 }), "ended with 78");

@@ -1,20 +1,16 @@
 // Members that find each other through a registry: the keys of another cluster, of Quorlet or of etcd.
+
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { Child } from "../../../../bench/harness/child.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
-import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { StartError } from "../../../../src/base/startError.ts";
 import { memberId } from "../../../../src/cluster/identity.ts";
 import { membersByRegistry } from "../../../../src/cluster/registry.ts";
 import { Cluster, connect } from "../../../../src/quorlet.ts";
-import { serverEntry } from "../../../support/paths.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
+import { MemberProcess } from "../../../support/servers/memberProcess.ts";
 
-const startTimeoutMs = 60_000;
 const folderOf = (token: string): string => `/_etcd/registry/${token}`;
 const never = new AbortController().signal;
 
@@ -91,24 +87,13 @@ async function startThree(endpoint: string): Promise<void> {
   const registry = connect(endpoint);
   await registry.put(`${folderOf("three")}/_config/size`, "3");
   registry.close();
-  const folder = tempDir();
-  const ports = await freePorts(3);
-  const children = ports.map((port, i) => {
-    const args = ["--name", `n${i}`, "--data-dir", join(folder, `n${i}`)];
-    const peers = `http://127.0.0.1:${port}`;
-    args.push("--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers);
-    args.push("--listen-client-urls", "http://127.0.0.1:0");
-    args.push("--advertise-client-urls", "http://127.0.0.1:0");
-    args.push("--discovery-token", "three", "--discovery-endpoints", endpoint);
-    return new Child({
-      command: process.execPath,
-      args: [serverEntry, ...args, "--warm-up=false"],
-    });
-  });
+  const flags = ["--discovery-token=three", `--discovery-endpoints=${endpoint}`, "--warm-up=false"];
+  const members = (await freePorts(3)).map(
+    (port, i) => new MemberProcess({ name: `n${i}`, peerUrl: `http://127.0.0.1:${port}`, flags }),
+  );
   try {
-    const ready = { pattern: /^ready ETCDCTL_ENDPOINTS=(\S+)$/, timeoutMs: startTimeoutMs };
-    const found = await Promise.all(children.map((child) => child.line(ready)));
-    const clients = found.map(([, address = ""]) => connect(address));
+    await Promise.all(members.map((member) => member.run()));
+    const clients = members.map((member) => connect(member.endpoint));
     await clients[0]?.put("greeting", "hello");
     for (const client of clients) {
       assert.equal((await client.get("greeting"))?.text(), "hello");
@@ -116,8 +101,7 @@ async function startThree(endpoint: string): Promise<void> {
       client.close();
     }
   } finally {
-    await Promise.all(children.map((child) => child.kill9()));
-    rmSync(folder, { recursive: true, force: true });
+    await Promise.all(members.map((member) => member.kill()));
   }
 }
 

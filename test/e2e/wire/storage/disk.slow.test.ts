@@ -20,7 +20,7 @@ import { stateDirectory } from "../../../../src/storage/directory/dataDir.ts";
 import { engines, onEachEngine } from "../../../storage/lmdb/storeFixture.ts";
 import { AckedLoad } from "../../../support/ackedLoad.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
-import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
+import { MemberProcesses, onEngines } from "../../../support/servers/memberProcesses.ts";
 
 const sectorBytes = 512;
 const segmentHeadBytes = 4096;
@@ -36,7 +36,7 @@ const others = ["m1", "m2"];
 const kept: { cluster?: MemberProcesses } = {};
 const keptLoad = new AckedLoad();
 before(async () => {
-  kept.cluster = await MemberProcesses.start(3, engines.toReversed());
+  kept.cluster = await MemberProcesses.start(3, onEngines(engines.toReversed()));
 });
 after(() => kept.cluster?.[Symbol.asyncDispose]());
 
@@ -47,7 +47,7 @@ function running(): { readonly cluster: MemberProcesses; readonly load: AckedLoa
 
 /** The segments of the victim's log, the newest last. */
 function logFilesOf(cluster: MemberProcesses): readonly string[] {
-  const dataDir = cluster.dataDir(victim);
+  const dataDir = cluster.member(victim).dataDir;
   const root = stateDirectory(dataDir);
   const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
   const folder = join(root, member, "log");
@@ -86,7 +86,7 @@ test("a damaged store is set aside and rebuilt from the log", async () => {
   const file = join(member, "store", "data.mdb");
   patch(file, 2 * pageBytes, Buffer.alloc(readFileSync(file).length - 2 * pageBytes, 0x5a));
   await writeThrough(load, { cluster, names: others, count: 150 });
-  const { child } = await cluster.run(victim);
+  const { child } = await cluster.member(victim).run();
   // Lines of the log come a moment after `ready`.
   const isDamaged = /the store \S+data\.mdb is damaged at page \d+, offset \d+: /;
   await child.line({ pattern: isDamaged, timeoutMs: logTimeoutMs });
@@ -97,12 +97,12 @@ test("a damaged store is set aside and rebuilt from the log", async () => {
     "store",
     "store.damaged-1",
   ]);
-  await load.verify(endpointsOf(cluster, cluster.names));
+  await load.verify(cluster.endpoints);
   // It never stopped voting: the log, which vouches for its promises, was whole.
   await cluster.member("m1").child.kill9();
   await writeThrough(load, { cluster, names: ["m2", victim], count: 150 });
   await load.verify(endpointsOf(cluster, ["m2", victim]));
-  await cluster.run("m1");
+  await cluster.member("m1").run();
 });
 
 test("a write torn by a crash is truncated, and all earlier writes survive", async () => {
@@ -115,8 +115,8 @@ test("a write torn by a crash is truncated, and all earlier writes survive", asy
   const torn = Buffer.from(bytes.subarray(sector, sector + sectorBytes));
   torn[20] = (torn[20] ?? 0) ^ 1;
   patch(file, sector + sectorBytes, torn);
-  await cluster.run(victim);
-  await load.verify(endpointsOf(cluster, cluster.names));
+  await cluster.member(victim).run();
+  await load.verify(cluster.endpoints);
 });
 
 function lastSector(file: string): { readonly bytes: Buffer; readonly sector: number } {
@@ -145,7 +145,7 @@ test("a bit flip in the middle of the log is reported with its position and repa
   patch(file, at, bytes.subarray(at, at + 1));
 
   await writeThrough(load, { cluster, names: others, count: 150 });
-  const { child } = await cluster.run(victim);
+  const { child } = await cluster.member(victim).run();
   const isDamaged = /log file (\S+) is damaged at offset (\d+)/;
   const [, name = "", offset = ""] = await child.line({
     pattern: isDamaged,
@@ -153,12 +153,12 @@ test("a bit flip in the middle of the log is reported with its position and repa
   });
   assert.ok(name !== "" && file.endsWith(name), child.output);
   assert.ok(Number(offset) <= at && Number(offset) > at - 4096, `${offset}, flipped at ${at}`);
-  await load.verify(endpointsOf(cluster, cluster.names));
+  await load.verify(cluster.endpoints);
   // Whole again: its vote makes a majority with one other.
   await cluster.member("m1").child.kill9();
   await writeThrough(load, { cluster, names: ["m2", victim], count: 150 });
   await load.verify(endpointsOf(cluster, ["m2", victim]));
-  await cluster.run("m1");
+  await cluster.member("m1").run();
 });
 
 test("a last log record that the disk lost is restored from peers", async () => {
@@ -170,23 +170,23 @@ test("a last log record that the disk lost is restored from peers", async () => 
   // A store that is ahead of the log would reveal the loss, and the member would not start.
   rmSync(join(dirname(dirname(file)), "store"), { recursive: true });
   await writeThrough(load, { cluster, names: others, count: 150 });
-  await cluster.run(victim);
-  await load.verify(endpointsOf(cluster, cluster.names));
+  await cluster.member(victim).run();
+  await load.verify(cluster.endpoints);
 });
 
 onEachEngine(
   "members on a full disk serve reads, and reject writes until space is freed",
   async (engine, t) => {
-    await using cluster = await MemberProcesses.unstarted(3, [engine]);
+    await using cluster = await MemberProcesses.unstarted(3, onEngines([engine]));
     if (!mountSmallDisk(cluster.folder, t)) return;
     try {
       const load = new AckedLoad();
-      await Promise.all(cluster.names.map((name) => cluster.run(name)));
+      await cluster.runAll();
       await writeThrough(load, { cluster, names: cluster.names, count: 200 });
       const filler = join(cluster.folder, "filler");
       const { bavail, bsize } = statfsSync(cluster.folder);
       writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - freeBytes)));
-      const clients = cluster.names.map((name) => new KvClient(cluster.member(name).endpoint));
+      const clients = cluster.endpoints.map((endpoint) => new KvClient(endpoint));
       for (const client of clients) await writeUntilRejected(client);
       for (const client of clients) {
         await assert.rejects(client.put("full", "1"), noSpace, "at any time");
@@ -211,7 +211,7 @@ onEachEngine(
         "nobody stopped",
       );
       await writeThrough(load, { cluster, names: cluster.names, count: 200 });
-      await load.verify(endpointsOf(cluster, cluster.names));
+      await load.verify(cluster.endpoints);
     } finally {
       execFileSync("umount", ["-l", cluster.folder]);
     }

@@ -6,16 +6,14 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { Child } from "../../../../bench/harness/child.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { contentsOf, stoppedReport } from "../../../setup/support.ts";
 import { engines } from "../../../storage/lmdb/storeFixture.ts";
-import { projectRoot, serverEntry } from "../../../support/paths.ts";
+import { projectRoot } from "../../../support/paths.ts";
+import { MemberProcess } from "../../../support/servers/memberProcess.ts";
 
 const folder = tempDir();
-
-const startMsMax = 60_000;
 
 interface Pair {
   readonly key: string;
@@ -161,24 +159,10 @@ function testArchive(archive: string, position: number): void {
     );
     // Once as it was left, and once as this build left it.
     for (const engine of order) {
-      const child = new Child({
-        command: process.execPath,
-        args: [
-          serverEntry,
-          verb,
-          "--warm-up=false",
-          "--data-dir",
-          dataDir,
-          "--store-engine",
-          engine,
-          ...flags,
-        ],
-      });
+      const member = new MemberProcess({ dataDir });
       try {
-        const [, endpoint = ""] = await child.line({
-          pattern: /^ready ETCDCTL_ENDPOINTS=([^,\s]+)/,
-          timeoutMs: startMsMax,
-        });
+        const common = ["--warm-up=false", `--data-dir=${dataDir}`, `--store-engine=${engine}`];
+        const { endpoint } = await member.run([verb, ...common, ...flags]);
         const token = existsSync(login) ? await logIn(endpoint, textIn(login)) : undefined;
         if (token !== undefined) await checkPermissions(endpoint);
         if (existsSync(`${name}.quota`))
@@ -194,7 +178,7 @@ function testArchive(archive: string, position: number): void {
         const old = await range(endpoint, { key: base64(want.key), revision }, token);
         assert.equal(old.kvs?.[0]?.value, base64(want.value));
       } finally {
-        await child.stop();
+        await member.stop();
       }
     }
   });
