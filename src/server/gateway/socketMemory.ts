@@ -18,7 +18,7 @@ export class SocketMemories {
   readonly shared: ClientMemory;
   readonly #timers: Timers;
   readonly #open = new Map<Socket, SocketMemory>();
-  #isSweepPlanned = false;
+  #cancelSweep: (() => void) | undefined;
 
   constructor(shared = new ClientMemory(defaultHttp2Limits), timers = systemTimers) {
     this.shared = shared;
@@ -37,16 +37,18 @@ export class SocketMemories {
     socket.once("close", () => {
       this.#open.delete(socket);
       memory.close();
+      if (this.#open.size > 0) return;
+      this.#cancelSweep?.();
+      this.#cancelSweep = undefined;
     });
     this.#planSweep();
     return memory;
   }
 
   #planSweep(): void {
-    if (this.#isSweepPlanned || this.#open.size === 0) return;
-    this.#isSweepPlanned = true;
-    this.#timers.after(sweepEveryMs, () => {
-      this.#isSweepPlanned = false;
+    if (this.#cancelSweep !== undefined || this.#open.size === 0) return;
+    this.#cancelSweep = this.#timers.after(sweepEveryMs, () => {
+      this.#cancelSweep = undefined;
       this.shared.sweep(this.#timers.nowMs());
       for (const memory of this.#open.values()) memory.sweep(sweepEveryMs);
       this.#planSweep();

@@ -15,7 +15,7 @@ export function authOptionsOf(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
   onInternalError: (error: unknown) => void,
   { passwordThreads, waitingLogins } = fullMemoryLimits,
-): AuthOptions {
+): AuthOptions & { readonly passwords: PasswordPool } {
   const threadsMax = Math.min(threadsMaxDefault, passwordThreads);
   const passwords = new PasswordPool(bcryptCost, onInternalError, threadsMax, waitingLogins);
   if (jwt !== undefined) {

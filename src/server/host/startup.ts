@@ -325,6 +325,7 @@ function serve(
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
   const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memory.limits);
+  lifecycle.onClose(() => auth.passwords.close());
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
     accessLog,
