@@ -36,7 +36,10 @@ export class SharedDisk implements LogDisk {
   }
 
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
-    const buffer = new SharedArrayBuffer(bytes);
+    // V8 maps a growable buffer itself, so only the written pages are resident. malloc would clear
+    // all of a block that it reuses.
+    const options = { maxByteLength: bytes };
+    const buffer: SharedArrayBuffer = Reflect.construct(SharedArrayBuffer, [bytes, options]);
     new Uint8Array(buffer).set(head);
     this.#files.set(name, buffer);
     this.#hooks.onCreate(name, buffer);
@@ -71,7 +74,7 @@ class SharedSegment implements SegmentFile {
     this.name = name;
     this.bytes = buffer.byteLength;
     this.#hooks = hooks;
-    this.#memory = new Uint8Array(buffer);
+    this.#memory = new Uint8Array(buffer, 0, buffer.byteLength);
   }
 
   read(into: Uint8Array, offset: number): number {
