@@ -29,7 +29,14 @@ export function runScript(file, variant = 0) {
   const script = withCache(cacheFile, compile) ?? withCache(cacheOf("packaged"), compile) ?? compile();
   if (script.cachedDataRejected !== false) {
     // V8 compiles a function at its first call, so the cache is most complete at exit.
-    process.once("exit", (code) => code === 0 && writeCache(cacheFile, script));
+    let isSaved = false;
+    const save = () => {
+      if (!isSaved) writeCache(cacheFile, script);
+      isSaved = true;
+    };
+    process.once("exit", (code) => code === 0 && save());
+    // For a thread of the pool, which is terminated without that event.
+    globalThis.saveScriptCache = save;
   }
   const module = { exports: {} };
   script.runInThisContext()(module, require, file);

@@ -75,6 +75,11 @@ export interface ClusterOptions {
    * clocks of all members run at nearly the same rate. Default false.
    */
   readonly leaseReads?: boolean;
+  /**
+   * Keeps the threads of in-memory members after `close`, so that later clusters with this option start
+   * faster. Nothing of a member remains in them. Default false, but true in the test kit.
+   */
+  readonly reuseThreads?: boolean;
   /** @deprecated Ignored. */
   readonly warmUp?: boolean;
   /** The LMDB binding. Stores written by the other binding are converted. Default "auto". */
@@ -165,6 +170,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   hostWhitelist: true,
   ui: true,
   leaseReads: true,
+  reuseThreads: true,
   warmUp: true,
   storeEngine: true,
   watchProgressMs: true,
@@ -233,6 +239,11 @@ export function checkOptions(options: ClusterOptions): void {
   if (!transports.includes(options.transport ?? "port")) {
     throw new RangeError(
       `transport must be one of ${transports.join(", ")}; received ${describe(options.transport)}`,
+    );
+  }
+  if (typeof (options.reuseThreads ?? false) !== "boolean") {
+    throw new RangeError(
+      `reuseThreads must be true or false; received ${describe(options.reuseThreads)}`,
     );
   }
   if (!uiModes.includes(options.ui ?? "off")) {

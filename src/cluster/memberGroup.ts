@@ -219,6 +219,7 @@ export class MemberGroup {
       settings: settingsOf(this.#options, { arbiter }),
       localMembers: this.seed.members.length,
       usesLoopback: this.#options.transport === "ws",
+      reusesThread: this.#options.reuseThreads === true,
     };
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));

@@ -13,6 +13,7 @@ import { openGate } from "../server/host/pauseGate.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { endBeforeExit } from "./processExit.ts";
 import { threadFile } from "./threadFile.ts";
+import { PooledThread } from "./threadPool.ts";
 
 /** A thread that has not ended after this time is terminated. */
 const leaveMsMax = 3_000;
@@ -27,7 +28,7 @@ export interface MemberThreadHooks {
 }
 
 export class MemberThread {
-  readonly #worker: Worker;
+  readonly #worker: Worker | PooledThread;
   readonly #gate = new ThreadGate();
   readonly #exited: Promise<void>;
   readonly #drainMs: number;
@@ -51,8 +52,9 @@ export class MemberThread {
     const others = memoryBudgetBytes > 0 ? 0 : Atomics.load(files.members, 0);
     const memory = memoryBudgetOf(Math.max(localMembers, others), memoryBudgetBytes);
     const settings = { ...data.settings, memory };
+    const Thread = data.reusesThread ? PooledThread : Worker;
     try {
-      this.#worker = new Worker(threadFile(import.meta.url), {
+      this.#worker = new Thread(threadFile(import.meta.url), {
         workerData: { ...data, settings, gate: this.#gate.cell, files } satisfies MemberThreadData,
         name: data.name,
         resourceLimits: threadLimits(memory),
@@ -114,11 +116,13 @@ export class MemberThread {
   /** Resolves when the member has removed the keys of the calls that wait for a lock, or cannot. */
   endWaiters(): Promise<void> {
     this.post({ kind: "endWaiters" });
-    return new Promise((resolve) => {
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<void>((resolve) => {
       this.#onWaitersEnded = resolve;
       void this.#exited.then(resolve);
-      realTime.start(resolve, endWaitersMsMax).unref();
-    });
+      // After `unref`, only this timer keeps the process alive.
+      timer = realTime.start(resolve, endWaitersMsMax);
+    }).finally(() => realTime.stop(timer));
   }
 
   /** Stops the member in order; resolves when the thread has ended. */

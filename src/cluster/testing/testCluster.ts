@@ -28,7 +28,7 @@ const variable = "QUORLET_TEST_CLUSTER";
 
 /**
  * The options of `Cluster.start`. By default, the cluster has one member that keeps its data in
- * memory.
+ * memory, and it reuses threads.
  */
 export interface TestClusterOptions extends ClusterOptions {
   /**
@@ -179,6 +179,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     logFormat: "text",
     onLog: log.write,
     ...options,
+    reuseThreads: options.reuseThreads ?? true,
   });
   cluster.unref();
   process.once("exit", log.close);

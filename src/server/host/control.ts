@@ -108,6 +108,8 @@ export interface MemberThreadData {
   readonly settings: ServerSettings;
   /** The members of its cluster that run in this process. Default: 1. */
   readonly localMembers?: number;
+  /** Whether the thread comes from the pool, and may return to it. */
+  readonly reusesThread?: boolean;
   /** Missing: the thread writes its log to stderr itself. */
   readonly logFeed?: LogFeed;
   /**

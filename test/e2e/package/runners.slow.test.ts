@@ -35,7 +35,25 @@ test("a new data directory, TLS and both transports work", async (t) => {
   await assert.rejects(closed.get("a"), CallError);
 });`;
 
-const examples = [...(guide.match(/(?<=```js\n).*?(?=```)/gs) ?? []), sandboxExample].map(asTest);
+const reuseExample = `
+import assert from "node:assert/strict";
+import { subscribe } from "node:diagnostics_channel";
+import { test } from "node:test";
+import { keySpace, testCluster } from "quorlet/testing";
+
+test("a later cluster reuses the thread, and has none of its data", async (t) => {
+  const first = await testCluster(t);
+  await (await keySpace(undefined, { cluster: first })).client.put("a", "1");
+  await first.close();
+  let created = 0;
+  subscribe("worker_threads", () => created++);
+  const second = await testCluster(t);
+  assert.equal(created, 0);
+  assert.equal((await second.client().getAll({ all: true })).count, 0);
+});`;
+
+const guideExamples = guide.match(/(?<=```js\n).*?(?=```)/gs) ?? [];
+const examples = [...guideExamples, sandboxExample, reuseExample].map(asTest);
 /** These have all that depends on the sandbox, so the runs with jsdom need no others. */
 const isForSandbox = (example: string): boolean => /dataDir|keySpace/.test(example);
 
