@@ -21,6 +21,11 @@ export class Prng implements Random {
     }
   }
 
+  /** @returns another generator. Using it does not change the numbers of this one. */
+  fork(): Prng {
+    return new Prng(this.#state[0] ?? 0);
+  }
+
   /** @returns 32 random bits. */
   bits32(): number {
     const s = this.#state;

@@ -14,8 +14,8 @@ import type { Divergence } from "./agreement/divergence.ts";
 import { ClockMonitor } from "./clockMonitor.ts";
 import type { MemberContext } from "./context.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
-import { encodeProbeFrame } from "./leadership/probeFrames.ts";
 import type { MembershipManager } from "./membership/membershipManager.ts";
+import { sendMessage } from "./peer/messageFrame.ts";
 import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import { AutoCompactor } from "./store/autoCompactor.ts";
@@ -178,7 +178,7 @@ export class AutoMaintenance {
       bytesMax: () => limits.indexBytes,
       state: () => state.current,
       voters: () => raft.membership.voters,
-      report: (to) => ports.link.send(to, encodeProbeFrame({ type: "indexFull" })),
+      report: (to) => sendMessage(ports.link, to, { kind: "indexFull" }),
       isRaised: () => state.current.alarms.list(kind).some(({ memberId }) => memberId === self),
       raise: (done) => this.#setAlarm({ member: self, kind, isOn: true }, done),
       onRecovered: () => this.quota.onReleased(),
@@ -200,7 +200,7 @@ export class AutoMaintenance {
       isLeader: () => raft.role === "leader",
       compactedRevision: () => state.current.store.compactedRevision,
       hash: (revision, completion) => store.hash(revision, completion, "peer"),
-      send: (to, frame) => link.send(to, frame),
+      send: (to, message) => sendMessage(link, to, message),
       raise: (member, done) =>
         this.#setAlarm({ member, kind: AlarmKind.corrupt, isOn: true }, done),
       fail,

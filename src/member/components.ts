@@ -122,7 +122,6 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     isDiskFull: () => admission.diskSpace.isFull,
     isDiskHung: () => admission.stalls.rejectsRequests,
     isSendingSnapshot: () => store.snapshots.isDelivering,
-    onReplica: (id) => membership.changes.onReplica(id),
   });
   const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
   return {

@@ -1,66 +1,104 @@
-// Passes each frame from a peer to the component that handles its kind.
+// Decodes each frame from a peer, and passes its messages to the components that handle them.
 
 import type { MemberId } from "../base/brand.ts";
 import type { Components } from "./components.ts";
-import { indexLimitOf, isBacklogFrame, isIndexFullFrame } from "./leadership/probeFrames.ts";
-import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
+import { decodeFrame } from "./peer/frame.ts";
+import { decodeMessage, frameKind } from "./peer/messageFrame.ts";
+import type { PeerMessage } from "./peer/messages.ts";
 
 /** Requests a turn if the frame leaves work. */
 export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
-  const { ports, admission, store, membership, maintenance, leases, monitor, counters } =
-    components;
-  const { histories } = components;
   const kind = frameKind(bytes);
-  if (kind !== FrameKind.history && !histories.admitFrame(from, bytes)) return;
-  switch (kind) {
-    case FrameKind.history:
-      if (!histories.onFrame(from, bytes, (frame) => dispatchFrame(components, from, frame)))
-        counters.onBadFrame(from);
-      break;
-    case FrameKind.state:
-      if (!components.states.onFrame(from, bytes)) counters.onBadFrame(from);
-      return;
-    case FrameKind.bulk:
+  if (!components.histories.admitFrame(from, kind, bytes)) return;
+  if (kind === "raft") dispatchRaftFrame(components, from, bytes);
+  else {
+    const message = decodeMessage(bytes);
+    if (message.kind === "bad") dropFrame(components, from, message.reason);
+    else if (message.kind !== "unknown") dispatchMessage(components, from, message);
+  }
+}
+
+function dispatchMessage(components: Components, from: MemberId, message: PeerMessage): void {
+  const { ports, raft, admission, histories, store, membership, maintenance, leases, monitor } =
+    components;
+  switch (message.kind) {
+    case "snapshotOffer":
+    case "snapshotChunk":
+    case "snapshotEnd":
+    case "snapshotAbort":
+    case "snapshotAck":
+    case "snapshotRejection":
       // Creating a store on a hung disk would block the thread.
       if (!admission.stalls.isDiskStalled)
-        store.snapshots.onFrame(from, bytes, histories.mayFollow);
+        store.snapshots.onMessage(from, message, histories.mayFollow);
       break;
-    case FrameKind.membership:
-      if (!membership.changes.onFrame(from, bytes)) counters.onBadFrame(from);
+    case "leaseQueries":
+      leases.onQueries(from, message);
       break;
-    case FrameKind.hash:
-      if (!maintenance.checks.onFrame(from, bytes)) counters.onBadFrame(from);
+    case "leaseReplies":
+      leases.onReplies(message);
       break;
-    case FrameKind.lease:
-      if (!leases.onFrame(from, bytes)) counters.onBadFrame(from);
+    case "changeRequest":
+      membership.changes.onRequest(from, message);
       break;
-    case FrameKind.probe: {
-      const indexLimit = indexLimitOf(bytes);
-      if (indexLimit !== undefined) maintenance.capacity.onReport(from, indexLimit);
-      else if (isIndexFullFrame(bytes)) maintenance.memory.onReport(from);
-      else if (isBacklogFrame(bytes)) {
-        components.backlog.onFrame(from, bytes);
-        // The next report may withdraw the space, if the leader's own clients are quicker.
-        components.writes.admit();
-      } else if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
+    case "changeRejection":
+      membership.changes.onRejection(from, message);
       break;
-    }
+    case "hashRequest":
+    case "hashResponse":
+      maintenance.checks.onMessage(from, message);
+      break;
+    case "historySummary":
+      histories.onSummary(from, message, (frame) => dispatchFrame(components, from, frame));
+      break;
+    case "stateDigests":
+      components.states.onDigests(from, message);
+      return;
+    case "probe":
+    case "echo":
+    case "largeProbe":
+    case "largeEcho":
+    case "writesStalled":
+    case "leadershipOffer":
+      monitor.onMessage(from, message);
+      break;
+    case "diskFault":
+      raft.reportDiskFault(from);
+      break;
+    case "arbiter":
+      raft.reportArbiter(from);
+      break;
+    case "readReplica":
+      membership.changes.onReplica(from);
+      break;
+    case "localClients":
+      raft.reportClients(from);
+      break;
+    case "backlogSpace":
+      components.backlog.onReport(from, message);
+      // The next report may withdraw the space, if the leader's own clients are quicker.
+      components.writes.admit();
+      break;
+    case "indexLimit":
+      maintenance.capacity.onReport(from, message);
+      break;
+    case "indexFull":
+      maintenance.memory.onReport(from);
+      break;
     default:
-      dispatchMessages(components, from, bytes);
+      // Where these are expected, the link or the host has taken them.
+      message.kind satisfies "ping" | "pong" | "relayForward" | "relayDeliver" | "tokens";
+      dropFrame(components, from, `a ${message.kind} message is not expected`);
       return;
   }
   ports.requestTurn();
 }
 
-function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Array): void {
-  const { identity, turns, raft, rounds, admission, counters, rateLimitedLog } = components;
+function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
+  const { identity, turns, raft, rounds, admission, counters } = components;
   const frame = decodeFrame({ from, to: identity.id, bytes });
   if (frame.kind === "bad") {
-    counters.onBadFrame(from);
-    rateLimitedLog.warn(`${from} ${frame.reason}`, "dropped a frame that cannot be decoded", {
-      from,
-      why: frame.reason,
-    });
+    dropFrame(components, from, frame.reason);
     return;
   }
   if (!components.histories.admitMessages(frame.messages, bytes)) return;
@@ -81,4 +119,9 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
   }
   // Most replies leave no work: the quorum was already complete, or is still incomplete.
   if (!hasOnlyReplies || raft.hasReady()) turns.raftOnly.requestTurn();
+}
+
+function dropFrame({ counters, rateLimitedLog }: Components, from: MemberId, why: string): void {
+  counters.onBadFrame(from);
+  rateLimitedLog.warn(`${from} ${why}`, "dropped a frame that cannot be decoded", { from, why });
 }

@@ -4,10 +4,12 @@ import { unreachable } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import { copyBytes } from "../base/bytes.ts";
 import type { Prng } from "../base/prng.ts";
-import { decodeFrame, FrameKind, frameKind } from "../member/peer/frame.ts";
-import type { PeerLink } from "../member/peer/link.ts";
-import { decodeRelayFrame } from "../member/peer/relayFrames.ts";
+import { decodeFrame, isRaftFrame } from "../member/peer/frame.ts";
+import { fromLegacy, LegacyLink, legacyVersionMax } from "../member/peer/legacy/legacyLink.ts";
+import { type PeerLink, peerProtocolVersion } from "../member/peer/link.ts";
+import { frameKind, messageIn } from "../member/peer/messageFrame.ts";
 import { describeMessage } from "../raft/describe.ts";
+import { check } from "./checkers/violation.ts";
 import type { EventQueue } from "./eventQueue.ts";
 import type { Sites } from "./faults/sites.ts";
 import type { NetworkConfig } from "./seedConfig.ts";
@@ -15,6 +17,9 @@ import type { Trace } from "./trace.ts";
 
 /** Frames in flight between two members; more are dropped, as a real link's backlog is bounded. */
 const inFlightMax = 2_000;
+/** One start of a member in so many uses the encodings of earlier releases. */
+const legacyOneIn = 4;
+const envelopeKinds = ["relayForward", "relayDeliver"] as const;
 
 export interface NetworkParts {
   readonly queue: EventQueue;
@@ -66,6 +71,8 @@ export class Network {
   sentBytes = 0;
   readonly #parts: NetworkParts;
   readonly #links = new Map<MemberId, Map<MemberId, Link>>();
+  /** The highest protocol version of each member, since its last start. */
+  readonly #versions = new Map<MemberId, number>();
   #config: NetworkConfig;
 
   constructor(parts: NetworkParts, ids: readonly MemberId[]) {
@@ -74,9 +81,12 @@ export class Network {
     for (const from of ids) this.#links.set(from, new Map(ids.map((to) => [to, newLink()])));
   }
 
-  /** The link of one incarnation of a member. */
+  /** The link of one incarnation of a member, which may be an upgrade or a rollback. */
   linkOf(from: MemberId): PeerLink {
-    return {
+    // A fork, so that a seed has the same faults with any mix of versions.
+    const isLegacy = this.#parts.random.fork().oneIn(legacyOneIn);
+    this.#versions.set(from, isLegacy ? legacyVersionMax : peerProtocolVersion);
+    return new LegacyLink({
       send: (to, bytes) => {
         this.#parts.sites.pass(from, "link.send");
         this.#send(from, to, bytes);
@@ -94,8 +104,9 @@ export class Network {
         const link = this.#links.get(from)?.get(to);
         return link !== undefined && !link.isPartitioned && !link.isClosed;
       },
+      versionWith: (to) => this.#versionOf(from, to),
       close: () => {},
-    };
+    });
   }
 
   /** Frames from `from` to `to` are lost from now on, also those in flight. */
@@ -153,17 +164,34 @@ export class Network {
     return this.#links.get(from)?.get(to) ?? unreachable(`no link from m${from} to m${to}`);
   }
 
+  #versionOf(...members: readonly MemberId[]): number {
+    return Math.min(...members.map((id) => this.#versions.get(id) ?? peerProtocolVersion));
+  }
+
+  /** @returns the frame as the receiver's link translates it. */
+  #checkEncoding(from: MemberId, to: MemberId, bytes: Uint8Array): Uint8Array {
+    if (isRaftFrame(bytes)) return bytes;
+    const frame = fromLegacy(bytes);
+    const isLegacy = this.#versionOf(from, to) <= legacyVersionMax;
+    const isValid = isLegacy === (frame !== bytes) && frameKind(frame) !== "bad";
+    check(isValid, "encoding", () => `m${from} sends m${to} a frame of kind ${bytes[1]}`);
+    this.#parts.sites.count(isLegacy ? "network.legacyMessage" : "network.message");
+    return frame;
+  }
+
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     const { sites, random, trace, onSend } = this.#parts;
-    const relayed = decodeRelayFrame(bytes);
-    if (relayed?.type !== "deliver") this.sentBytes += bytes.length;
-    if (relayed?.type === "forward") onSend(from, relayed.member, relayed.frame);
-    else if (relayed?.type === "deliver") sites.count("network.relayed");
-    else onSend(from, to, bytes);
-    if (this.#isWithheld(from, to, relayed?.type === "forward" ? relayed.frame : bytes)) return;
+    const frame = this.#checkEncoding(from, to, bytes);
+    const relayed = messageIn(frame, envelopeKinds);
+    if (relayed?.kind !== "relayDeliver") this.sentBytes += bytes.length;
+    if (relayed?.kind === "relayForward") onSend(from, relayed.member, relayed.payload);
+    else if (relayed?.kind === "relayDeliver") sites.count("network.relayed");
+    else onSend(from, to, frame);
+    if (this.#isWithheld(from, to, relayed?.kind === "relayForward" ? relayed.payload : frame))
+      return;
     const link = this.#links.get(from)?.get(to);
     if (link === undefined || link.inFlight >= inFlightMax) return;
-    if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);
+    if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, frame)}`);
     if (link.isPartitioned) sites.count("network.partitioned");
     else if (link.isClosed) sites.count("network.closed");
     else if (bytes.length > link.frameBytesMax) sites.count("network.tooLarge");
@@ -171,9 +199,9 @@ export class Network {
     else {
       if (random.oneIn(this.#config.duplicate)) {
         sites.count("network.duplicate");
-        this.#transmit(from, to, link, bytes.slice());
+        this.#transmit(from, to, link, frame.slice());
       }
-      this.#transmit(from, to, link, bytes);
+      this.#transmit(from, to, link, frame);
     }
   }
 
@@ -185,7 +213,7 @@ export class Network {
   #isWithheld(from: MemberId, to: MemberId, bytes: Uint8Array): boolean {
     const forgotten = this.#parts.forgottenTerm(from);
     if (forgotten === undefined && this.#parts.forgottenTerm(to) === undefined) return false;
-    if (frameKind(bytes) !== FrameKind.raft) return false;
+    if (!isRaftFrame(bytes)) return false;
     const frame = decodeFrame({ from, to, bytes });
     if (frame.kind !== "messages") return false;
     return frame.messages.some(({ kind, term }) => {
@@ -221,7 +249,7 @@ export class Network {
 }
 
 function describeFrame(from: MemberId, to: MemberId, bytes: Uint8Array): string {
-  if (frameKind(bytes) !== FrameKind.raft) return `${bytes.length} bytes of kind ${bytes[1]}`;
+  if (!isRaftFrame(bytes)) return frameKind(bytes);
   const frame = decodeFrame({ from, to, bytes });
   return frame.kind === "bad"
     ? `bad frame: ${frame.reason}`

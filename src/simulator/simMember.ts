@@ -8,8 +8,8 @@ import type { MemberIdentity } from "../member/context.ts";
 import { defaultTiming, type MemberEvent } from "../member/events.ts";
 import type { Member } from "../member/member.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
-import { FrameKind, frameKind } from "../member/peer/frame.ts";
 import type { PeerLink } from "../member/peer/link.ts";
+import { frameKind } from "../member/peer/messageFrame.ts";
 import { RelayLink } from "../member/peer/relay.ts";
 import type { MemberService } from "../member/service.ts";
 import { type MemberSettings, memberSettings } from "../member/settings.ts";
@@ -348,8 +348,8 @@ export class SimMember implements EventOwner {
 
   receive(from: MemberId, bytes: Uint8Array): void {
     if (this.#incarnation === undefined) return;
-    if (frameKind(bytes) === FrameKind.hash) this.#world.sites.count("corruptionCheck.hashed");
-    if (frameKind(bytes) === FrameKind.state) this.#world.sites.count("agreement.stateCompared");
+    if (frameKind(bytes) === "hashResponse") this.#world.sites.count("corruptionCheck.hashed");
+    if (frameKind(bytes) === "stateDigests") this.#world.sites.count("agreement.stateCompared");
     this.onDue(this.#epoch, () => {
       if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
       else this.#relay.receive(from, bytes);

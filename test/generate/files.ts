@@ -8,6 +8,7 @@ import { commandReference } from "./commandReference.ts";
 import { describeProtos } from "./descriptors.ts";
 import { flagReference } from "./flagReference.ts";
 import { metricsReference } from "./metricsReference.ts";
+import { peerProtocolPage } from "./peerProtocolPage.ts";
 
 /** A chart can read only its own files. */
 const chartAlerts = (): string =>
@@ -21,5 +22,6 @@ export const generatedFiles: Readonly<Record<string, () => string | Promise<stri
   "src/docs/reference/bench.md": benchReference,
   "src/docs/reference/capacity.md": capacityReference,
   "src/docs/reference/metrics.md": metricsReference,
+  "src/docs/internals/peer-protocol.md": peerProtocolPage,
   ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,
 };

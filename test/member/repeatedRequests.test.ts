@@ -5,7 +5,7 @@ import { LeaseId } from "../../src/base/brand.ts";
 import { linkRepeatsMax } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
 import { firstMessageKind } from "../../src/member/peer/frame.ts";
-import { Kind } from "../../src/member/peer/messageCodec.ts";
+import { Kind } from "../../src/member/peer/raftCodec.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { assertEqualStates, kindOf, put, type Result } from "./support.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import { encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
+import { encodeMessage } from "../../src/member/peer/messageFrame.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
@@ -105,9 +105,9 @@ test("a probe result from before all links dropped large frames causes no transf
     assert.ok(leader?.member && follower);
     const { term } = leader.member.service;
     // This starts the large probes while the links still work.
-    leader.receive(follower.id, encodeProbeFrame({ type: "stalled" }));
+    leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
     cluster.run(600_000 + phase * 25_000);
-    leader.receive(follower.id, encodeProbeFrame({ type: "stalled" }));
+    leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
     for (const member of cluster.members)
       cluster.faults.partial.dropLargeFrames(member, "outbound");
     cluster.workload.probe(leader, () => {}, { isLarge: true });

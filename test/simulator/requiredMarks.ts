@@ -32,6 +32,8 @@ export const coverageMarks: readonly string[] = [
   "memory.alarm",
   "memory.backlogFull",
   "memory.applyPaused",
+  "network.legacyMessage",
+  "network.message",
   "permission.granted",
   "permission.denied",
   "permission.watchCancelled",

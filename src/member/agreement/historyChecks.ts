@@ -10,6 +10,14 @@
 //   agreed     -> different   a later comparison shows one, for example with a new leader
 //   different  -> agreed      a repeated comparison shows none, because one side was restored again
 //   different  -> unverified  the peer returns with an empty log, or with a release that cannot compare
+//
+// A comparison takes three messages, so that each member receives a summary that was selected for it:
+//
+//   A to B   request = a
+//   B to A   request = b, response = a
+//   A to B                response = b
+//
+// A new leader announces itself with neither number, which usually saves its followers the round trip.
 
 import { assert } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
@@ -20,7 +28,8 @@ import type { Membership } from "../../raft/types.ts";
 import type { MemberContext } from "../context.ts";
 import type { MemberDirectory } from "../membership/memberDirectory.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
-import { continuesTransfer } from "../snapshots/snapshotFrames.ts";
+import { type FrameKind, sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import {
   firstDifference,
   firstEntryWithOtherData,
@@ -30,16 +39,21 @@ import {
 } from "./comparison.ts";
 import type { Divergence, HistoryDifference } from "./divergence.ts";
 import { History } from "./history.ts";
-import {
-  decodeHistoryFrame,
-  encodeHistoryFrame,
-  type HistoryFrame,
-  kindOf,
-} from "./historyFrames.ts";
 
 /** Limits of the frames of one peer that wait. The oldest are dropped, and Raft repeats them. */
 export const waitingFramesMax = 64;
 const waitingBytesMax = 2 << 20;
+
+type Summary = PeerMessage<"historySummary">;
+
+/** The messages of a snapshot transfer that has begun. */
+const transferKinds: readonly FrameKind[] = [
+  "snapshotChunk",
+  "snapshotEnd",
+  "snapshotAbort",
+  "snapshotAck",
+  "snapshotRejection",
+];
 
 interface Peer {
   readonly id: MemberId;
@@ -76,13 +90,13 @@ export class HistoryChecks {
     this.#isEnforced = context.settings.historyCheck === "enforce";
   }
 
-  /** @returns false if the frame must not be handled now. `onFrame` may deliver it again. */
-  admitFrame(from: MemberId, bytes: Uint8Array): boolean {
+  /** @returns false if the frame must not be handled now. `onSummary` may deliver it again. */
+  admitFrame(from: MemberId, kind: FrameKind, bytes: Uint8Array): boolean {
     const peer = this.#peerOf(from);
-    if (peer.state === "agreed") return true;
+    if (peer.state === "agreed" || kind === "historySummary") return true;
     // The history was compared for the offer, and chunks exceed the limits of the frames that wait.
     // Their sender would not repeat them, because it relies on the connection to deliver them.
-    if (peer.state === "unverified" && continuesTransfer(bytes)) return true;
+    if (peer.state === "unverified" && transferKinds.includes(kind)) return true;
     const isAdmitted =
       peer.state === "different"
         ? !this.#isEnforced
@@ -110,25 +124,20 @@ export class HistoryChecks {
     this.#peerOf(leader).leaderTerm === term ||
     lacksComparisons(this.#context.ports.link, leader);
 
-  /**
-   * @param deliver receives the frames that have waited.
-   * @returns false for an invalid frame.
-   */
-  onFrame(from: MemberId, bytes: Uint8Array, deliver: (frame: Uint8Array) => void): boolean {
-    const frame = decodeHistoryFrame(bytes);
-    if (frame === undefined) return false;
+  /** @param deliver receives the frames that have waited. */
+  onSummary(from: MemberId, summary: Summary, deliver: (frame: Uint8Array) => void): void {
     const peer = this.#peerOf(from);
     const own = this.#history();
-    const kind = kindOf(frame);
-    if (kind === "request") this.#send(from, own, { request: peer.request, to: frame });
-    if (kind === "responseWithRequest") this.#send(from, own, { request: 0, to: frame });
-    if (frame.response === peer.request) this.#onResponse(peer, own, frame);
-    else if (kind !== "announcement" || !this.#acceptAnnouncement(peer, own, frame)) return true;
-    assert(!this.#isReleasing, "history frames never wait");
+    const { request, response } = summary;
+    if (request !== 0)
+      this.#send(from, own, { request: response === 0 ? peer.request : 0, to: summary });
+    const isAnnouncement = request === 0 && response === 0;
+    if (response === peer.request) this.#onResponse(peer, own, summary);
+    else if (!isAnnouncement || !this.#acceptAnnouncement(peer, own, summary)) return;
+    assert(!this.#isReleasing, "summaries never wait");
     this.#isReleasing = true;
     for (const waiting of peer.waiting.splice(0)) deliver(waiting);
     this.#isReleasing = false;
-    return true;
   }
 
   /** A handshake or a relayed frame has named the peer's log, and nothing speaks against it. */
@@ -215,41 +224,41 @@ export class HistoryChecks {
     return differences.size > 0 || this.#divergence.isStandingBy;
   }
 
-  #onResponse(peer: Peer, own: History, frame: HistoryFrame): void {
+  #onResponse(peer: Peer, own: History, theirs: Summary): void {
     const { raft, state } = this.#context;
-    const lostIndex = frame.lostIndex || this.#lostIndex(own, frame) || undefined;
-    const index = firstDifference(own, frame) ?? lostIndex;
+    const lostIndex = theirs.lostIndex || this.#lostIndex(own, theirs) || undefined;
+    const index = firstDifference(own, theirs) ?? lostIndex;
     this.#renewRequest(peer);
     if (index === undefined) {
       // Only now, because a log of another history never votes here, and may be restored again.
       this.#directory.rememberLogId(peer.id, peer.logId);
       this.#clearDifference(peer, "agreed");
       // Raft deposes the leader of an earlier term, so its log may end before the committed entries.
-      const last = frame.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : frame.last;
-      if (frame.leaderTerm > 0 && hasCommittedEntries(own, { ...frame, last }))
-        this.#follow(peer, frame.leaderTerm);
+      const last = theirs.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : theirs.last;
+      if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last }))
+        this.#follow(peer, theirs.leaderTerm);
       return;
     }
     // Without this checksum, the difference would be forgotten when the log is compacted.
-    const entry = firstEntryWithOtherData(own, frame);
+    const entry = firstEntryWithOtherData(own, theirs);
     if (entry !== undefined && entry.index <= state.current.applied)
       state.current.terms.keepChecksum(entry);
-    this.#onDifference(peer, { index, isLeader: frame.leaderTerm > 0 });
+    this.#onDifference(peer, { index, isLeader: theirs.leaderTerm > 0 });
     // Hosts that have returned to an earlier membership can have a quorum of their own.
-    if (raft.leader !== noMember && frame.membershipIndex > this.#membershipIndex)
+    if (raft.leader !== noMember && theirs.membershipIndex > this.#membershipIndex)
       this.#divergence.standBy(peer.id);
   }
 
   /** An announcement may be outdated, and was not selected for this member, so it decides only clear cases. */
-  #acceptAnnouncement(peer: Peer, own: History, frame: HistoryFrame): boolean {
-    const common = own.lastCommonIndex(frame);
+  #acceptAnnouncement(peer: Peer, own: History, theirs: Summary): boolean {
+    const common = own.lastCommonIndex(theirs);
     const isClear =
       peer.state === "agreed" &&
-      frame.leaderTerm > (own.spans.at(-1)?.term ?? 0) &&
-      (own.last === 0 || frame.checksums.some(({ index }) => index === common)) &&
-      firstDifference(own, frame) === undefined &&
-      hasCommittedEntries(own, frame);
-    if (isClear) this.#follow(peer, frame.leaderTerm);
+      theirs.leaderTerm > (own.spans.at(-1)?.term ?? 0) &&
+      (own.last === 0 || theirs.checksums.some(({ index }) => index === common)) &&
+      firstDifference(own, theirs) === undefined &&
+      hasCommittedEntries(own, theirs);
+    if (isClear) this.#follow(peer, theirs.leaderTerm);
     return isClear;
   }
 
@@ -311,10 +320,11 @@ export class HistoryChecks {
     this.#send(peer.id, this.#history(), { request: peer.request });
   }
 
-  /** @param to the frame to which this one responds. */
-  #send(id: MemberId, own: History, { request, to }: { request: number; to?: HistoryFrame }): void {
+  /** @param to the summary to which this one responds. */
+  #send(id: MemberId, own: History, { request, to }: { request: number; to?: Summary }): void {
     const { ports, raft } = this.#context;
-    const frame = encodeHistoryFrame({
+    sendMessage(ports.link, id, {
+      kind: "historySummary",
       ...own.summaryFor(to),
       request,
       response: to?.request ?? 0,
@@ -322,11 +332,10 @@ export class HistoryChecks {
       membershipIndex: raft.leader === noMember ? 0 : this.#membershipIndex,
       lostIndex: to ? this.#lostIndex(own, to) : 0,
     });
-    ports.link.send(id, frame);
   }
 
-  /** See `HistoryFrame.lostIndex`. */
-  #lostIndex({ last }: History, peer: HistoryFrame): number {
+  /** See `Summary.lostIndex`. */
+  #lostIndex({ last }: History, peer: Summary): number {
     const { role, term } = this.#context.raft;
     return role === "leader" && isAheadOfLeader(peer, { term, last }) ? last + 1 : 0;
   }

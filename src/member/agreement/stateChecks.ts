@@ -15,17 +15,9 @@ import { everyMember } from "../../raft/membership.ts";
 import { finished, mixInteger } from "../../state/mvcc/checksums/digest.ts";
 import type { MemberContext } from "../context.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
-import {
-  decodeStateFrame,
-  encodeStateFrame,
-  isDigest,
-  NoDigest,
-  type StateFrame,
-  type StateSample,
-  sampleParts,
-  scanParts,
-} from "./stateFrames.ts";
-import { StateScanner } from "./stateScanner.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
+import { isDigest, NoDigest, StateScanner } from "./stateScanner.ts";
 
 /** A member that lags by more barriers is compared when it has caught up. */
 const samplesMax = 8;
@@ -38,6 +30,12 @@ const retryMsMax = 3_600_000;
 const retryMsMin = 1_000;
 const silentRetriesMax = 8;
 
+const sampleParts = ["revision", "leases", "users", "settings"] as const;
+const scanParts = ["keys", "values"] as const;
+
+type Digests = PeerMessage<"stateDigests">;
+type StateSample = Digests["samples"][number];
+
 export interface StateComparison {
   /** For each part that was ever compared, whether it differed the last time. */
   readonly differs: ReadonlyMap<StatePart, boolean>;
@@ -47,8 +45,8 @@ export interface StateComparison {
 
 interface Peer {
   readonly differs: Map<StatePart, boolean>;
-  /** The last one that it has sent. */
-  frame: StateFrame | undefined;
+  /** The last ones that it has sent. */
+  digests: Digests | undefined;
   /** When digests were last sent to it, and this member's applied index then. */
   sentMs: number;
   sentIndex: number;
@@ -87,19 +85,15 @@ export class StateChecks {
     if (this.#samples.push(this.#sample()) > samplesMax) this.#samples.shift();
   }
 
-  /** @returns false for an invalid frame. */
-  onFrame(from: MemberId, bytes: Uint8Array): boolean {
-    const frame = decodeStateFrame(bytes);
-    if (frame === undefined) return false;
+  onDigests(from: MemberId, digests: Digests): void {
     this.#updatePeers();
     const peer = this.#peers.get(from);
-    if (peer === undefined || !this.#isCurrent) return true;
-    peer.frame = frame;
+    if (peer === undefined || !this.#isCurrent) return;
+    peer.digests = digests;
     this.#dueMs = Number.NEGATIVE_INFINITY;
     this.#scanIfDue();
     this.#compare(from, peer);
-    if (frame.request !== 0) this.#send(from, peer, { isRequest: false });
-    return true;
+    if (digests.isRequest) this.#send(from, peer, { isRequest: false });
   }
 
   tick(): void {
@@ -131,7 +125,7 @@ export class StateChecks {
     for (const id of ids) {
       if (id === this.#context.identity.id || this.#peers.has(id)) continue;
       const sentMs = Number.NEGATIVE_INFINITY;
-      this.#peers.set(id, { differs: new Map(), frame: undefined, sentMs, sentIndex: 0 });
+      this.#peers.set(id, { differs: new Map(), digests: undefined, sentMs, sentIndex: 0 });
     }
   }
 
@@ -140,7 +134,7 @@ export class StateChecks {
     const { ports, state, rateLimitedLog } = this.#context;
     const { scan, startMs } = this.#scanner;
     const ageMs = ports.clock.nowMs() - startMs;
-    const scans = [...this.#peers.values()].flatMap(({ frame }) => frame?.scan ?? []);
+    const scans = [...this.#peers.values()].flatMap(({ digests }) => digests?.scan ?? []);
     if (scans.length === 0) return;
     const newest = scans.reduce((a, b) => (b.index > a.index ? b : a), scan);
     if (newest.index > state.current.applied) return;
@@ -157,18 +151,18 @@ export class StateChecks {
   }
 
   #compare(id: MemberId, peer: Peer): void {
-    const { frame } = peer;
-    if (frame === undefined) return;
+    const { digests } = peer;
+    if (digests === undefined) return;
     const before = differingParts(peer);
     for (const own of [...this.#samples, this.#sample()]) {
-      const theirs = frame.samples.find(({ index }) => index === own.index);
+      const theirs = digests.samples.find(({ index }) => index === own.index);
       if (theirs === undefined) continue;
       for (const part of sampleParts) peer.differs.set(part, own[part] !== theirs[part]);
     }
     const { scan } = this.#scanner;
-    for (const part of scan.index === frame.scan.index ? scanParts : []) {
-      if (isDigest(scan[part]) && isDigest(frame.scan[part]))
-        peer.differs.set(part, scan[part] !== frame.scan[part]);
+    for (const part of scan.index === digests.scan.index ? scanParts : []) {
+      if (isDigest(scan[part]) && isDigest(digests.scan[part]))
+        peer.differs.set(part, scan[part] !== digests.scan[part]);
     }
     const parts = differingParts(peer);
     if (parts.join() !== before.join()) this.#logChange(id, parts);
@@ -184,11 +178,11 @@ export class StateChecks {
     }
   }
 
-  #uncompared(id: MemberId, { frame, differs }: Peer): UncomparedReason | undefined {
+  #uncompared(id: MemberId, { digests, differs }: Peer): UncomparedReason | undefined {
     if (lacksComparisons(this.#context.ports.link, id)) return "release";
     const { scan } = this.#scanner;
-    if (frame?.scan.index !== scan.index || !differs.has("revision")) return "pending";
-    const values = [scan.values, frame.scan.values];
+    if (digests?.scan.index !== scan.index || !differs.has("revision")) return "pending";
+    const values = [scan.values, digests.scan.values];
     if (values.every(isDigest)) return undefined;
     return values.every((one) => isDigest(one) || one === NoDigest.tooLarge) ? "size" : "pending";
   }
@@ -200,7 +194,7 @@ export class StateChecks {
     peer.sentIndex = state.current.applied;
     const samples = [...this.#samples, this.#sample()];
     const { scan } = this.#scanner;
-    ports.link.send(id, encodeStateFrame({ request: Number(isRequest), samples, scan }));
+    sendMessage(ports.link, id, { kind: "stateDigests", isRequest, samples, scan });
   }
 
   #sample(): StateSample {

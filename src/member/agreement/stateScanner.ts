@@ -3,8 +3,8 @@
 import type { Task } from "../../base/task.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { MemberContext } from "../context.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
-import { NoDigest, type StateScan } from "./stateFrames.ts";
 
 const stepRowsDefault = 256;
 /** All members scan at the same time, perhaps on the same processors. */
@@ -12,6 +12,14 @@ const pauseMs = 2;
 /** Reading a store that takes more of the memory budget could evict the rows that clients use. */
 const memoryShareMax = 0.5;
 
+export const NoDigest = {
+  running: 2 ** 32,
+  interrupted: 2 ** 32 + 1,
+  tooLarge: 2 ** 32 + 2,
+} as const;
+export const isDigest = (value: number): boolean => value < NoDigest.running;
+
+type StateScan = PeerMessage<"stateDigests">["scan"];
 type Position = Pick<StateScan, "index" | "revision" | "firstRevision">;
 
 export class StateScanner {

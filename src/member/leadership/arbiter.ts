@@ -25,7 +25,7 @@ export class Arbiter {
     if (turns.tickCount < this.#reportTick) return;
     this.#reportTick = turns.tickCount + settings.timing.electionTicks / 2;
     for (const id of raft.latestMembership.voters)
-      if (id !== identity.id) this.#probes.send(id, { type: "offer", arbiter: true });
+      if (id !== identity.id) this.#probes.send(id, { kind: "arbiter" });
   }
 
   /**

@@ -3,11 +3,11 @@
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { PeerStatus } from "../../raft/node.ts";
 import type { MemberContext } from "../context.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Pending } from "../turn/pending.ts";
 import { Arbiter } from "./arbiter.ts";
-import { LinkProbes } from "./linkProbes.ts";
+import { LinkProbes, type ProbeMessage } from "./linkProbes.ts";
 import { PriorityRule, SyncTimer } from "./priority.ts";
-import { decodeProbeFrame } from "./probeFrames.ts";
 import { type TransferReason, TransferRules } from "./transferRules.ts";
 
 /** Most urgent first. */
@@ -36,8 +36,6 @@ export interface LeaderMonitorParts {
   readonly isDiskFull: () => boolean;
   readonly isDiskHung: () => boolean;
   readonly isSendingSnapshot: () => boolean;
-  /** Receives the periodic report of a read replica. */
-  readonly onReplica: (id: MemberId) => void;
 }
 
 export class LeaderMonitor {
@@ -106,42 +104,40 @@ export class LeaderMonitor {
     if (raft.leader === noMember) return true;
     this.#reportPlacement();
     if (this.#parts.isDiskFull() || this.#parts.isDiskHung())
-      this.#probes.send(raft.leader, { type: "echo", sequence: 0 });
+      this.#probes.send(raft.leader, { kind: "diskFault" });
     if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity))
-      this.#probes.send(raft.leader, { type: "stalled" });
+      this.#probes.send(raft.leader, { kind: "writesStalled" });
     const { readReplica, arbiter } = settings.placement;
     return wasProbing || this.#priority > 0 || readReplica || arbiter;
   }
 
-  /** @returns false for an invalid frame. */
-  onFrame(from: MemberId, bytes: Uint8Array): boolean {
-    const frame = decodeProbeFrame(bytes);
-    if (frame === undefined) return false;
-    if (frame.type === "stalled") this.#rules?.onStallReported();
-    else if (frame.type === "replica") this.#parts.onReplica(from);
-    else if (frame.type === "watchers") this.#context.raft.reportClients(from);
-    else if (frame.type === "echo" && frame.sequence === 0)
-      this.#context.raft.reportDiskFault(from);
-    else if (frame.arbiter) this.#context.raft.reportArbiter(from);
-    else if (frame.type === "offer")
-      this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
-    else this.#probes.onFrame(from, frame);
-    return true;
+  onMessage(
+    from: MemberId,
+    message: ProbeMessage | PeerMessage<"writesStalled" | "leadershipOffer">,
+  ): void {
+    if (message.kind === "writesStalled") this.#rules?.onStallReported();
+    else if (message.kind === "leadershipOffer")
+      this.#priorityRule?.onOffer(from, message.priority, message.diskLatencyMs);
+    else this.#probes.onMessage(from, message);
   }
 
   #reportPlacement(): void {
     const { raft } = this.#context;
     const { isDiskFull } = this.#parts;
     if (this.#context.settings.placement.readReplica)
-      this.#probes.send(raft.leader, { type: "replica" });
-    const delayMs = this.#syncTimer?.tick();
+      this.#probes.send(raft.leader, { kind: "readReplica" });
+    const diskLatencyMs = this.#syncTimer?.tick();
     if (
-      delayMs !== undefined &&
+      diskLatencyMs !== undefined &&
       raft.mayCampaign &&
       !isDiskFull() &&
       this.#isOver(this.#offerBackoff)
     )
-      this.#probes.send(raft.leader, { type: "offer", sequence: this.#priority, delayMs });
+      this.#probes.send(raft.leader, {
+        kind: "leadershipOffer",
+        priority: this.#priority,
+        diskLatencyMs,
+      });
   }
 
   /** Each leadership starts without measurements. */

@@ -17,7 +17,8 @@ import type { Clock } from "../../base/ports.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { areQuorum, jointNumber } from "../../raft/quorum.ts";
 import { type PeerLink, supportsVersion2 } from "../peer/link.ts";
-import { encodeProbeFrame, isLarge, type ProbeFrame } from "./probeFrames.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import { type PeerMessage, paddingBytes } from "../peer/messages.ts";
 
 /** Election timeouts for which probing continues after the last request. */
 const lingerTimeouts = 3;
@@ -28,6 +29,11 @@ const reportTimeoutsMin = 3;
 const largeProbesPerTimeout = 3;
 /** Sequence numbers are 32 bits on the wire; measurement restarts when they run out. */
 const sequenceMax = 0xffff_fffe;
+const padding = new Uint8Array(paddingBytes);
+
+type Echo = PeerMessage<"echo">;
+type LargeMessage = PeerMessage<"largeProbe" | "largeEcho">;
+export type ProbeMessage = PeerMessage<"probe"> | Echo | LargeMessage;
 
 export interface LinkProbesParts {
   readonly self: MemberId;
@@ -53,7 +59,7 @@ export class LinkProbes {
   #probes: Probe[] = [];
   readonly #echoedSequenceByPeer = new Map<MemberId, number>();
   readonly #lastLargeEchoTickByPeer = new Map<MemberId, number>();
-  readonly #reports = new Map<MemberId, { readonly echo: ProbeFrame; readonly tick: number }>();
+  readonly #reports = new Map<MemberId, { readonly echo: Echo; readonly tick: number }>();
   readonly #slowDisks = new Set<MemberId>();
   /** Set by a leader: the peers to which its replication makes no progress. */
   stuckPeers: readonly MemberId[] = [];
@@ -119,7 +125,7 @@ export class LinkProbes {
   }
 
   /** The peer's own measurements, unless they are outdated. */
-  reportOf(peer: MemberId): ProbeFrame | undefined {
+  reportOf(peer: MemberId): Echo | undefined {
     const report = this.#reports.get(peer);
     return report !== undefined && this.#isRecent(report.tick) ? report.echo : undefined;
   }
@@ -155,28 +161,31 @@ export class LinkProbes {
     const isLargeDue = this.#tick % Math.floor(electionTicks / largeProbesPerTimeout) === 0;
     for (const peer of raft.latestMembership.voters) {
       if (peer === self) continue;
-      this.send(peer, { type: "probe", sequence, large });
-      if (large && isLargeDue) this.send(peer, { type: "largeProbe" });
+      this.send(peer, { kind: "probe", sequence, large });
+      if (large && isLargeDue) this.sendLarge(peer, { kind: "largeProbe", urgent: false });
     }
   }
 
-  onFrame(from: MemberId, frame: Required<ProbeFrame>): void {
-    if (frame.type === "probe") this.#onProbe(from, frame);
-    else if (frame.type === "largeProbe") {
-      if (this.#storesEntries) this.send(from, { type: "largeEcho", urgent: frame.urgent });
+  onMessage(from: MemberId, message: ProbeMessage): void {
+    if (message.kind === "probe") this.#onProbe(from, message);
+    else if (message.kind === "largeProbe") {
+      if (this.#storesEntries) this.sendLarge(from, { kind: "largeEcho", urgent: message.urgent });
     } else if (!this.isActive) return;
-    else if (frame.type === "echo") this.#onEcho(from, frame);
-    else if (frame.type === "largeEcho") this.#lastLargeEchoTickByPeer.set(from, this.#tick);
+    else if (message.kind === "echo") this.#onEcho(from, message);
+    else this.#lastLargeEchoTickByPeer.set(from, this.#tick);
+  }
+
+  send(to: MemberId, message: PeerMessage, isLong = false): void {
+    const { link } = this.#parts;
+    if (supportsVersion2(link, to)) sendMessage(link, to, message, isLong);
   }
 
   /** Large frames use the same connection as log entries, unless they are urgent. */
-  send(to: MemberId, frame: ProbeFrame): void {
-    const { link } = this.#parts;
-    if (!supportsVersion2(link, to)) return;
-    link.send(to, encodeProbeFrame(frame), isLarge(frame) && !frame.urgent);
+  sendLarge(to: MemberId, message: Omit<LargeMessage, "payload">): void {
+    this.send(to, { ...message, payload: padding }, !message.urgent);
   }
 
-  #onProbe(from: MemberId, { sequence, large }: Required<ProbeFrame>): void {
+  #onProbe(from: MemberId, { sequence, large }: PeerMessage<"probe">): void {
     const { raft } = this.#parts;
     const isFromLeader = from === raft.leader;
     if (isFromLeader) this.request({ large });
@@ -184,8 +193,8 @@ export class LinkProbes {
     const report =
       isFromLeader && raft.mayCampaign && this.#storesEntries
         ? { large: this.largeReachesQuorum, delayMs: this.delayMs() }
-        : {};
-    this.send(from, { type: "echo", sequence, slowDisk: this.#isDiskSlow, ...report });
+        : { large: false, delayMs: undefined };
+    this.send(from, { kind: "echo", sequence, slowDisk: this.#isDiskSlow, ...report });
   }
 
   /**
@@ -198,7 +207,7 @@ export class LinkProbes {
     return delays.length >= reportTimeoutsMin ? Math.max(0, meanMs, delays[0] ?? 0) : undefined;
   }
 
-  #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {
+  #onEcho(from: MemberId, echo: Echo): void {
     const { raft, clock } = this.#parts;
     if (
       echo.sequence > this.#sequence ||

@@ -146,7 +146,7 @@ export class TransferRules {
     this.#largeProbeFailureTicks =
       this.#unblockedPeers.size === 0 ? 0 : this.#largeProbeFailureTicks + 1;
     if (this.#largeProbeFailureTicks !== urgentProbeTick) return;
-    for (const { id } of peers) probes.send(id, { type: "largeProbe", urgent: true });
+    for (const { id } of peers) probes.sendLarge(id, { kind: "largeProbe", urgent: true });
   }
 
   #checkStuck(peers: readonly PeerStatus[]): readonly MemberId[] {

@@ -1,13 +1,8 @@
 // Sends queries about leases to the leader, and a leader's replies to its peers. All records of a
-// turn for one peer share a frame.
+// turn for one peer share a message.
 import type { MemberId } from "../../base/brand.ts";
-import {
-  encodeLeaseQueries,
-  encodeLeaseReplies,
-  type LeaseReply,
-  leaseRecordsMax,
-} from "./leaseFrames.ts";
-import type { LocalQuery } from "./leaseQueries.ts";
+import { leaseRecordsMax, type PeerMessage } from "../peer/messages.ts";
+import type { LeaseRecord, LeaseReply, LocalQuery } from "./leaseQueries.ts";
 
 /**
  * Request ids per start of a member, so that a response to an earlier start matches no current
@@ -16,7 +11,7 @@ import type { LocalQuery } from "./leaseQueries.ts";
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 15;
 
-export type SendFrame = (to: MemberId, frame: Uint8Array) => void;
+type Send = (to: MemberId, message: PeerMessage) => void;
 
 export interface Forwarded {
   readonly query: LocalQuery;
@@ -24,12 +19,12 @@ export interface Forwarded {
 }
 
 export class LeaseForwards {
-  readonly #send: SendFrame;
+  readonly #send: Send;
   readonly #waiting = new Map<number, Forwarded>();
   readonly #replies = new Map<MemberId, LeaseReply[]>();
   #lastRequest: number;
 
-  constructor(options: { readonly incarnation: number; readonly send: SendFrame }) {
+  constructor(options: { readonly incarnation: number; readonly send: Send }) {
     this.#send = options.send;
     this.#lastRequest = (options.incarnation % incarnationsMax) * idsPerIncarnation;
   }
@@ -59,10 +54,10 @@ export class LeaseForwards {
     this.#sendQueries(leader, records);
   }
 
-  #sendQueries(leader: MemberId, records: Parameters<typeof encodeLeaseQueries>[0]): void {
+  #sendQueries(leader: MemberId, records: readonly LeaseRecord[]): void {
     for (let from = 0; from < records.length; from += leaseRecordsMax) {
-      const group = records.slice(from, from + leaseRecordsMax);
-      this.#send(leader, encodeLeaseQueries(group));
+      const queries = records.slice(from, from + leaseRecordsMax);
+      this.#send(leader, { kind: "leaseQueries", queries });
     }
   }
 
@@ -100,7 +95,10 @@ export class LeaseForwards {
     if (this.#replies.size === 0) return;
     for (const [peer, replies] of this.#replies) {
       for (let from = 0; from < replies.length; from += leaseRecordsMax) {
-        this.#send(peer, encodeLeaseReplies(replies.slice(from, from + leaseRecordsMax)));
+        this.#send(peer, {
+          kind: "leaseReplies",
+          replies: replies.slice(from, from + leaseRecordsMax),
+        });
       }
     }
     this.#replies.clear();

@@ -2,12 +2,15 @@
 // clients.
 import type { LeaseId, MemberId, Revision } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { LeaseRequestType } from "./leaseFrames.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { RenewSink, TimeToLiveCompletion } from "./leaseRequests.ts";
+
+export type LeaseRecord = PeerMessage<"leaseQueries">["queries"][number];
+export type LeaseReply = PeerMessage<"leaseReplies">["replies"][number];
 
 interface Query {
   readonly id: LeaseId;
-  readonly requestType: LeaseRequestType;
+  readonly requestType: LeaseRecord["requestType"];
   readonly createdTick: number;
 }
 
@@ -48,5 +51,4 @@ export function rejectLocal(query: LocalQuery, error: EtcdError): void {
   else query.completion.onRejected(error);
 }
 
-export const isRenewal = ({ requestType }: Query): boolean =>
-  requestType === LeaseRequestType.renew;
+export const isRenewal = ({ requestType }: Query): boolean => requestType === "renew";

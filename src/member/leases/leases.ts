@@ -25,13 +25,15 @@ import type { Lessor } from "../../state/lease/lessor.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
-import { decodeLeaseFrame, type LeaseReply, LeaseRequestType } from "./leaseFrames.ts";
 import { graceMsOf, leaseTtlSecMinOf } from "./leaseProposals.ts";
 import {
   isRenewal,
   type LeaseQuery,
+  type LeaseReply,
   type LeaseTimes,
   type LocalQuery,
   type PeerQuery,
@@ -79,7 +81,8 @@ export class Leases implements LeaseRequests {
     } = context;
     this.#context = context;
     this.#admission = admission;
-    const send = (to: MemberId, frame: Uint8Array): boolean => ports.link.send(to, frame);
+    const send = (to: MemberId, message: PeerMessage): boolean =>
+      sendMessage(ports.link, to, message);
     this.#forwards = new LeaseForwards({ incarnation, send });
     this.ttlSecMin = leaseTtlSecMinOf(timing);
     this.#graceMs = graceMsOf(timing);
@@ -112,7 +115,7 @@ export class Leases implements LeaseRequests {
     else
       this.#addLocal({
         kind: "renew",
-        requestType: LeaseRequestType.renew,
+        requestType: "renew",
         id,
         createdTick: this.#tick,
         revision,
@@ -121,11 +124,10 @@ export class Leases implements LeaseRequests {
   }
 
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
-    const requestType = LeaseRequestType.timeToLive;
     const wanted = keys ? this.#withKeys(id, completion) : completion;
     this.#addLocal({
       kind: "timeToLive",
-      requestType,
+      requestType: "timeToLive",
       id,
       createdTick: this.#tick,
       completion: wanted,
@@ -194,23 +196,13 @@ export class Leases implements LeaseRequests {
     if (this.#leader === this.#context.raft.leader) this.#forwards.repeat(this.#leader);
   }
 
-  /** @returns false for an invalid frame. */
-  onFrame(from: MemberId, bytes: Uint8Array): boolean {
-    const frame = decodeLeaseFrame(bytes);
-    if (frame === undefined) return false;
-    if (frame.kind === "request") {
-      for (const { requestType, id, request } of frame.queries) {
-        this.#onRequest({
-          kind: "peer",
-          requestType,
-          id,
-          createdTick: this.#tick,
-          peer: from,
-          request,
-        });
-      }
-    } else for (const reply of frame.replies) this.#onReply(reply);
-    return true;
+  onQueries(peer: MemberId, { queries }: PeerMessage<"leaseQueries">): void {
+    for (const { requestType, id, request } of queries)
+      this.#onRequest({ kind: "peer", requestType, id, createdTick: this.#tick, peer, request });
+  }
+
+  onReplies({ replies }: PeerMessage<"leaseReplies">): void {
+    for (const reply of replies) this.#onReply(reply);
   }
 
   /** @returns whether requests are waiting, or this member leads and has leases. */

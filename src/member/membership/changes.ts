@@ -16,13 +16,16 @@ import type { BatchOrigin } from "../../state/apply/command.ts";
 import { encodeContext } from "../../state/apply/memberRecord.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Completion } from "../service.ts";
 import {
   type ChangeNumber,
-  decodeChangeFrame,
-  encodeRejection,
-  encodeRequest,
-} from "./changeFrames.ts";
+  errorIn,
+  rejectionMessage,
+  requestIn,
+  requestMessage,
+} from "./changeMessages.ts";
 import {
   attributesOf,
   type ChangeRequest,
@@ -147,19 +150,16 @@ export class Changes {
     this.#inbox.clear();
   }
 
-  /** @returns false for an invalid frame. */
-  onFrame(from: MemberId, bytes: Uint8Array): boolean {
-    const frame = decodeChangeFrame(bytes);
-    if (frame === undefined) return false;
-    const { raft } = this.#context;
-    const { incarnation } = this.#context.identity;
-    if (frame.kind === "request") {
-      const isMember = this.#directory.get(from) !== undefined;
-      if (isMember && raft.role === "leader") this.#receive(from, frame);
-    } else if (frame.number.incarnation === incarnation && from === this.#recipient) {
-      this.#onRejected(frame.number.sequence, frame.error);
-    }
-    return true;
+  onRequest(from: MemberId, message: PeerMessage<"changeRequest">): void {
+    const isMember = this.#directory.get(from) !== undefined;
+    if (isMember && this.#context.raft.role === "leader")
+      this.#receive(from, { number: message.number, request: requestIn(message) });
+  }
+
+  onRejection(from: MemberId, message: PeerMessage<"changeRejection">): void {
+    const { incarnation, sequence } = message.number;
+    if (incarnation === this.#context.identity.incarnation && from === this.#recipient)
+      this.#onRejected(sequence, errorIn(message));
   }
 
   /**
@@ -190,10 +190,10 @@ export class Changes {
       this.#sequence++;
     } else if (this.#tick < this.#resendAtTick) return;
     this.#resendAtTick = this.#tick + this.#repeatTicks;
-    const requested = { number: { incarnation, sequence: this.#sequence }, request: first.request };
+    const number = { incarnation, sequence: this.#sequence };
     this.#recipient = leader;
-    if (leader === self) this.#receive(self, requested);
-    else this.#context.ports.link.send(leader, encodeRequest(requested.number, requested.request));
+    if (leader === self) this.#receive(self, { number, request: first.request });
+    else sendMessage(this.#context.ports.link, leader, requestMessage(number, first.request));
   }
 
   #receive(from: MemberId, received: ReceivedChange): void {
@@ -274,7 +274,7 @@ export class Changes {
     const { id: self } = this.#context.identity;
     this.#inbox.delete(to);
     if (to === self) this.#onRejected(number.sequence, error);
-    else this.#context.ports.link.send(to, encodeRejection(number, error));
+    else sendMessage(this.#context.ports.link, to, rejectionMessage(number, error));
   }
 
   #onRejected(sequence: number, error: EtcdError): void {

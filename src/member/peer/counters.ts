@@ -1,4 +1,4 @@
-// The header of a frame: one flat msgpack array of counters, which msgpackr encodes and decodes.
+// The header of a Raft frame: one flat msgpack array of counters, which msgpackr encodes and decodes.
 // msgpackr's main module is not imported, because it loads native code for strings.
 //
 // Counters are integers from 0 to 2^53 - 1 in their shortest form, and float 64 from 2^32 on.

@@ -1,8 +1,8 @@
 // One frame per peer and turn: all raft messages of the turn for that peer.
 //
 //   0         1        2               6
-//   | version | kind   | header length | header       | payload                       |
-//   | u8 = 1  | u8     | u32 LE        | msgpack      | bytes of entries, end to end  |
+//   | format  | kind   | header length | header       | payload                       |
+//   | u8 = 1  | u8 = 1 | u32 LE        | msgpack      | bytes of entries, end to end  |
 //
 // The header is one flat array of counters (counters.ts): | message kind | term | fields | for each
 // message. Ids of sender and receiver are not in it: the link knows both. Entry data is opaque: it
@@ -27,33 +27,7 @@ import {
   messageCountersMax,
   readMessage,
   writeMessage,
-} from "./messageCodec.ts";
-
-/**
- * Kinds of frames. The numbers are on the wire: never reuse one. A new kind is encoded with msgpack,
- * and is listed in src/docs/internals/peer-protocol.md.
- */
-export const FrameKind = {
-  raft: 1,
-  /** Chunks of snapshots; they travel on the bulk connection, never mixed with raft messages. */
-  bulk: 2,
-  /** Requests about leases and the leader's responses; see member/leases/leaseFrames.ts. */
-  lease: 3,
-  /** Requests to change the membership and their responses; see member/membership/changeFrames.ts. */
-  membership: 4,
-  /** Frames for comparing data; see member/store/hashFrames.ts. Release 0.1.0 ignores them. */
-  hash: 5,
-  /** Link measurements, since protocol version 2; see member/leadership/probeFrames.ts. */
-  probe: 6,
-  /** Since protocol version 2. The link consumes them (relay.ts), so `frameKind` omits them. */
-  relay: 7,
-  /** Join token records. The host consumes them (server/enrollment/tokenExchange.ts). */
-  tokens: 8,
-  /** These two exist since protocol version 4; see member/agreement. */
-  history: 9,
-  state: 10,
-} as const;
-export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
+} from "./raftCodec.ts";
 
 export interface FrameLimits {
   readonly frameBytesMax: number;
@@ -81,8 +55,11 @@ export type DecodedFrame =
   /** Drop and count it: no member sends such bytes. */
   | { readonly kind: "bad"; readonly reason: string };
 
-const formatVersion = 1;
-const prefixBytes = 6;
+/** The first byte of every frame. */
+export const frameFormat = 1;
+/** The second byte. Other frames hold one message (messageFrame.ts). */
+const raftKind = 1;
+export const prefixBytes = 6;
 
 /** Shorter frames share a buffer, since allocating one costs more than filling it. */
 const pooledBytesMax = 1_023;
@@ -139,8 +116,8 @@ export class FrameWriter {
     const header = packCounters(counters);
     const headerBytes = header.to - header.from;
     const frame = this.#allocate(prefixBytes + headerBytes + this.#payloadBytes);
-    frame[0] = formatVersion;
-    frame[1] = FrameKind.raft;
+    frame[0] = frameFormat;
+    frame[1] = raftKind;
     for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
     // The header is too short for creating a view to pay off.
     for (let i = 0; i < headerBytes; i++)
@@ -183,17 +160,12 @@ export class FrameWriter {
   }
 }
 
-/** Kind of the frame, to choose its decoder; undefined unless it has this format version. */
-export function frameKind(bytes: Uint8Array): FrameKind | undefined {
-  if (bytes.length < prefixBytes || bytes[0] !== formatVersion) return undefined;
-  const kind = bytes[1] ?? 0;
-  if (kind === FrameKind.relay || kind === FrameKind.tokens) return undefined;
-  return kind >= FrameKind.raft && kind <= FrameKind.state ? (kind as FrameKind) : undefined;
-}
+export const isRaftFrame = (bytes: Uint8Array): boolean =>
+  bytes[1] === raftKind && bytes[0] === frameFormat && bytes.length >= prefixBytes;
 
 /** Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat. */
 export function firstMessageKind(bytes: Uint8Array): number | undefined {
-  const isShort = bytes[1] === FrameKind.raft && (bytes[prefixBytes] ?? 0) >> 4 === 0x9;
+  const isShort = bytes[1] === raftKind && (bytes[prefixBytes] ?? 0) >> 4 === 0x9;
   return isShort ? bytes[prefixBytes + 1] : undefined;
 }
 
@@ -222,7 +194,7 @@ function readMessages(
 ): readonly Message[] {
   const { from, to, bytes } = frame;
   if (bytes.length > limits.frameBytesMax) rejectFrame("the frame is too large");
-  if (frameKind(bytes) !== FrameKind.raft) rejectFrame("not a raft frame of this version");
+  if (!isRaftFrame(bytes)) rejectFrame("not a raft frame of this version");
   const offset = prefixBytes + uint32LeAt(bytes, 2);
   if (offset > bytes.length) rejectFrame("the header is truncated");
   const counters = unpackCounters({ bytes, from: prefixBytes, to: offset }, countersMax(limits));

@@ -47,7 +47,7 @@ export interface PeerRoute {
 }
 
 /** Highest version of the peer protocol that this release supports. */
-export const peerProtocolVersion = 4;
+export const peerProtocolVersion = 5;
 
 /** Whether the peer may be sent the frames and messages that protocol version 2 added. */
 export function supportsVersion2(link: Pick<PeerLink, "versionWith">, peer: MemberId): boolean {

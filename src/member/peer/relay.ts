@@ -15,17 +15,12 @@
 // ends of their links ping.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { defaultFrameLimits, FrameKind, firstMessageKind } from "./frame.ts";
+import { defaultFrameLimits, firstMessageKind } from "./frame.ts";
 import { type PeerLink, type PeerRoute, peerProtocolVersion, supportsVersion2 } from "./link.ts";
-import { Kind } from "./messageCodec.ts";
+import { encodeMessage, frameKind, headroomBytes, messageIn, sendMessage } from "./messageFrame.ts";
+import type { PeerMessage } from "./messages.ts";
+import { Kind } from "./raftCodec.ts";
 import { RelayedPairs } from "./relayedPairs.ts";
-import {
-  decodeRelayFrame,
-  type Envelope,
-  encodeRelayFrame,
-  envelopeBytes,
-  type Probe,
-} from "./relayFrames.ts";
 
 export interface RelayOptions {
   readonly self: MemberId;
@@ -43,6 +38,10 @@ const pingsPerTimeout = 4;
 /** A route that heartbeats prove is pinged once in so many timeouts, to measure its round trip. */
 const measureTimeouts = 2;
 const never = Number.NEGATIVE_INFINITY;
+
+const probeKinds = ["ping", "pong"] as const;
+/** The messages that this link consumes. */
+const relayKinds = [...probeKinds, "relayForward", "relayDeliver"] as const;
 
 /** The last pong on a route. */
 interface Pong {
@@ -183,11 +182,11 @@ export class RelayLink implements PeerLink {
   readonly receive = (from: MemberId, bytes: Uint8Array): void => {
     const kind = firstMessageKind(bytes);
     if (kind === Kind.heartbeat || kind === Kind.heartbeatReply) this.#onHeartbeat(from, kind);
-    const message = kind === undefined ? decodeRelayFrame(bytes) : undefined;
+    const message = kind === undefined ? messageIn(bytes, relayKinds) : undefined;
     if (message === undefined) this.onFrame?.(from, bytes);
-    else if (!("frame" in message)) this.#onProbe(undefined, from, message);
-    else if (message.type === "forward") this.#forward(from, message);
-    else this.#deliver(from, message);
+    else if (message.kind === "relayForward") this.#forward(from, message);
+    else if (message.kind === "relayDeliver") this.#deliver(from, message);
+    else this.#onProbe(undefined, from, message);
   };
 
   #onHeartbeat(peer: MemberId, kind: number): void {
@@ -236,39 +235,39 @@ export class RelayLink implements PeerLink {
     return pingSentTick < downTick ? Math.min(tick, downTick) : tick;
   }
 
-  #forward(origin: MemberId, envelope: Envelope): void {
+  #forward(origin: MemberId, envelope: PeerMessage<"relayForward">): void {
     const { member: to, isLong } = envelope;
     if (to === origin || !this.#peers.has(origin) || !this.#peers.has(to)) return;
-    const kind = envelope.frame[1] === FrameKind.relay ? "probe" : "frame";
-    const forwarded = this.#canCarry(to) ? kind : "nothing";
+    const kind = frameKind(envelope.payload);
+    const content = kind === "ping" || kind === "pong" ? "probe" : "frame";
+    const forwarded = this.#canCarry(to) ? content : "nothing";
     this.#pairs.onRequest([origin, to], forwarded, this.#tick, this.#options.clock.nowMs());
     if (forwarded === "nothing") return;
-    this.#link.send(to, encodeRelayFrame({ ...envelope, type: "deliver", member: origin }), isLong);
+    sendMessage(this.#link, to, { ...envelope, kind: "relayDeliver", member: origin }, isLong);
   }
 
-  #deliver(via: MemberId, { member: origin, logId, frame }: Envelope): void {
+  #deliver(via: MemberId, { member: origin, logId, payload }: PeerMessage<"relayDeliver">): void {
     if (!this.#peers.has(via) || !this.#peers.has(origin)) return;
     if (!this.#options.accepts(origin, logId)) return;
-    const message = decodeRelayFrame(frame);
+    const message = messageIn(payload, probeKinds);
     // An envelope inside an envelope is malformed: there is no second hop.
-    if (message === undefined || "frame" in message) this.onFrame?.(origin, frame);
+    if (message === undefined) this.onFrame?.(origin, payload);
     else this.#onProbe(via, origin, message);
   }
 
-  #onProbe(via: MemberId | undefined, peer: MemberId, probe: Probe): void {
-    const { type, sentMs, confirms } = probe;
+  #onProbe(via: MemberId | undefined, peer: MemberId, probe: PeerMessage<"ping" | "pong">): void {
+    const { sentMs } = probe;
     const routes = this.#peers.get(peer);
-    if (type === "ping") {
-      if (via === undefined && routes !== undefined) this.#onDirectPing(routes, confirms);
-      const pong: Probe = { type: "pong", sentMs, confirms, version: peerProtocolVersion };
-      this.#sendVia(via, peer, encodeRelayFrame(pong), false);
+    if (probe.kind === "ping") {
+      if (via === undefined && routes !== undefined) this.#onDirectPing(routes, probe.confirms);
+      const pong = encodeMessage({ kind: "pong", sentMs, version: peerProtocolVersion });
+      this.#sendVia(via, peer, pong, false);
       return;
     }
     if (routes === undefined) return;
     const { clock, log } = this.#options;
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
-    // If the pong names no version, only the one that introduced relaying is certain.
-    const version = Math.min(probe.version || 2, peerProtocolVersion);
+    const version = Math.min(probe.version, peerProtocolVersion);
     if (via !== undefined) this.#pairs.onDirect(via, peer, this.#tick);
     if (via === undefined) routes.direct = pong;
     else if (routes.relay?.via === via) routes.relay = { ...pong, via, version };
@@ -300,12 +299,7 @@ export class RelayLink implements PeerLink {
     const hasPong = direct.roundTripMs !== undefined && this.#tick - direct.tick <= this.#pingTicks;
     const confirms = hasPong && self < peer;
     const ping = (via: MemberId | undefined): boolean =>
-      this.#sendVia(
-        via,
-        peer,
-        encodeRelayFrame({ type: "ping", sentMs, confirms, version: 0 }),
-        false,
-      );
+      this.#sendVia(via, peer, encodeMessage({ kind: "ping", sentMs, confirms }), false);
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
     if (relay !== undefined) ping(relay.via);
     else if (!this.#isDirectUp(peer)) {
@@ -316,7 +310,7 @@ export class RelayLink implements PeerLink {
   /** Pings each member of a pair through the other, which forwards only over a direct link. */
   #probePairs(): void {
     const sentMs = this.#options.clock.nowMs();
-    const ping = encodeRelayFrame({ type: "ping", sentMs, confirms: false, version: 0 });
+    const ping = encodeMessage({ kind: "ping", sentMs, confirms: false });
     for (const [a, b] of this.#pairs.requested(this.#tick)) {
       if (this.#canCarry(a)) this.#sendVia(a, b, ping, false);
       if (this.#canCarry(b)) this.#sendVia(b, a, ping, false);
@@ -346,11 +340,12 @@ export class RelayLink implements PeerLink {
 
   #sendVia(via: MemberId | undefined, to: MemberId, frame: Uint8Array, isLong: boolean): boolean {
     if (via === undefined) return this.#link.send(to, frame, isLong);
-    const fits = frame.length + envelopeBytes <= defaultFrameLimits.frameBytesMax;
+    const fits = frame.length + headroomBytes <= defaultFrameLimits.frameBytesMax;
     return fits && this.#link.send(via, this.#wrap(to, frame, isLong), isLong);
   }
 
-  #wrap(member: MemberId, frame: Uint8Array, isLong: boolean): Uint8Array {
-    return encodeRelayFrame({ type: "forward", isLong, member, logId: this.#options.logId, frame });
+  #wrap(member: MemberId, payload: Uint8Array, isLong: boolean): Uint8Array {
+    const { logId } = this.#options;
+    return encodeMessage({ kind: "relayForward", member, logId, isLong, payload });
   }
 }

@@ -10,13 +10,7 @@ import type { SnapshotMeta } from "../../raft/types.ts";
 import type { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";
-import {
-  type ChunkFrame,
-  type EndFrame,
-  encodeSnapshotFrame,
-  type OfferFrame,
-  Rejection,
-} from "./snapshotFrames.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import { ChunksToRows, RowsFault } from "./snapshotRows.ts";
 import { ackTicks, stalledTicksMax, windowFramesMax } from "./snapshotSender.ts";
 
@@ -30,10 +24,10 @@ export const leaderSilentTicksMax = stalledTicksMax;
 
 export interface ReceiverPorts {
   readonly from: MemberId;
-  readonly offer: OfferFrame;
+  readonly offer: PeerMessage<"snapshotOffer">;
   readonly incoming: IncomingStore;
   readonly state: ArrivingState;
-  readonly send: (frame: Uint8Array) => void;
+  readonly send: (message: PeerMessage<"snapshotAck" | "snapshotRejection">) => void;
   /** Requests a turn. */
   readonly wake: () => void;
   readonly clock: Clock;
@@ -50,7 +44,7 @@ export class SnapshotReceiver {
   readonly #ports: ReceiverPorts;
   readonly #rows = new ChunksToRows();
   /** Chunks that have arrived and are not decoded; the first has sequence number `#decodedSequence`. */
-  #chunks: ChunkFrame[] = [];
+  #chunks: PeerMessage<"snapshotChunk">[] = [];
   #step: Step = "building";
   #isAdding = false;
   /** Rows of the last batch that the state does not have yet. */
@@ -62,7 +56,7 @@ export class SnapshotReceiver {
   #writtenSequence = 1;
   #decodedSequence = 1;
   #nextExpected = 1;
-  #end: EndFrame | undefined;
+  #end: PeerMessage<"snapshotEnd"> | undefined;
   #isAckDue = true;
   #ticksSinceAck = 0;
   #silentTicks = 0;
@@ -109,7 +103,7 @@ export class SnapshotReceiver {
     this.#isAckDue = true;
   }
 
-  onChunk(chunk: ChunkFrame): void {
+  onChunk(chunk: PeerMessage<"snapshotChunk">): void {
     if (
       !this.#isNext(chunk.sequence) ||
       this.#nextExpected - this.#writtenSequence >= windowFramesMax
@@ -119,10 +113,10 @@ export class SnapshotReceiver {
     this.#chunks.push(chunk);
   }
 
-  onEnd(frame: EndFrame): void {
-    if (!this.#isNext(frame.sequence)) return;
+  onEnd(end: PeerMessage<"snapshotEnd">): void {
+    if (!this.#isNext(end.sequence)) return;
     this.#nextExpected++;
-    this.#end = frame;
+    this.#end = end;
   }
 
   turn(): void {
@@ -160,13 +154,11 @@ export class SnapshotReceiver {
     this.#step = "over";
     const { transfer } = this;
     const next = this.#nextExpected;
-    this.#ports.send(
-      encodeSnapshotFrame({ kind: "ack", transfer, next, nextExpected: next, done: true }),
-    );
+    this.#ports.send({ kind: "snapshotAck", transfer, next, nextExpected: next, done: true });
   }
 
   /** Cancels the transfer and removes the new store. Must not be called after `take`. */
-  cancel(reason: string, rejection?: Rejection): void {
+  cancel(reason: string, rejection?: PeerMessage<"snapshotRejection">["reason"]): void {
     if (this.#step === "over") return;
     this.#step = "over";
     this.#reason = reason;
@@ -174,7 +166,7 @@ export class SnapshotReceiver {
     this.#ports.incoming.abandon();
     const { transfer } = this;
     if (rejection !== undefined) {
-      this.#ports.send(encodeSnapshotFrame({ kind: "refuse", transfer, reason: rejection }));
+      this.#ports.send({ kind: "snapshotRejection", transfer, reason: rejection });
     }
   }
 
@@ -192,7 +184,7 @@ export class SnapshotReceiver {
       rows = this.#decode();
     } catch (error) {
       if (!(error instanceof RowsFault)) throw error;
-      this.cancel(error.message, Rejection.damaged);
+      this.cancel(error.message, "damaged");
       return;
     }
     if (rows.length > 0) this.#add(rows);
@@ -218,7 +210,7 @@ export class SnapshotReceiver {
         this.#nextExpected - this.#chunks.length - (this.#end === undefined ? 0 : 1);
       const chunk = this.#chunks.shift();
       if (chunk === undefined) break;
-      this.#rows.push(chunk.bytes, chunk.checksum);
+      this.#rows.push(chunk.payload, chunk.checksum);
     }
     return rows;
   }
@@ -229,7 +221,7 @@ export class SnapshotReceiver {
     this.#ports.incoming.add(rows, (error) => {
       if (this.#step === "over") return;
       this.#isAdding = false;
-      if (error !== undefined) this.cancel(error.message, Rejection.failed);
+      if (error !== undefined) this.cancel(error.message, "failed");
       else this.#note(decoded);
       this.#ports.wake();
     });
@@ -250,11 +242,11 @@ export class SnapshotReceiver {
     this.#isAckDue = true;
   }
 
-  #finish(end: EndFrame): void {
+  #finish(end: PeerMessage<"snapshotEnd">): void {
     const { rows, bytes, digest } = this.#rows.totals;
     const isComplete = rows === end.rows && bytes === end.bytes && digest === end.digest;
     if (!isComplete || !this.#rows.isBetweenRows) {
-      this.cancel("the received rows differ from those that the leader sent", Rejection.damaged);
+      this.cancel("the received rows differ from those that the leader sent", "damaged");
       return;
     }
     if (this.state.step()) {
@@ -267,7 +259,7 @@ export class SnapshotReceiver {
     const { index, term } = this.meta;
     this.#ports.incoming.finish({ index, term }, (error) => {
       if (this.#step === "over") return;
-      if (error !== undefined) this.cancel(error.message, Rejection.failed);
+      if (error !== undefined) this.cancel(error.message, "failed");
       else this.#onFinished();
       this.#ports.wake();
     });
@@ -286,8 +278,6 @@ export class SnapshotReceiver {
     this.#ticksSinceAck = 0;
     const { transfer } = this;
     const [next, nextExpected] = [this.#writtenSequence, this.#nextExpected];
-    this.#ports.send(
-      encodeSnapshotFrame({ kind: "ack", transfer, next, nextExpected, done: false }),
-    );
+    this.#ports.send({ kind: "snapshotAck", transfer, next, nextExpected, done: false });
   }
 }

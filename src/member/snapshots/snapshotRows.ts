@@ -4,7 +4,8 @@
 import { crc32c, joinedCrc32c } from "../../base/crc.ts";
 import { requestBytesCeiling } from "../../base/requestLimits.ts";
 import { type PinnedRows, type Table, type TableRow, tableCount } from "../../storage/engine.ts";
-import { chunkBytesMax, snapshotHeadBytes } from "./snapshotFrames.ts";
+import { allocatePayload } from "../peer/messageFrame.ts";
+import { chunkBytesMax } from "../peer/messages.ts";
 
 /** Largest value in a row: the longest request and the data stored with it. */
 const valueBytesMax = requestBytesCeiling + 65_536;
@@ -22,9 +23,8 @@ export interface StreamTotals {
 /** Writes pinned rows into chunks, a limited number of rows at a time. */
 export class RowsToChunks {
   readonly #rows: PinnedRows;
-  /** The current chunk, with space for the frame's head before it. */
-  #frame: Buffer | undefined;
-  #length = snapshotHeadBytes;
+  #chunk: Buffer | undefined;
+  #length = 0;
   /** The part of a row that did not fit into earlier chunks. */
   #rest: Buffer | undefined;
   #isRead = false;
@@ -39,7 +39,7 @@ export class RowsToChunks {
 
   /** Whether all rows have been returned in chunks. */
   get isEnded(): boolean {
-    return this.#isRead && this.#rest === undefined && this.#length === snapshotHeadBytes;
+    return this.#isRead && this.#rest === undefined && this.#length === 0;
   }
 
   get totals(): StreamTotals {
@@ -54,8 +54,8 @@ export class RowsToChunks {
   /**
    * Reads at most `rowsMax` rows, and stops when `hasTime` returns false.
    *
-   * @returns the chunk, if it is full or the last one, in an array of its own after
-   * `snapshotHeadBytes` of free space; undefined if more rows must be read first or none are left.
+   * @returns the chunk, if it is full or the last one, from `allocatePayload`; undefined if
+   * more rows must be read first or none are left.
    */
   next(rowsMax: number, hasTime: () => boolean = () => true): Buffer | undefined {
     this.#takeRest();
@@ -68,20 +68,20 @@ export class RowsToChunks {
       });
       this.#isRead = !more;
     }
-    const isLast = this.#isRead && this.#rest === undefined && this.#length > snapshotHeadBytes;
+    const isLast = this.#isRead && this.#rest === undefined && this.#length > 0;
     return this.#isFull || isLast ? this.#cut() : undefined;
   }
 
   get #isFull(): boolean {
-    return this.#length === snapshotHeadBytes + chunkBytesMax;
+    return this.#length === chunkBytesMax;
   }
 
   #add(row: TableRow): void {
     const bytes = rowHeadBytes + row.key.length + row.value.length;
     this.#rowCount++;
-    this.#frame ??= Buffer.allocUnsafeSlow(snapshotHeadBytes + chunkBytesMax);
-    if (this.#length + bytes <= this.#frame.length) {
-      writeRow(this.#frame, this.#length, row);
+    this.#chunk ??= allocatePayload(chunkBytesMax);
+    if (this.#length + bytes <= this.#chunk.length) {
+      writeRow(this.#chunk, this.#length, row);
       this.#length += bytes;
       return;
     }
@@ -93,23 +93,22 @@ export class RowsToChunks {
   #takeRest(): void {
     const rest = this.#rest;
     if (rest === undefined) return;
-    this.#frame ??= Buffer.allocUnsafeSlow(snapshotHeadBytes + chunkBytesMax);
-    const count = Math.min(rest.length, this.#frame.length - this.#length);
-    rest.copy(this.#frame, this.#length, 0, count);
+    this.#chunk ??= allocatePayload(chunkBytesMax);
+    const count = Math.min(rest.length, this.#chunk.length - this.#length);
+    rest.copy(this.#chunk, this.#length, 0, count);
     this.#length += count;
     this.#rest = count === rest.length ? undefined : rest.subarray(count);
   }
 
   #cut(): Buffer {
-    const buffer = this.#frame ?? Buffer.alloc(snapshotHeadBytes);
-    const frame = this.#isFull ? buffer : copied(buffer, this.#length);
-    this.#frame = undefined;
-    this.#length = snapshotHeadBytes;
-    const bytes = frame.length - snapshotHeadBytes;
-    this.#bytes += bytes;
-    this.#checksum = crc32c(frame, snapshotHeadBytes);
-    this.#digest = joinedCrc32c(this.#digest, this.#checksum, bytes);
-    return frame;
+    const buffer = this.#chunk ?? allocatePayload(0);
+    const chunk = this.#isFull ? buffer : copied(buffer, this.#length);
+    this.#chunk = undefined;
+    this.#length = 0;
+    this.#bytes += chunk.length;
+    this.#checksum = crc32c(chunk);
+    this.#digest = joinedCrc32c(this.#digest, this.#checksum, chunk.length);
+    return chunk;
   }
 }
 
@@ -122,7 +121,7 @@ function writeRow(to: Buffer, at: number, { table, key, value }: TableRow): void
 }
 
 function copied(bytes: Buffer, length: number): Buffer {
-  const copy = Buffer.allocUnsafeSlow(length);
+  const copy = allocatePayload(length);
   bytes.copy(copy, 0, 0, length);
   return copy;
 }

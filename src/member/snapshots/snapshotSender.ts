@@ -5,13 +5,9 @@
 
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
+import { encodeInPlace, encodeMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Operation } from "../store/operations.ts";
-import {
-  type AckFrame,
-  encodeSnapshotFrame,
-  type RejectFrame,
-  sealChunk,
-} from "./snapshotFrames.ts";
 import { RowsToChunks } from "./snapshotRows.ts";
 import type { StateSnapshot } from "./stateSnapshot.ts";
 
@@ -106,7 +102,7 @@ export class SnapshotSender {
     this.#chunks = new RowsToChunks(ports.snapshot.rows);
     const { transfer, leaderTerm } = ports;
     const { meta } = ports.snapshot;
-    this.#window = [encodeSnapshotFrame({ kind: "offer", transfer, meta, leaderTerm })];
+    this.#window = [encodeMessage({ kind: "snapshotOffer", transfer, meta, leaderTerm })];
   }
 
   get meta(): SnapshotMeta {
@@ -182,7 +178,7 @@ export class SnapshotSender {
     }
   }
 
-  onAck({ next, nextExpected, done }: AckFrame): void {
+  onAck({ next, nextExpected, done }: PeerMessage<"snapshotAck">): void {
     if (this.#end !== undefined || nextExpected > this.#firstUnackedSequence + this.#window.length)
       return;
     this.#silentTicks = 0;
@@ -197,7 +193,7 @@ export class SnapshotSender {
     this.#resendTicks = resendTicksMin;
   }
 
-  onReject({ reason }: RejectFrame): void {
+  onReject({ reason }: PeerMessage<"snapshotRejection">): void {
     this.#fail(`the peer refused it (${reason})`);
   }
 
@@ -221,16 +217,18 @@ export class SnapshotSender {
       this.#fail("the store released the snapshot");
       return "full";
     }
-    const chunk = this.#chunks.next(rowsPerTurnMax, hasTime);
-    if (chunk !== undefined) {
-      sealChunk(chunk, { transfer, sequence, checksum: this.#chunks.checksum });
-      this.#window.push(chunk);
+    const payload = this.#chunks.next(rowsPerTurnMax, hasTime);
+    if (payload !== undefined) {
+      const { checksum } = this.#chunks;
+      this.#window.push(
+        encodeInPlace({ kind: "snapshotChunk", transfer, sequence, checksum, payload }),
+      );
       return "built";
     }
     if (!this.#chunks.isEnded) return "more";
     const { totals } = this.#chunks;
     this.#window.push(
-      encodeSnapshotFrame({ kind: "end", transfer, sequence, leaderTerm, ...totals }),
+      encodeMessage({ kind: "snapshotEnd", transfer, sequence, leaderTerm, ...totals }),
     );
     this.#isEndFrameBuilt = true;
     return "built";

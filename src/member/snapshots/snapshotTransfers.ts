@@ -19,19 +19,14 @@ import { isError } from "../../base/builtins.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
 import type { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { MemberContext } from "../context.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
 import { beginIncoming } from "../store/defragment.ts";
 import type { Operation } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { ReadAheadPin } from "./readAheadPin.ts";
 import { SnapshotCounters } from "./snapshotCounters.ts";
-import {
-  decodeSnapshotFrame,
-  encodeSnapshotFrame,
-  type OfferFrame,
-  Rejection,
-  type SnapshotFrame,
-} from "./snapshotFrames.ts";
 import { SnapshotReceiver } from "./snapshotReceiver.ts";
 import { SnapshotSender } from "./snapshotSender.ts";
 import { takeSnapshot } from "./stateSnapshot.ts";
@@ -57,6 +52,10 @@ interface SnapshotTransfersParts {
    */
   readonly freeDirectory: () => boolean;
 }
+
+type Offer = PeerMessage<"snapshotOffer">;
+type DataMessage = PeerMessage<"snapshotChunk" | "snapshotEnd" | "snapshotAbort">;
+type ResponseMessage = PeerMessage<"snapshotAck" | "snapshotRejection">;
 
 interface Transfer {
   readonly from: MemberId;
@@ -126,21 +125,17 @@ export class SnapshotTransfers {
   }
 
   /** @param mayFollow whether the history of a leader has been compared. Until then, it repeats its offer. */
-  onFrame(
+  onMessage(
     from: MemberId,
-    bytes: Uint8Array,
+    message: Offer | DataMessage | ResponseMessage,
     mayFollow: (leader: MemberId, term: number) => boolean,
   ): void {
-    const frame = decodeSnapshotFrame(bytes);
-    if (typeof frame === "string") {
-      this.#context.counters.onBadFrame(from);
-      const message = "dropped a bulk frame that cannot be decoded";
-      this.#context.rateLimitedLog.warn(`${from} ${frame}`, message, { from, why: frame });
-    } else if (frame.kind === "offer") {
-      if (frame.leaderTerm < this.#context.raft.term || mayFollow(from, frame.leaderTerm))
-        this.#onOffer(from, frame);
-    } else if (frame.kind === "ack" || frame.kind === "refuse") this.#onResponse(from, frame);
-    else this.#onDataFrame(from, frame);
+    if (message.kind === "snapshotOffer") {
+      if (message.leaderTerm < this.#context.raft.term || mayFollow(from, message.leaderTerm))
+        this.#onOffer(from, message);
+    } else if (message.kind === "snapshotAck" || message.kind === "snapshotRejection")
+      this.#onResponse(from, message);
+    else this.#onData(from, message);
   }
 
   *#run(): Task {
@@ -231,7 +226,7 @@ export class SnapshotTransfers {
 
   #abort(sender: SnapshotSender): void {
     this.#close(sender);
-    this.#send(sender.peer, { kind: "abort", transfer: sender.transfer });
+    this.#send(sender.peer, { kind: "snapshotAbort", transfer: sender.transfer });
   }
 
   /** @returns the seconds since the start of the transfer. */
@@ -269,47 +264,47 @@ export class SnapshotTransfers {
         why: end.reason,
       },
     );
-    this.#send(peer, { kind: "abort", transfer });
+    this.#send(peer, { kind: "snapshotAbort", transfer });
     return true;
   }
 
-  #onResponse(from: MemberId, frame: SnapshotFrame & { kind: "ack" | "refuse" }): void {
+  #onResponse(from: MemberId, message: ResponseMessage): void {
     const sender = this.#senders.get(from);
-    if (sender === undefined || sender.transfer !== frame.transfer) return;
-    if (frame.kind === "ack") sender.onAck(frame);
-    else sender.onReject(frame);
+    if (sender === undefined || sender.transfer !== message.transfer) return;
+    if (message.kind === "snapshotAck") sender.onAck(message);
+    else sender.onReject(message);
   }
 
-  #onOffer(from: MemberId, offer: OfferFrame): void {
+  #onOffer(from: MemberId, offer: Offer): void {
     const { transfer } = offer;
     const { raft } = this.#context;
     if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
     else if (raft.status().commit >= offer.meta.index) this.#acknowledgeDone(from, transfer);
     else if (!this.#mayLead(from, offer))
-      this.#send(from, { kind: "refuse", transfer, reason: Rejection.stale });
+      this.#send(from, { kind: "snapshotRejection", transfer, reason: "stale" });
     else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
-      this.#send(from, { kind: "refuse", transfer, reason: Rejection.busy });
+      this.#send(from, { kind: "snapshotRejection", transfer, reason: "busy" });
     } else this.#begin(from, offer);
   }
 
-  #mayLead(from: MemberId, { leaderTerm }: OfferFrame): boolean {
+  #mayLead(from: MemberId, { leaderTerm }: Offer): boolean {
     const { raft } = this.#context;
     if (leaderTerm !== raft.term) return leaderTerm > raft.term;
     return raft.role !== "leader" && (raft.leader === from || raft.leader === noMember);
   }
 
-  #begin(from: MemberId, offer: OfferFrame): void {
-    const { backend, link, log, requestTurn: wake, clock } = this.#context.ports;
+  #begin(from: MemberId, offer: Offer): void {
+    const { backend, log, requestTurn: wake, clock } = this.#context.ports;
     this.#receiver?.cancel("another snapshot was offered");
     this.#receiver = undefined;
     const incoming = beginIncoming(backend);
     if (isError(incoming)) {
       const message = "cannot build a store from a snapshot";
       this.#context.rateLimitedLog.warn(message, message, { why: incoming.message });
-      this.#send(from, { kind: "refuse", transfer: offer.transfer, reason: Rejection.failed });
+      this.#send(from, { kind: "snapshotRejection", transfer: offer.transfer, reason: "failed" });
       return;
     }
-    const send = (frame: Uint8Array): boolean => link.send(from, frame);
+    const send = (message: ResponseMessage): void => this.#send(from, message);
     const state = this.#context.state.newArrivingState();
     const { stepRows } = this.#context.settings.thresholds;
     const ports = { from, offer, incoming, state, send, wake, clock, stepRows };
@@ -318,21 +313,21 @@ export class SnapshotTransfers {
     log.info("receiving a snapshot", { from, index: offer.meta.index });
   }
 
-  #onDataFrame(from: MemberId, frame: SnapshotFrame & { kind: "chunk" | "end" | "abort" }): void {
-    const { transfer } = frame;
+  #onData(from: MemberId, message: DataMessage): void {
+    const { transfer } = message;
     const receiver = this.#receiver;
     if (receiver !== undefined && this.#isReceiving(from, transfer)) {
-      if (frame.kind === "chunk") receiver.onChunk(frame);
-      else if (frame.kind === "end") receiver.onEnd(frame);
+      if (message.kind === "snapshotChunk") receiver.onChunk(message);
+      else if (message.kind === "snapshotEnd") receiver.onEnd(message);
       // A complete snapshot is a committed state, even if another member leads now.
       else if (receiver.step === "building") receiver.cancel("the leader cancelled the transfer");
-    } else if (frame.kind === "abort") return;
+    } else if (message.kind === "snapshotAbort") return;
     else if (
       this.#lastCompletedTransfer?.from === from &&
       this.#lastCompletedTransfer.transfer === transfer
     ) {
       this.#acknowledgeDone(from, transfer);
-    } else this.#send(from, { kind: "refuse", transfer, reason: Rejection.unknown });
+    } else this.#send(from, { kind: "snapshotRejection", transfer, reason: "unknown" });
   }
 
   #isReceiving(from: MemberId, transfer: number): boolean {
@@ -387,10 +382,10 @@ export class SnapshotTransfers {
   }
 
   #acknowledgeDone(from: MemberId, transfer: number): void {
-    this.#send(from, { kind: "ack", transfer, next: 0, nextExpected: 0, done: true });
+    this.#send(from, { kind: "snapshotAck", transfer, next: 0, nextExpected: 0, done: true });
   }
 
-  #send(to: MemberId, frame: Exclude<SnapshotFrame, { kind: "chunk" }>): void {
-    this.#context.ports.link.send(to, encodeSnapshotFrame(frame));
+  #send(to: MemberId, message: PeerMessage): void {
+    sendMessage(this.#context.ports.link, to, message);
   }
 }

@@ -7,8 +7,9 @@ import type { MemberId } from "../../base/brand.ts";
 import { minOf } from "../../base/collections/extremes.ts";
 import { errTooManyLeases } from "../../base/errors.ts";
 import type { MemberContext } from "../context.ts";
-import { encodeIndexLimitFrame } from "../leadership/probeFrames.ts";
 import { supportsVersion2 } from "../peer/link.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { ProposalCompletion, Shortage } from "../service.ts";
 import { leaseBytes, type MemoryAlarm } from "./memoryAlarm.ts";
 import type { Quota } from "./quota.ts";
@@ -57,8 +58,8 @@ export class Capacity {
     this.#memory = memory;
   }
 
-  onReport(from: MemberId, limitBytes: number): void {
-    this.#peerLimits.set(from, limitBytes);
+  onReport(from: MemberId, { limitKib }: PeerMessage<"indexLimit">): void {
+    this.#peerLimits.set(from, 1_024 * limitKib);
   }
 
   tick(): void {
@@ -71,7 +72,8 @@ export class Capacity {
       if (peer === identity.id || !ports.link.connected(peer)) this.#reports.delete(peer);
       else if (last?.bytes !== bytes || ms - last.ms >= reportEveryMs) {
         this.#reports.set(peer, { ms, bytes });
-        if (supportsVersion2(ports.link, peer)) ports.link.send(peer, encodeIndexLimitFrame(bytes));
+        if (supportsVersion2(ports.link, peer))
+          sendMessage(ports.link, peer, { kind: "indexLimit", limitKib: bytes / 1_024 });
       }
     }
   }

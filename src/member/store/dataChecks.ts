@@ -7,9 +7,9 @@ import { type EtcdError, errFutureRevision } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { runbookText } from "../../protocol/agreementText.ts";
 import { majorityOf } from "../../raft/quorum.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
 import type { DataCheckSettings } from "../settings.ts";
-import { type ComparedHash, decodeHashFrame, encodeHashFrame } from "./hashFrames.ts";
 
 /** Longest wait for the responses. */
 const responseMsMax = 30_000;
@@ -26,6 +26,9 @@ export class DataDifferError extends Error {
   override readonly name = "DataDifferError";
 }
 
+type HashMessage = PeerMessage<"hashRequest" | "hashResponse">;
+type ComparedHash = NonNullable<PeerMessage<"hashResponse">["found"]>;
+
 export interface DataCheckParts {
   readonly clock: Clock;
   readonly log: Log;
@@ -38,7 +41,7 @@ export interface DataCheckParts {
   /** 0 if there was no compaction. */
   readonly compactedRevision: () => number;
   readonly hash: (revision: number, completion: Completion<KeySpaceHash>) => void;
-  readonly send: (to: MemberId, frame: Uint8Array) => void;
+  readonly send: (to: MemberId, message: HashMessage) => void;
   /** Proposes the alarm CORRUPT. */
   readonly raise: (member: MemberId, done: (error: EtcdError | undefined) => void) => void;
   readonly fail: (error: Error) => void;
@@ -119,19 +122,15 @@ export class DataChecks {
     );
   }
 
-  /** @returns false for an invalid frame. */
-  onFrame(from: MemberId, bytes: Uint8Array): boolean {
-    const frame = decodeHashFrame(bytes);
-    if (frame === undefined) return false;
-    if (frame.kind === "request")
-      this.#respond(from, { ...frame, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
+  onMessage(from: MemberId, message: HashMessage): void {
+    if (message.kind === "hashRequest")
+      this.#respond(from, { ...message, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
     else {
       const comparison = this.#comparison;
-      if (comparison?.request !== frame.request || !comparison.waiting.delete(from)) return true;
-      if (frame.found !== undefined) comparison.responses.set(from, frame.found);
+      if (comparison?.request !== message.request || !comparison.waiting.delete(from)) return;
+      if (message.found !== undefined) comparison.responses.set(from, message.found);
       if (comparison.waiting.size === 0) this.#evaluate(comparison);
     }
-    return true;
   }
 
   #endWaitIfDue(): void {
@@ -189,7 +188,7 @@ export class DataChecks {
     const untilMs = clock.nowMs() + responseMsMax;
     this.#comparison = { cause, request, untilMs, own, waiting, responses: new Map() };
     for (const peer of waiting) {
-      send(peer, encodeHashFrame({ kind: "request", request, revision: own.revision }));
+      send(peer, { kind: "hashRequest", request, revision: own.revision });
     }
   }
 
@@ -198,7 +197,7 @@ export class DataChecks {
     const { request, revision, untilMs } = peerRequest;
     this.#earlyRequests.delete(to);
     const reply = (found: ComparedHash | undefined): void =>
-      send(to, encodeHashFrame({ kind: "response", request, found }));
+      send(to, { kind: "hashResponse", request, found });
     hash(revision, {
       onResult: (own) => reply(comparedOf(own)),
       onRejected: (error) => {

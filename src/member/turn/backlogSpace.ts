@@ -3,7 +3,8 @@
 // leases wait for a leader that pauses, and only the member of a client can tell its writes from others.
 import type { MemberId } from "../../base/brand.ts";
 import type { MemberContext } from "../context.ts";
-import { decodeProbeFrame, encodeProbeFrame } from "../leadership/probeFrames.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
+import type { PeerMessage } from "../peer/messages.ts";
 
 /** The share of the limit that only the member's own commands, and those that free space, may use. */
 const reservedShare = 1 / 16;
@@ -68,20 +69,18 @@ export class BacklogSpace {
     if (steps === this.#sentSteps && (steps === 0 || turns.tickCount === this.#sentTick)) return;
     this.#sentSteps = steps;
     this.#sentTick = turns.tickCount;
-    const frame = {
-      type: "watchers",
-      backlog: true,
-      sequence: Math.ceil(windowBytes / (raft.peerCount + 1)),
-      delayMs: freeBytes,
+    const message = {
+      kind: "backlogSpace",
+      windowBytes: windowBytes / (raft.peerCount + 1),
+      freeBytes,
     } as const;
     for (const { id } of raft.peers())
-      if (ports.link.versionWith?.(id) !== 1) ports.link.send(id, encodeProbeFrame(frame));
+      if (ports.link.versionWith?.(id) !== 1) sendMessage(ports.link, id, message);
   }
 
   /** A report is valid for an election timeout, since the next one may be lost. */
-  onFrame(from: MemberId, bytes: Uint8Array): void {
+  onReport(from: MemberId, { windowBytes, freeBytes }: PeerMessage<"backlogSpace">): void {
     const { settings, turns } = this.#context;
-    const { sequence: windowBytes = 0, delayMs: freeBytes = 0 } = decodeProbeFrame(bytes) ?? {};
     const untilTick = turns.tickCount + settings.timing.electionTicks;
     this.#received = { from, untilTick, windowBytes, freeBytes };
   }

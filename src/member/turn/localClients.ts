@@ -7,8 +7,8 @@
 import { noMember } from "../../base/brand.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
-import { encodeProbeFrame } from "../leadership/probeFrames.ts";
 import { supportsVersion2 } from "../peer/link.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
 
 export class LocalClients {
   readonly #context: MemberContext;
@@ -33,7 +33,7 @@ export class LocalClients {
     this.#reportedIndex = raft.appliedIndex;
     this.#reportDueTick = this.#tick + settings.timing.electionTicks / 2;
     if (this.#isFollowing && supportsVersion2(ports.link, raft.leader))
-      ports.link.send(raft.leader, encodeProbeFrame({ type: "watchers" }));
+      sendMessage(ports.link, raft.leader, { kind: "localClients" });
   }
 
   /**

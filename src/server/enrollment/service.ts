@@ -11,6 +11,7 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { messageIn } from "../../member/peer/messageFrame.ts";
 import { checkPeerUrls, isPublishedTunnel } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
@@ -30,7 +31,7 @@ import {
   Status,
   textField,
 } from "./protocol.ts";
-import { isTokenFrame, TokenExchange } from "./tokenExchange.ts";
+import { TokenExchange } from "./tokenExchange.ts";
 import { parseRecords, type TokenRecord, TokenStore, tokenId, tokenState } from "./tokenStore.ts";
 import { TrustController } from "./trustController.ts";
 import { authorityNames } from "./trustState.ts";
@@ -42,6 +43,7 @@ const tokensMax = 1_000;
 /** Interval of the exchange that updates members that were unreachable. */
 const exchangeIntervalMs = 2_000;
 const promotionRetryMs = 250;
+const ownKinds = ["tokens"] as const;
 
 interface ServiceParts {
   readonly member: Member;
@@ -113,9 +115,10 @@ export class EnrollmentService {
     link.onFrame = (from, bytes) => {
       if (isFirstFrame) this.#exchange.poll(from);
       isFirstFrame = false;
-      if (!isTokenFrame(bytes)) return onFrame?.(from, bytes);
+      const message = messageIn(bytes, ownKinds);
+      if (message === undefined) return onFrame?.(from, bytes);
       this.#exchange
-        .onFrame(from, bytes)
+        .onMessage(from, message)
         .catch(this.#warning("store", "failed to store join tokens"));
     };
     this.#timer = setInterval(

@@ -1,9 +1,7 @@
 // Exchanges the records of join tokens and the trust state over the peer links, which also reach members
 // behind NAT.
 //
-//   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust, changes: { head, cursor, from, to } }
-//
-// Every frame carries all token records. Creating or revoking a token succeeds once a majority of the
+// Every message carries all token records. Creating or revoking a token succeeds once a majority of the
 // voters has the record on disk. A member merges the records of a majority before it accepts a token, is
 // promoted or leaves. It also exchanges its records with all other members every two seconds.
 //
@@ -20,21 +18,22 @@
 //
 // Pages are sent only to peers in the member list, because they contain the keys of CAs.
 //
-// Releases before 0.8.0 send no `changes`. They receive the whole state in `trust` with each request.
+// Releases before 0.8.0 send no positions. They receive the whole state in `trust` with each request.
 // A periodic request carries only its digest, and the state follows if the digests differ.
 // Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import { voterIdsOf } from "../../member/membership/memberInfo.ts";
-import { FrameKind } from "../../member/peer/frame.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { sendMessage } from "../../member/peer/messageFrame.ts";
+import type { PeerMessage } from "../../member/peer/messages.ts";
 import type { MemberService } from "../../member/service.ts";
 import { areMajority } from "../../raft/quorum.ts";
-import { EnrollmentError, fieldsOf, type Json, parseFields, Status } from "./protocol.ts";
+import { EnrollmentError, Status } from "./protocol.ts";
 import { parseRecords, type TokenStore } from "./tokenStore.ts";
 import { hasReached, type Page, type Position, startOf } from "./trustIndex.ts";
-import { hasFields, isTrustState, type TrustState } from "./trustState.ts";
+import { isTrustState, type TrustState } from "./trustState.ts";
 import type { TrustStore } from "./trustStore.ts";
 
 /** Links can drop frames, so a request is repeated. */
@@ -51,31 +50,18 @@ const pageMsMax = 2_000;
 const wholeSuffix = "+";
 const clockStepMsMin = 1_000;
 
-export const isTokenFrame = (bytes: Uint8Array): boolean =>
-  bytes[1] === FrameKind.tokens && bytes[0] === 1;
-
 type Membership = Pick<MemberService, "id" | "members">;
 
 type SharedTrust = Pick<TrustStore, "index" | "merge">;
 
-interface Head {
-  readonly id: string;
-  readonly isResponse: boolean;
-}
+type TokenMessage = PeerMessage<"tokens">;
+type Head = Pick<TokenMessage, "id" | "isResponse">;
 
 interface Round {
   /** This member's position when the round began. */
   readonly start: Position;
   readonly onResponse: (from: MemberId) => void;
 }
-
-type Changes = Partial<Record<"head" | "cursor" | "from" | "to", Position>>;
-
-const isPosition = (value: unknown): boolean =>
-  hasFields(value, { instance: "string", restrictions: "number", records: "number" });
-
-const changesIn = (value: unknown): Changes =>
-  Object.fromEntries(Object.entries(fieldsOf(value)).filter(([, one]) => isPosition(one)));
 
 export class TokenExchange {
   readonly #member: Membership;
@@ -176,19 +162,16 @@ export class TokenExchange {
   }
 
   /** Rejects if the records cannot be stored. */
-  async onFrame(from: MemberId, bytes: Uint8Array): Promise<void> {
-    const { id, isResponse, tokens, digest, trust, changes } = parseFields(
-      new TextDecoder().decode(bytes.subarray(2)),
-    );
+  async onMessage(from: MemberId, message: TokenMessage): Promise<void> {
+    const { id, tokens, digest, trust, head } = message;
     const records = parseRecords(tokens);
-    if (typeof id !== "string" || records === undefined) return;
+    if (records === undefined) return;
     if (this.#pendingFrames >= pendingFramesMax) return;
     if (trust !== undefined && !isTrustState(trust)) return;
     if (trust !== undefined && !this.#isListed(from)) return;
     if (digest === undefined) this.#outdated.add(from);
     else this.#outdated.delete(from);
-    const positions = changesIn(changes);
-    const isWhole = positions.head === undefined;
+    const isWhole = head === undefined;
     if (isWhole) this.#wholeStatePeers.add(from);
     else this.#wholeStatePeers.delete(from);
     // While its clock was ahead, this member may have discarded records as expired.
@@ -201,12 +184,11 @@ export class TokenExchange {
     const stored = merged ?? (id !== "" && this.#trust.merge());
     this.#pendingFrames++;
     await Promise.all([this.#store.merge(records), stored]).finally(() => this.#pendingFrames--);
-    const head = { id, isResponse: isResponse === true };
-    if (isWhole) this.#onWholeState(from, head, digest);
-    else this.#onChanges(from, head, positions);
+    if (isWhole) this.#onWholeState(from, message);
+    else this.#onChanges(from, message);
   }
 
-  #onWholeState(from: MemberId, { id, isResponse }: Head, digest: unknown): void {
+  #onWholeState(from: MemberId, { id, isResponse, digest }: TokenMessage): void {
     if (!isResponse) {
       const differs = digest !== undefined && digest !== this.#trust.index.whole.digest;
       this.#sendWhole(from, { id, isResponse: true }, differs);
@@ -214,7 +196,7 @@ export class TokenExchange {
     else if (this.#rounds.has(id)) this.#request(from, id);
   }
 
-  #onChanges(peer: MemberId, { id, isResponse }: Head, { head, cursor, from, to }: Changes): void {
+  #onChanges(peer: MemberId, { id, isResponse, head, cursor, from, to }: TokenMessage): void {
     if (head === undefined) return;
     const known = this.#cursors.get(peer);
     let own = known?.instance === head.instance ? known : startOf(head);
@@ -261,21 +243,34 @@ export class TokenExchange {
   #sendChanges(peer: MemberId, head: Head, after?: Position): boolean {
     const { index } = this.#trust;
     // The state contains CA keys, and the links also accept peers that are not listed.
-    const { trust, from, to } = after && this.#isListed(peer) ? index.pageAfter(after) : noPage;
-    this.#send(peer, { ...head, digest: "", trust }, { from, to });
-    return to === undefined || hasReached(to, index.position);
+    const page = after && this.#isListed(peer) ? index.pageAfter(after) : noPage;
+    this.#send(peer, head, "", page);
+    return page.to === undefined || hasReached(page.to, index.position);
   }
 
   #sendWhole(to: MemberId, head: Head, withTrust: boolean): void {
     const { digest, state } = this.#trust.index.whole;
-    const trust = withTrust && this.#isListed(to) ? state : undefined;
-    this.#send(to, { ...head, digest, trust });
+    this.#send(to, head, digest, withTrust && this.#isListed(to) ? { trust: state } : noPage);
   }
 
-  #send(to: MemberId, fields: Json, page?: Json): void {
-    const changes = { head: this.#trust.index.position, cursor: this.#cursors.get(to), ...page };
-    const json = JSON.stringify({ ...fields, tokens: this.#store.list(), changes });
-    this.#link.send(to, new TextEncoder().encode(String.fromCharCode(1, FrameKind.tokens) + json));
+  #send(
+    peer: MemberId,
+    { id, isResponse }: Head,
+    digest: string,
+    { trust, from, to }: Partial<Page>,
+  ): void {
+    sendMessage(this.#link, peer, {
+      kind: "tokens",
+      id,
+      isResponse,
+      tokens: this.#store.list(),
+      digest,
+      trust,
+      head: this.#trust.index.position,
+      cursor: this.#cursors.get(peer),
+      from,
+      to,
+    });
   }
 }
 

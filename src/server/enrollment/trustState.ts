@@ -195,7 +195,7 @@ function mergeBy<T>(
   return [...byKey].sort(([x], [y]) => (x < y ? -1 : 1)).map(([, item]) => item);
 }
 
-export const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boolean => {
+const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boolean => {
   const fields = fieldsOf(value);
   return Object.entries(types).every(([name, type]) => typeof fields[name] === type);
 };

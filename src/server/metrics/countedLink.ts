@@ -1,9 +1,10 @@
 // A peer link that counts, for each peer: bytes, frames that could not be sent, and the time from a
-// leader's frame to the next one from the peer.
+// leader's frame to the next one from the peer. It also counts all frames by kind.
 import type { MemberId } from "../../base/brand.ts";
 import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PeerLink, PeerRoute } from "../../member/peer/link.ts";
+import { type FrameKind, frameKind } from "../../member/peer/messageFrame.ts";
 
 const roundTripBoundsSec = exponentialBounds(0.0001, 2, 16);
 
@@ -18,12 +19,25 @@ export class PeerCounters {
   readonly roundTripSec = new Histogram(roundTripBoundsSec);
 }
 
+export class FrameCounts {
+  /** Nearly all frames are Raft's, so they need no lookup. */
+  raft = 0;
+  readonly others = new Map<FrameKind, number>();
+
+  add(kind: FrameKind): void {
+    if (kind === "raft") this.raft++;
+    else this.others.set(kind, (this.others.get(kind) ?? 0) + 1);
+  }
+}
+
 export class CountedLink implements PeerLink {
   readonly #link: PeerLink;
   readonly #clock: Clock;
   /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
   isLeader = false;
   readonly peers = new Map<MemberId, PeerCounters>();
+  readonly sentFrames = new FrameCounts();
+  readonly receivedFrames = new FrameCounts();
   readonly separatesLongFrames: boolean;
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
   readonly versionWith?: (peer: MemberId) => number;
@@ -49,6 +63,7 @@ export class CountedLink implements PeerLink {
       ((from, frame) => {
         const peer = this.peers.get(from) ?? this.#add(from);
         peer.receivedBytes += frame.length;
+        this.receivedFrames.add(frameKind(frame));
         if (peer.probeSentAtMs >= 0) this.#onResponse(peer);
         onFrame(from, frame);
       });
@@ -58,7 +73,9 @@ export class CountedLink implements PeerLink {
     const peer = this.peers.get(to) ?? this.#add(to);
     // A transfer empties the array.
     const { length } = frame;
+    const kind = frameKind(frame);
     const isSent = this.#link.send(to, frame, isLong);
+    if (isSent) this.sentFrames.add(kind);
     if (isSent || this.#link.connected(to)) {
       // The connection for long frames may outlast the other.
       peer.wasConnected ||= !isLong;
@@ -74,10 +91,10 @@ export class CountedLink implements PeerLink {
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
-    const bytes = frame.length;
-    const isTaken = this.#link.sendBulk(to, frame);
-    if (isTaken) (this.peers.get(to) ?? this.#add(to)).sentBytes += bytes;
-    return isTaken;
+    if (!this.#link.sendBulk(to, frame)) return false;
+    (this.peers.get(to) ?? this.#add(to)).sentBytes += frame.length;
+    this.sentFrames.add(frameKind(frame));
+    return true;
   }
 
   connected(peer: MemberId): boolean {

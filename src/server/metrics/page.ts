@@ -30,7 +30,7 @@ import { writeMemory } from "./memoryFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
 import { writeQuotas } from "./quotaFamilies.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
-import { writeRoutes } from "./routeFamilies.ts";
+import { writeFrames, writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { byMember, MetricsText, type Series } from "./text.ts";
 
@@ -113,6 +113,7 @@ export class MetricsPage {
     writeHost(text, this.#sources.peerCertFile);
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
+    writeFrames(text, this.#sources.link);
     writeAcceptingPeers(text, numbers);
     writeAgreement(text, numbers);
     writeAlarms(text, this.#sources.alarms());

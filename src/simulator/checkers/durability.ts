@@ -1,7 +1,7 @@
 // A member may grant a vote or accept an append only once it is durable (Raft paper, 5.1).
 // A crash alone never starts a log repair.
 import type { MemberId } from "../../base/brand.ts";
-import { decodeFrame, FrameKind, frameKind } from "../../member/peer/frame.ts";
+import { decodeFrame, isRaftFrame } from "../../member/peer/frame.ts";
 import type { Message } from "../../raft/message.ts";
 import type { DurableRecord } from "../storage/durableRecord.ts";
 import { check, Violation } from "./violation.ts";
@@ -14,7 +14,7 @@ export function checkSent(
   bytes: Uint8Array,
   disk: DurableRecord | undefined,
 ): void {
-  if (frameKind(bytes) !== FrameKind.raft) return;
+  if (!isRaftFrame(bytes)) return;
   const frame = decodeFrame({ from, to, bytes });
   check(frame.kind === "messages" && disk !== undefined, name, () => `m${from} sends no frame`);
   for (const message of frame.messages) checkMessage(message, disk);

@@ -33,8 +33,8 @@ const checksumsMax = 8;
 const termsKey = Buffer.from("terms");
 const checksumsKey = Buffer.from("checksums");
 
-export const spanFields = ["term", "first", "last", "mark"] as const;
-export const checksumFields = ["index", "term", "checksum"] as const;
+const spanFields = ["term", "first", "last", "mark"] as const;
+const checksumFields = ["index", "term", "checksum"] as const;
 
 export class AppliedTerms {
   checksums: readonly EntryChecksum[];

@@ -5,18 +5,8 @@ import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { errNoLeader } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { CounterWriter } from "../../../src/member/agreement/counterFrames.ts";
 import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts";
-import {
-  decodeHistoryFrame,
-  encodeHistoryFrame,
-} from "../../../src/member/agreement/historyFrames.ts";
-import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
-import {
-  decodeSnapshotFrame,
-  encodeSnapshotFrame,
-} from "../../../src/member/snapshots/snapshotFrames.ts";
-import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
+import { encodeMessage, frameKind, messageIn } from "../../../src/member/peer/messageFrame.ts";
 import { EventQueue } from "../../../src/simulator/eventQueue.ts";
 import { Sites } from "../../../src/simulator/faults/sites.ts";
 import type { Machine } from "../../../src/simulator/restores/machine.ts";
@@ -26,7 +16,6 @@ import {
 } from "../../../src/simulator/restores/machineCluster.ts";
 import { checkRestores, RestoreKind } from "../../../src/simulator/restores/restores.ts";
 import { Trace } from "../../../src/simulator/trace.ts";
-import { checksumFields, spanFields } from "../../../src/state/apply/appliedTerms.ts";
 import { requestFor } from "../../../src/state/read/range.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { put } from "../support.ts";
@@ -148,7 +137,7 @@ test("followers accept a new leader without a further round trip", () => {
     random: new Prng(1),
     voters: 3,
     delayUsOf: (_from, _to, frame) => {
-      if (frameKind(frame) === FrameKind.history && decodeHistoryFrame(frame)?.request) requests++;
+      if (messageIn(frame, ["historySummary"])?.request) requests++;
       return 40_000;
     },
   });
@@ -183,7 +172,8 @@ test("the appends of a leader whose release sends no summaries are compared with
 function recordHashResponses(cluster: LocalCluster): readonly number[] {
   const responses: number[] = [];
   cluster.isLost = ({ bytes }) => {
-    if (frameKind(bytes) === FrameKind.hash) responses.push(decodeHashFrame(bytes)?.request ?? 0);
+    const response = messageIn(bytes, ["hashResponse"]);
+    if (response !== undefined) responses.push(response.request);
     return false;
   };
   return responses;
@@ -197,7 +187,7 @@ test("a limited number of frames wait for a comparison, and are handled after it
   member.handle({ kind: "peerConnected", peer });
   const requests = Array.from({ length: 2 * waitingFramesMax }, (_, i) => i);
   for (const request of requests) {
-    const bytes = encodeHashFrame({ kind: "request", request, revision: 1 });
+    const bytes = encodeMessage({ kind: "hashRequest", request, revision: 1 });
     member.handle({ kind: "frame", from: peer, bytes });
   }
   cluster.settle();
@@ -212,7 +202,7 @@ test("frames that wait for a comparison are dropped with their connection", () =
   for (const request of [1, 2]) {
     member.handle({ kind: "peerDisconnected", peer });
     member.handle({ kind: "peerConnected", peer });
-    const bytes = encodeHashFrame({ kind: "request", request, revision: 1 });
+    const bytes = encodeMessage({ kind: "hashRequest", request, revision: 1 });
     member.handle({ kind: "frame", from: peer, bytes });
   }
   cluster.settle();
@@ -227,14 +217,12 @@ test("a snapshot is accepted only in a term for which its sender's history was c
   const isAccepted = (term: Term): boolean => {
     let hasAck = false;
     cluster.isLost = ({ bytes }) => {
-      if (frameKind(bytes) !== FrameKind.bulk) return false;
-      const frame = decodeSnapshotFrame(bytes);
-      hasAck ||= typeof frame !== "string" && frame.kind === "ack";
-      return true;
+      hasAck ||= frameKind(bytes) === "snapshotAck";
+      return frameKind(bytes).startsWith("snapshot");
     };
     const membership = { voters: cluster.ids, outgoing: [], learners: [] };
     const meta = { index: LogIndex(100), term, membership };
-    const bytes = encodeSnapshotFrame({ kind: "offer", transfer: term, meta, leaderTerm: term });
+    const bytes = encodeMessage({ kind: "snapshotOffer", transfer: term, meta, leaderTerm: term });
     follower.handle({ kind: "frame", from: leader.id, bytes });
     cluster.settle();
     return hasAck;
@@ -249,42 +237,25 @@ test("the frames of a running transfer do not wait for the comparison on a new c
   cluster.tick(30);
   const responses: string[] = [];
   cluster.isLost = ({ bytes }) => {
-    const frame = frameKind(bytes) === FrameKind.bulk ? decodeSnapshotFrame(bytes) : "";
-    if (typeof frame !== "string") responses.push(frame.kind);
+    if (frameKind(bytes).startsWith("snapshot")) responses.push(frameKind(bytes));
     return true;
   };
   member.handle({ kind: "peerConnected", peer });
   const totals = { rows: 0, bytes: 0, digest: 0 };
-  const end = { kind: "end", transfer: 7, sequence: 1, leaderTerm: Term(1), ...totals } as const;
-  member.handle({ kind: "frame", from: peer, bytes: encodeSnapshotFrame(end) });
+  const end = {
+    kind: "snapshotEnd",
+    transfer: 7,
+    sequence: 1,
+    leaderTerm: Term(1),
+    ...totals,
+  } as const;
+  member.handle({ kind: "frame", from: peer, bytes: encodeMessage(end) });
   cluster.settle();
-  assert.deepEqual(responses, ["refuse"], "it has reached the transfers, which do not know it");
-});
-
-test("a history frame round-trips, and a truncated one is rejected", () => {
-  const head = { request: 1, response: 2, leaderTerm: 3, lostIndex: 4, fingerprint: 2 ** 32 };
-  const spans = [{ term: 3, first: 5, last: 2 ** 40, mark: 2 ** 48 - 1 }];
-  const frame = {
-    ...head,
-    commit: 6,
-    last: 7,
-    spans,
-    checksums: [{ index: 8, term: 3, checksum: 9 }],
-    membershipIndex: 10,
-  };
-  const bytes = encodeHistoryFrame(frame);
-  assert.deepEqual(decodeHistoryFrame(bytes), frame);
-  for (let length = 0; length < bytes.length; length++)
-    assert.equal(decodeHistoryFrame(bytes.subarray(0, length)), undefined);
-  const ofEarlierRelease = new CounterWriter()
-    .record(
-      ["request", "response", "leaderTerm", "lostIndex", "fingerprint", "commit", "last"],
-      frame,
-    )
-    .list(spanFields, spans)
-    .list(checksumFields, frame.checksums)
-    .finish(FrameKind.history);
-  assert.deepEqual(decodeHistoryFrame(ofEarlierRelease), { ...frame, membershipIndex: 0 });
+  assert.deepEqual(
+    responses,
+    ["snapshotRejection"],
+    "it has reached the transfers, which do not know it",
+  );
 });
 
 test("two of the simulator's restores pass", () => {

@@ -4,17 +4,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, type MemberId, Term } from "../../../src/base/brand.ts";
-import {
-  decodeHistoryFrame,
-  encodeHistoryFrame,
-  type HistoryFrame,
-} from "../../../src/member/agreement/historyFrames.ts";
-import { decodeFrame, FrameKind, FrameWriter, frameKind } from "../../../src/member/peer/frame.ts";
+import { decodeFrame, FrameWriter } from "../../../src/member/peer/frame.ts";
+import { encodeMessage, messageIn } from "../../../src/member/peer/messageFrame.ts";
+import type { PeerMessage } from "../../../src/member/peer/messages.ts";
 import type { Frame, LocalCluster } from "../../support/localCluster.ts";
 import { change, followerOf, started, transfer } from "../membership/changeSupport.ts";
 import { put, watchAll } from "../support.ts";
 
-type Changes = Partial<HistoryFrame>;
+type Summary = PeerMessage<"historySummary">;
+type Changes = Partial<Summary>;
 const compacting = { compaction: { snapshotEntries: 4, catchUpEntries: 8 } };
 
 function write(cluster: LocalCluster, count: number): void {
@@ -27,7 +25,7 @@ function write(cluster: LocalCluster, count: number): void {
 class ScriptedPeer {
   readonly id: MemberId;
   /** The history that all members had at the start. Each frame states its changes to it. */
-  readonly shared: HistoryFrame;
+  readonly shared: Summary;
   readonly #cluster: LocalCluster;
   readonly #to: MemberId;
 
@@ -40,16 +38,16 @@ class ScriptedPeer {
   }
 
   /** @returns the member's request. */
-  connect(): HistoryFrame {
+  connect(): Summary {
     this.#cluster.member(this.#to).handle({ kind: "peerConnected", peer: this.id });
     return historyIn(this.#intercept());
   }
 
   send(changes: Changes): readonly Frame[] {
-    return this.#deliver(encodeHistoryFrame({ ...this.shared, ...changes }));
+    return this.#deliver(encodeMessage({ ...this.shared, ...changes }));
   }
 
-  request(): HistoryFrame {
+  request(): Summary {
     return historyIn(this.send({ request: 1 }));
   }
 
@@ -85,9 +83,9 @@ class ScriptedPeer {
   }
 }
 
-function historyIn(frames: readonly Frame[]): HistoryFrame {
-  const frame = frames.find(({ bytes }) => frameKind(bytes) === FrameKind.history);
-  return (frame && decodeHistoryFrame(frame.bytes)) ?? assert.fail("no history was sent");
+function historyIn(frames: readonly Frame[]): Summary {
+  const [summary] = frames.flatMap(({ bytes }) => messageIn(bytes, ["historySummary"]) ?? []);
+  return summary ?? assert.fail("no history was sent");
 }
 
 function setUp(role: "leader" | "follower" = "follower", cluster = started(3, 1)) {
@@ -100,11 +98,11 @@ function setUp(role: "leader" | "follower" = "follower", cluster = started(3, 1)
   return { cluster, member, peer, other, term: member.service.term, shared: peer.shared };
 }
 
-const otherData = ({ checksums }: HistoryFrame, index: number): Changes => ({
+const otherData = ({ checksums }: Summary, index: number): Changes => ({
   checksums: checksums.map((one) => (one.index === index ? { ...one, checksum: 1 } : one)),
 });
 
-const endingAt = ({ spans, checksums, commit }: HistoryFrame, last: number) => ({
+const endingAt = ({ spans, checksums, commit }: Summary, last: number) => ({
   last,
   commit: Math.min(commit, last),
   spans: spans.map((span) => ({ ...span, last })),
@@ -112,13 +110,13 @@ const endingAt = ({ spans, checksums, commit }: HistoryFrame, last: number) => (
 });
 
 /** An uncommitted entry of `term` has replaced the last one. */
-function replacedLast(shared: HistoryFrame, term: number): Changes {
+function replacedLast(shared: Summary, term: number): Changes {
   const { last } = shared;
   const before = endingAt(shared, last - 1);
   return { ...before, last, spans: [...before.spans, { term, first: last, last, mark: 1 }] };
 }
 
-const logs: readonly (readonly [string, (shared: HistoryFrame, term: number) => Changes])[] = [
+const logs: readonly (readonly [string, (shared: Summary, term: number) => Changes])[] = [
   ["lacks a committed entry", (shared) => endingAt(shared, shared.last - 1)],
   ["has replaced the last committed entry", replacedLast],
   ["has other data in an entry", (shared) => otherData(shared, shared.last)],

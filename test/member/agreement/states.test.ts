@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { LeaseId, LogIndex, MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { differingParts, type StateComparison } from "../../../src/member/agreement/stateChecks.ts";
-import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { differenceSentences } from "../../../src/protocol/agreementText.ts";
 import { roleKey, roleRow, userKey, userRow } from "../../../src/state/auth/authRows.ts";
 import { encodeNumbers, quotaKey, settingKey } from "../../../src/state/config/configRows.ts";
@@ -114,7 +114,7 @@ test("idle members exchange no digests until the daily scan, which finds a chang
   assert.equal(comparisonOf(cluster, first, third).uncompared, undefined);
   thirdEngine.submit({ puts: [changedRow(thirdEngine, "text", "test")], deletes: [] }, () => {});
   cluster.isLost = ({ bytes }) =>
-    frameKind(bytes) === FrameKind.state && assert.fail("a digest was sent");
+    frameKind(bytes) === "stateDigests" && assert.fail("a digest was sent");
   cluster.tick(300);
   cluster.isLost = () => false;
   cluster.pass(24 * 3_600_000);
@@ -139,7 +139,8 @@ test("a peer of an earlier release receives no digests, and is reported as not c
   const cluster = new LocalCluster(3);
   for (const id of cluster.ids) cluster.outdated.add(id);
   cluster.isLost = ({ bytes }) =>
-    (bytes[1] ?? 0) >= FrameKind.history && assert.fail("a new frame was sent");
+    ["historySummary", "stateDigests"].includes(frameKind(bytes)) &&
+    assert.fail("a new frame was sent");
   cluster.tick(50);
   assert.equal(comparisonOf(cluster, first, third).uncompared, "release");
 });

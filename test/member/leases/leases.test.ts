@@ -12,7 +12,7 @@ import {
 } from "../../../src/member/leases/leaseRequests.ts";
 import { expiryLeasesMax, LeaseTerm } from "../../../src/member/leases/leaseTerm.ts";
 import type { Member } from "../../../src/member/member.ts";
-import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import {
   encodeLeaseGrantRequest,
@@ -679,7 +679,7 @@ test("a restarted follower ignores the response to a renewal from before its res
   cluster.settle();
   const responses: Frame[] = [];
   cluster.isLost = (frame) =>
-    frame.to === id && frameKind(frame.bytes) === FrameKind.lease && responses.push(frame) > 0;
+    frame.to === id && frameKind(frame.bytes) === "leaseReplies" && responses.push(frame) > 0;
   renew(cluster.member(id));
   cluster.settle();
   revoke(cluster.leader(), lease);
@@ -698,7 +698,7 @@ test("a lagging follower lists the keys of a lease only after it has caught up",
   const follower = followerOf(cluster);
   grant(follower, lease, 60);
   cluster.settle();
-  cluster.isLost = ({ to, bytes }) => to === follower.id && frameKind(bytes) === FrameKind.raft;
+  cluster.isLost = ({ to, bytes }) => to === follower.id && frameKind(bytes) === "raft";
   put(cluster.leader(), "a", lease);
   cluster.settle();
   const left = timeToLive(follower);

@@ -5,7 +5,7 @@ import type { MemberId } from "../../../src/base/brand.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { changesWaitingMax } from "../../../src/member/membership/changes.ts";
 import { leaderTransfersMax } from "../../../src/member/membership/leaderTransfers.ts";
-import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
+import { frameKind } from "../../../src/member/peer/messageFrame.ts";
 import type { Frame, LocalCluster, LocalOptions } from "../../support/localCluster.ts";
 import {
   addLearner,
@@ -211,7 +211,7 @@ suite("learners", () => {
     const leader = cluster.leader();
     let request: Frame | undefined;
     cluster.isLost = (frame) => {
-      if (frameKind(frame.bytes) === FrameKind.membership) request ??= frame;
+      if (frameKind(frame.bytes) === "changeRequest") request ??= frame;
       return frame.from === memberId(4);
     };
     const result = promote();

@@ -1,21 +1,17 @@
 // Frames: what goes in comes out, and nothing hostile gets past the checks.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
 import { pack, Unpackr } from "msgpackr/pack";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import {
   decodeFrame,
-  FrameKind,
   type FrameLimits,
   FrameWriter,
-  frameKind,
+  isRaftFrame,
 } from "../../../src/member/peer/frame.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import { type Entry, EntryKind } from "../../../src/raft/types.ts";
-import { projectRoot } from "../../support/paths.ts";
 
 const from = MemberId(0xffff_ffff_ffff_ffffn);
 const to = MemberId(1n);
@@ -140,7 +136,7 @@ test("decoding a damaged frame never throws or returns more data than the frame 
 
 /** A frame around any header bytes. */
 function rawFrame(header: Uint8Array, options: { claimedBytes?: number; payload?: number[] } = {}) {
-  const prefix = Buffer.from([1, FrameKind.raft, 0, 0, 0, 0]);
+  const prefix = Buffer.from([1, 1, 0, 0, 0, 0]);
   prefix.writeUInt32LE(options.claimedBytes ?? header.length, 2);
   return Buffer.concat([prefix, header, Buffer.from(options.payload ?? [])]);
 }
@@ -179,15 +175,6 @@ test("the bytes of a header are those of earlier releases", () => {
     kind: "messages",
     messages: [message],
   });
-});
-
-test("the manual lists every kind of frame with its encoding", () => {
-  const manual = readFileSync(join(projectRoot, "src/docs/internals/peer-protocol.md"), "utf8");
-  const rows = [...manual.matchAll(/^\| (\d+) \| `(\w+)` \|[^|]+\| (\w+)/gm)];
-  assert.deepEqual(Object.fromEntries(rows.map((row) => [row[2], Number(row[1])])), FrameKind);
-  for (const [, kind, name, encoding] of rows) {
-    if (Number(kind) > FrameKind.tokens) assert.equal(encoding, "msgpack", name);
-  }
 });
 
 test("each malformed frame header is rejected with its own reason", () => {
@@ -378,7 +365,7 @@ test("the frame decoder enforces the same limits as the writer", () => {
 test("a long frame owns its memory and an entry never pins a much larger frame", () => {
   const frame = frameOf([forward(100_000), forward(300), forward(50_000)]);
   assert.equal(frame.byteLength, frame.buffer.byteLength, "transferable");
-  assert.equal(frameKind(frame), FrameKind.raft);
+  assert.ok(isRaftFrame(frame));
   const decoded = decodeFrame({ from, to, bytes: frame });
   assert.ok(decoded.kind === "messages");
   const datas = decoded.messages.map((m) => (m.kind === "forward" ? m.datas[0] : undefined));

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { FrameKind, FrameWriter } from "../../../src/member/peer/frame.ts";
+import { FrameWriter } from "../../../src/member/peer/frame.ts";
+import { encodeMessage, frameKind, messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { messageTypes } from "../../../src/member/peer/messages.ts";
 import { RelayLink } from "../../../src/member/peer/relay.ts";
 import { relayedMsMax } from "../../../src/member/peer/relayedPairs.ts";
 import type { Message } from "../../../src/raft/message.ts";
@@ -24,11 +26,13 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
   const sent: string[] = [];
   const link = (n: number | bigint): RelayLink => links[Number(n) - 1] ?? assert.fail();
   const links = ids.map((id) => {
-    const send = (to: MemberId, frame: Uint8Array): boolean => {
-      assert.ok(to !== idOf(old) || frame[1] !== FrameKind.relay, "version 1 gets no relay frames");
-      if (frame[1] === FrameKind.relay) sent.push(`${id}>${to}`);
-      // Release 0.4.0 neither sets nor reads the sign of a ping's time.
-      if ([id, to].includes(idOf(unmarked)) && frame[2] === 0) frame[10] = 0;
+    const send = (to: MemberId, bytes: Uint8Array): boolean => {
+      const isRelayFrame = /^(ping|pong|relay)/.test(frameKind(bytes));
+      assert.ok(to !== idOf(old) || !isRelayFrame, "version 1 gets no relay frames");
+      if (isRelayFrame) sent.push(`${id}>${to}`);
+      // Release 0.4.0 neither sets nor reads `confirms`.
+      const ping = [id, to].includes(idOf(unmarked)) && messageIn(bytes, ["ping"]);
+      const frame = ping ? encodeMessage({ ...ping, confirms: false }) : bytes;
       if (!dropped.has(`${id}>${to}`) && !closed.has(`${id}>${to}`)) link(to).receive(id, frame);
       return true;
     };
@@ -52,7 +56,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
       },
     );
     relay.setPeers(ids.filter((other) => other !== id));
-    relay.onFrame = (from, frame) => received.push(`${from}>${id}: ${frame}`);
+    relay.onFrame = (from, frame) => received.push(`${from}>${id}: ${frame.join()}`);
     return relay;
   });
   /** @returns the route from member 1 to member 2. */
@@ -185,9 +189,9 @@ test("nothing is relayed with protocol version 1, or for a member that lost its 
 
 test("malformed relay frames are passed to the member, which counts them", () => {
   const { link, received } = network(3);
-  const bodies = [[], [0], [1, 2], [2, 0], [3, ...new Array(30).fill(255)], [9]];
-  for (const body of bodies) link(1).receive(idOf(2), Uint8Array.of(1, FrameKind.relay, ...body));
-  assert.equal(received.length, bodies.length);
+  for (const { number } of [messageTypes.ping, messageTypes.relayForward])
+    link(1).receive(idOf(2), Uint8Array.of(1, number, 0, 0, 0, 0));
+  assert.equal(received.length, 2);
 });
 
 /** Member 3 is asked to stop after the given links have failed. */

@@ -5,11 +5,8 @@ import { setImmediate } from "node:timers/promises";
 import type { MemberId } from "../../../src/base/brand.ts";
 import { errTimeoutLeaderFail } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { FrameKind, frameKind } from "../../../src/member/peer/frame.ts";
-import {
-  decodeSnapshotFrame,
-  type SnapshotFrame,
-} from "../../../src/member/snapshots/snapshotFrames.ts";
+import { decodeMessage, frameKind } from "../../../src/member/peer/messageFrame.ts";
+import type { PeerMessage } from "../../../src/member/peer/messages.ts";
 import { thisThread } from "../../../src/server/host/memory/idleMemory.ts";
 import { writeSnapshots } from "../../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../../src/server/metrics/text.ts";
@@ -48,21 +45,21 @@ function assertCaughtUp(cluster: LocalCluster): void {
   assertEqualStates(cluster);
 }
 
-function snapshotFrameOf({ bytes }: Frame): SnapshotFrame | undefined {
-  if (frameKind(bytes) !== FrameKind.bulk) return undefined;
-  const frame = decodeSnapshotFrame(bytes);
-  assert.ok(typeof frame !== "string", String(frame));
-  return frame;
+function snapshotMessageOf({ bytes }: Frame): PeerMessage | undefined {
+  if (!frameKind(bytes).startsWith("snapshot")) return undefined;
+  const message = decodeMessage(bytes);
+  assert.ok(message.kind !== "bad" && message.kind !== "unknown");
+  return message;
 }
 
 /** Kinds of the snapshot frames that left, in order; `lose` says which are lost. */
 function watchSnapshots(
   cluster: LocalCluster,
-  lose: (frame: SnapshotFrame) => boolean = () => false,
+  lose: (frame: PeerMessage) => boolean = () => false,
 ) {
-  const kinds: SnapshotFrame["kind"][] = [];
+  const kinds: PeerMessage["kind"][] = [];
   cluster.isLost = (frame) => {
-    const snapshot = snapshotFrameOf(frame);
+    const snapshot = snapshotMessageOf(frame);
     if (snapshot === undefined) return false;
     kinds.push(snapshot.kind);
     return lose(snapshot);
@@ -108,7 +105,10 @@ test("a member that is behind the compacted log catches up from a snapshot", () 
   const kinds = watchSnapshots(cluster);
   cluster.cut.clear();
   assertCaughtUp(cluster);
-  assert.deepEqual([...new Set(kinds)], ["offer", "ack", "chunk", "end"]);
+  assert.deepEqual(
+    [...new Set(kinds)],
+    ["snapshotOffer", "snapshotAck", "snapshotChunk", "snapshotEnd"],
+  );
   assert.ok(cluster.logOf(away).firstIndex() > 20);
   putEach(cluster, 3);
   assertCaughtUp(cluster);
@@ -122,10 +122,10 @@ test("a snapshot of a former leader does not delay a defragmentation after the l
   cluster.start(successor, { compaction: { snapshotEntries: 1_000 } });
   cluster.cut.add(away);
   putEach(cluster, rounds);
-  const kinds = watchSnapshots(cluster, ({ kind }) => kind === "chunk");
+  const kinds = watchSnapshots(cluster, ({ kind }) => kind === "snapshotChunk");
   cluster.cut.clear();
   cluster.tick(3);
-  assert.ok(kinds.includes("ack"), "the transfer has begun");
+  assert.ok(kinds.includes("snapshotAck"), "the transfer has begun");
   cluster.crash(former);
   cluster.tick(30);
   assert.equal(cluster.appliedOf(away), cluster.appliedOf(successor));
@@ -166,7 +166,7 @@ test("the metrics of sender and receiver report a snapshot transfer during and a
   cluster.cut.add(away);
   putEach(cluster, rounds);
   assert.deepEqual(numbers("send"), [none, none, none, 0, 0, 0, 0, 0]);
-  watchSnapshots(cluster, ({ kind }) => kind === "chunk");
+  watchSnapshots(cluster, ({ kind }) => kind === "snapshotChunk");
   cluster.cut.clear();
   cluster.tick(3);
   assert.deepEqual(numbers("send"), [1, none, none, 1, 0, 0, 0, 0]);
@@ -205,11 +205,11 @@ test("a snapshot larger than the window is transferred while puts continue", () 
     assert.equal(kindOf(result), "put");
   }
   assertCaughtUp(cluster);
-  const chunks = kinds.filter((kind) => kind === "chunk").length;
+  const chunks = kinds.filter((kind) => kind === "snapshotChunk").length;
   assert.ok(chunks >= 48 && chunks < 60, `${chunks} chunks`);
 });
 
-for (const kind of ["offer", "chunk", "end", "ack"] as const) {
+for (const kind of ["snapshotOffer", "snapshotChunk", "snapshotEnd", "snapshotAck"] as const) {
   test(`a snapshot transfer completes although every third ${kind} is lost`, () => {
     const cluster = started(5);
     const random = new Prng(5);
@@ -224,7 +224,7 @@ for (const kind of ["offer", "chunk", "end", "ack"] as const) {
     });
     cluster.cut.clear();
     cluster.tick(400);
-    assert.ok(lost > 0 || kind === "offer" || kind === "end");
+    assert.ok(lost > 0 || kind === "snapshotOffer" || kind === "snapshotEnd");
     assertCaughtUp(cluster);
   });
 }
@@ -236,7 +236,7 @@ test("if the leader crashes during a snapshot transfer, the next leader restarts
   putEach(cluster, 12, Buffer.alloc(1 << 19, 7));
   const leader = cluster.leader().id;
   let chunks = 0;
-  watchSnapshots(cluster, (frame) => frame.kind === "chunk" && ++chunks > 3);
+  watchSnapshots(cluster, (frame) => frame.kind === "snapshotChunk" && ++chunks > 3);
   cluster.cut.clear();
   cluster.tick(8);
   assert.ok(chunks > 3, "the transfer hangs");
@@ -254,7 +254,7 @@ test("a snapshot transfer restarts if the receiver crashes during it", () => {
   cluster.cut.add(away);
   putEach(cluster, 12, Buffer.alloc(1 << 19, 7));
   let chunks = 0;
-  watchSnapshots(cluster, (frame) => frame.kind === "chunk" && ++chunks > 3);
+  watchSnapshots(cluster, (frame) => frame.kind === "snapshotChunk" && ++chunks > 3);
   cluster.cut.clear();
   cluster.tick(8);
   assert.ok(chunks > 3, "the transfer hangs");
@@ -272,7 +272,7 @@ test("trap: a second snapshot arrives while the first is being installed (etcd #
   putEach(cluster, rounds);
   cluster.cut.clear();
   // Done is not heard: the leader asks again, with a newer snapshot or the same.
-  watchSnapshots(cluster, (frame) => frame.kind === "ack" && frame.done);
+  watchSnapshots(cluster, (frame) => frame.kind === "snapshotAck" && frame.done);
   cluster.tick(5);
   putEach(cluster, rounds);
   cluster.isLost = () => false;
@@ -319,7 +319,7 @@ test("trap: a snapshot carries the index of its own rows, whatever was applied s
   const { applied } = cluster.leader().service.status();
   const offered: number[] = [];
   watchSnapshots(cluster, (frame) => {
-    if (frame.kind === "offer") offered.push(frame.meta.index);
+    if (frame.kind === "snapshotOffer") offered.push(frame.meta.index);
     return false;
   });
   cluster.cut.clear();
@@ -400,7 +400,7 @@ test("a snapshot below the index that a member had acknowledged does not complet
   cluster.start(away);
   const offered: number[] = [];
   watchSnapshots(cluster, (frame) => {
-    if (frame.kind === "offer") offered.push(frame.meta.index);
+    if (frame.kind === "snapshotOffer") offered.push(frame.meta.index);
     return false;
   });
   /** Of the member with the snapshot in place, still without a vote. */

@@ -3,13 +3,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { copyBytes } from "../../../src/base/bytes.ts";
-import {
-  decodeSnapshotFrame,
-  encodeSnapshotFrame,
-  type OfferFrame,
-  type SnapshotFrame,
-  sealChunk,
-} from "../../../src/member/snapshots/snapshotFrames.ts";
+import { crc32c } from "../../../src/base/crc.ts";
+import { decodeMessage, encodeMessage } from "../../../src/member/peer/messageFrame.ts";
+import type { PeerMessage } from "../../../src/member/peer/messages.ts";
 import {
   indexedRowsMax,
   leaderSilentTicksMax,
@@ -52,9 +48,9 @@ interface World {
   settle(): void;
 }
 
-function decoded(bytes: Uint8Array): SnapshotFrame {
-  const frame = decodeSnapshotFrame(bytes);
-  assert.ok(typeof frame !== "string", String(frame));
+function decoded(bytes: Uint8Array): PeerMessage {
+  const frame = decodeMessage(bytes);
+  assert.ok(frame.kind !== "bad" && frame.kind !== "unknown");
   return frame;
 }
 
@@ -110,8 +106,8 @@ function worldWith(
       for (const bytes of toPeer.splice(0)) receive(world, decoded(world.change(bytes)));
       for (const bytes of toLeader.splice(0)) {
         const frame = decoded(bytes);
-        if (frame.kind === "ack") sender.onAck(frame);
-        if (frame.kind === "refuse") sender.onReject(frame);
+        if (frame.kind === "snapshotAck") sender.onAck(frame);
+        if (frame.kind === "snapshotRejection") sender.onReject(frame);
       }
     },
     settle: () => {
@@ -127,21 +123,25 @@ function worldWith(
   return world;
 }
 
-function receive(world: World, frame: SnapshotFrame): void {
+function receive(world: World, frame: PeerMessage): void {
   const { receiver } = world;
-  if (frame.kind === "offer" && receiver === undefined) world.receiver = receiverOf(world, frame);
-  else if (frame.kind === "offer") receiver?.onRepeat();
-  else if (frame.kind === "chunk") receiver?.onChunk(frame);
-  else if (frame.kind === "end") receiver?.onEnd(frame);
+  if (frame.kind === "snapshotOffer" && receiver === undefined)
+    world.receiver = receiverOf(world, frame);
+  else if (frame.kind === "snapshotOffer") receiver?.onRepeat();
+  else if (frame.kind === "snapshotChunk") receiver?.onChunk(frame);
+  else if (frame.kind === "snapshotEnd") receiver?.onEnd(frame);
 }
 
-function receiverOf({ backend, toLeader, wake }: World, offer: OfferFrame): SnapshotReceiver {
+function receiverOf(
+  { backend, toLeader, wake }: World,
+  offer: PeerMessage<"snapshotOffer">,
+): SnapshotReceiver {
   return new SnapshotReceiver({
     from: MemberId(1n),
     offer,
     state: new ArrivingState(),
     incoming: backend.begin(),
-    send: (frame) => void toLeader.push(frame),
+    send: (message) => void toLeader.push(encodeMessage(message)),
     wake,
     clock: { nowMs: () => 0 },
   });
@@ -328,7 +328,7 @@ test("a transfer fails if the receiver stops responding or makes no progress", (
   assert.deepEqual(silent.sender.end, { kind: "failed", reason: "the peer stopped responding" });
   const stuck = worldWith(rowsOf(1, 1));
   for (let i = 0; i <= stalledTicksMax; i++) {
-    stuck.sender.onAck({ kind: "ack", transfer: 5, next: 0, nextExpected: 0, done: false });
+    stuck.sender.onAck({ kind: "snapshotAck", transfer: 5, next: 0, nextExpected: 0, done: false });
     stuck.sender.tick();
   }
   assert.deepEqual(stuck.sender.end, { kind: "failed", reason: "the peer makes no progress" });
@@ -337,7 +337,7 @@ test("a transfer fails if the receiver stops responding or makes no progress", (
 test("the sender ignores an acknowledgement of frames that it never sent", () => {
   const world = worldWith(rowsOf(1, 1));
   world.sender.turn();
-  world.sender.onAck({ kind: "ack", transfer: 5, next: 3, nextExpected: 3, done: false });
+  world.sender.onAck({ kind: "snapshotAck", transfer: 5, next: 3, nextExpected: 3, done: false });
   world.sender.turn();
   assert.equal(world.toPeer.length, 1, "still nothing but the offer");
 });
@@ -355,35 +355,25 @@ test("the receiver aborts if the leader stops sending, unless the snapshot is co
   assert.equal(whole.receiver?.step, "finished");
 });
 
-const isChunk = (bytes: Uint8Array): boolean => decoded(bytes).kind === "chunk";
+/** Changes one byte of each chunk's rows, and corrects the checksum. */
+const withByte = (at: number, byte: number) => (bytes: Uint8Array) => {
+  const chunk = decoded(bytes);
+  if (chunk.kind !== "snapshotChunk") return bytes;
+  const payload = chunk.payload.with(at, byte);
+  return encodeMessage({ ...chunk, payload, checksum: crc32c(payload) });
+};
 const damages = [
-  {
-    name: "a chunk with other rows in it",
-    change: (bytes: Uint8Array) => {
-      if (!isChunk(bytes)) return bytes;
-      const frame = Buffer.from(bytes);
-      frame[frame.length - 1] = 99;
-      sealChunk(frame, { transfer: 5, sequence: 1 });
-      return frame;
-    },
-  },
+  { name: "a chunk with other rows in it", change: withByte(-1, 99) },
   {
     name: "an end that counts one row more",
     change: (bytes: Uint8Array) => {
       const frame = decoded(bytes);
-      return frame.kind === "end" ? encodeSnapshotFrame({ ...frame, rows: frame.rows + 1 }) : bytes;
+      return frame.kind === "snapshotEnd"
+        ? encodeMessage({ ...frame, rows: frame.rows + 1 })
+        : bytes;
     },
   },
-  {
-    name: "a chunk with malformed rows",
-    change: (bytes: Uint8Array) => {
-      if (!isChunk(bytes)) return bytes;
-      const frame = Buffer.from(bytes);
-      frame[20] = 77;
-      sealChunk(frame, { transfer: 5, sequence: 1 });
-      return frame;
-    },
-  },
+  { name: "a chunk with malformed rows", change: withByte(0, 77) },
 ];
 for (const { name, change } of damages) {
   test(`the receiver detects damage despite valid checksums: ${name}`, () => {

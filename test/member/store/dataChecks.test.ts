@@ -8,7 +8,6 @@ import { silentLog } from "../../../src/base/ports.ts";
 import { defaultTiming } from "../../../src/member/events.ts";
 import { type DataCheckSettings, memberSettings } from "../../../src/member/settings.ts";
 import { DataChecks } from "../../../src/member/store/dataChecks.ts";
-import { decodeHashFrame, encodeHashFrame } from "../../../src/member/store/hashFrames.ts";
 import { AlarmKind } from "../../../src/protocol/proto/maintenanceCodec.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
@@ -60,9 +59,9 @@ class Fixture {
             onResult({ revision: Revision(9), hashRevision, compactRevision, hash });
           }
         },
-        send: (to, frame) => {
-          if (decodeHashFrame(frame)?.kind === "request") this.requests++;
-          const deliver = (): void => void all[ids.indexOf(to)]?.onFrame(self, frame);
+        send: (to, message) => {
+          if (message.kind === "hashRequest") this.requests++;
+          const deliver = (): void => all[ids.indexOf(to)]?.onMessage(self, message);
           if (side.delayed) side.delayed.push(deliver);
           else deliver();
         },
@@ -210,22 +209,6 @@ test("a compacted revision is compared again if no peer had reached the compacti
   fixture.run(10);
   for (const side of fixture.sides) side.compacted = 5;
   assert.deepEqual(fixture.run(12).raised, [3n]);
-});
-
-test("hash frames round-trip, and malformed ones are rejected", () => {
-  const found = { revision: 2 ** 40, hash: 0xffff_ffff, compactRevision: -1 };
-  for (const frame of [
-    { kind: "request", request: 7, revision: 2 ** 40 },
-    { kind: "response", request: 7, found },
-    { kind: "response", request: 7, found: undefined },
-  ] as const) {
-    assert.deepEqual(decodeHashFrame(encodeHashFrame(frame)), frame);
-  }
-  const bytes = encodeHashFrame({ kind: "request", request: 7, revision: 1 });
-  assert.equal(decodeHashFrame(bytes.subarray(1)), undefined);
-  for (const at of [0, 2]) assert.equal(decodeHashFrame(bytes.with(at, 9)), undefined);
-  bytes.fill(0xff, 8, 16);
-  assert.equal(decodeHashFrame(bytes), undefined);
 });
 
 /** One letter of each row is another one by the time it is read. */

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
+import { messageIn } from "../../../src/member/peer/messageFrame.ts";
 import {
   AttemptLimiter,
   attemptAddressesMax,
@@ -54,7 +55,10 @@ test("a member that missed a revocation learns it from any majority", async (t) 
     const store = new TokenStore(newFile());
     const send = (to: MemberId, frame: Uint8Array): boolean => {
       if (id === isolated || to === isolated) return false;
-      void nodes[Number(to) - 1]?.exchange.onFrame(id, frame);
+      void nodes[Number(to) - 1]?.exchange.onMessage(
+        id,
+        messageIn(frame, ["tokens"]) ?? assert.fail(),
+      );
       return true;
     };
     return {

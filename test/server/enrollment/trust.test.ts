@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
+import { messageIn } from "../../../src/member/peer/messageFrame.ts";
 import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
@@ -33,6 +34,13 @@ const original = new PkiDirectory(tempDir());
 await original.createAuthorities();
 const record = { serial: "40", name: "alice", expiresMs: 1, generation: 1, revoked: false };
 
+/** The response of a release before 0.4.0. */
+const oldResponse = {
+  ...({ kind: "tokens", id: "", isResponse: true, tokens: [] } as const),
+  ...{ digest: undefined, trust: undefined },
+  ...{ head: undefined, cursor: undefined, from: undefined, to: undefined },
+};
+
 /** @param listed how many of the members the member list contains. */
 async function clusterOf(size: number, listed = size) {
   const ids = Array.from({ length: size }, (_, at) => MemberId(BigInt(at + 1)));
@@ -52,8 +60,9 @@ async function clusterOf(size: number, listed = size) {
     const store = new TrustStore(pki, subject, silentLog);
     const member = { id, members: () => (id > listed ? list : list.slice(0, listed)) };
     const send = (to: MemberId, frame: Uint8Array): boolean => {
-      frames.push(Buffer.from(frame).subarray(2).toString());
-      void exchanges.get(to)?.onFrame(id, frame);
+      const message = messageIn(frame, ["tokens"]) ?? assert.fail();
+      frames.push(JSON.stringify(message));
+      void exchanges.get(to)?.onMessage(id, message);
       return true;
     };
     const exchange = new TokenExchange(
@@ -167,10 +176,7 @@ test("a peer that is not in the member list receives no CA keys", async () => {
   const [member = assert.fail(), removed = assert.fail()] = await clusterOf(2, 1);
   await member.controller.rotate(0);
   const tokens = [{ hash: "0".repeat(64), expiresMs: Date.now(), revoked: false }];
-  await member.exchange.onFrame(
-    member.id,
-    Buffer.from(`..${JSON.stringify({ id: "", isResponse: true, tokens })}`),
-  );
+  await member.exchange.onMessage(member.id, { ...oldResponse, tokens });
   removed.exchange.poll(member.id);
   // The token record shows that the response has arrived.
   await turnsUntil(
@@ -337,8 +343,8 @@ test("a member of 0.7.0 confirms only a request with the whole state", async () 
   });
   const respond = (): Promise<void> => {
     const { id } = JSON.parse(first.frames.at(-1) ?? "");
-    const response = { id, isResponse: true, tokens: [], digest: "other", trust: emptyTrust };
-    return first.exchange.onFrame(second.id, Buffer.from(`..${JSON.stringify(response)}`));
+    const response = { ...oldResponse, id, digest: "other", trust: emptyTrust };
+    return first.exchange.onMessage(second.id, response);
   };
   await respond();
   assert.equal(isConfirmed, false);

@@ -142,7 +142,7 @@ export const agreementMutants: readonly Mutant[] = [
     name: "operator: a host that has returned to an earlier membership keeps serving",
     trap,
     file: `${folder}/historyChecks.ts`,
-    find: `frame.membershipIndex > this.#membershipIndex`,
+    find: `theirs.membershipIndex > this.#membershipIndex`,
     replace: `false`,
     focus: short,
   },

@@ -5,7 +5,7 @@ import { pack } from "msgpackr";
 import { WebSocket } from "ws";
 import { MemberId } from "../../../../src/base/brand.ts";
 import { seedMembers } from "../../../../src/cluster/identity.ts";
-import { FrameKind } from "../../../../src/member/peer/frame.ts";
+import { messageTypes } from "../../../../src/member/peer/messages.ts";
 import { handshakeHeaders, peerPath } from "../../../../src/server/transport/handshake.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
 import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
@@ -29,7 +29,7 @@ function upgrade(url: string, headers: Headers): Promise<WebSocket | number> {
 
 /** A raft frame around any header. */
 function frameOf(header: Uint8Array, claimedBytes = header.length): Uint8Array {
-  const prefix = Buffer.from([1, FrameKind.raft, 0, 0, 0, 0]);
+  const prefix = Buffer.from([1, 1, 0, 0, 0, 0]);
   prefix.writeUInt32LE(claimedBytes, 2);
   return Buffer.concat([prefix, header]);
 }
@@ -149,9 +149,9 @@ suite("a three-process cluster withstands a bad peer", () => {
       nothing: Buffer.of(),
       "an unknown lane": Buffer.of(1, 99, 0, 0, 0, 0),
       "a version of tomorrow": Buffer.of(2, 1, 0, 0, 0, 0),
-      "half a chunk": Buffer.of(1, FrameKind.bulk, 0, 0, 0, 0),
-      "half a lease question": Buffer.of(1, FrameKind.lease, 0, 0, 0, 0),
-      "half a change": Buffer.of(1, FrameKind.membership, 0, 0, 0, 0),
+      "half a chunk": Buffer.of(1, messageTypes.snapshotChunk.number, 0, 0, 0, 0),
+      "half a lease question": Buffer.of(1, messageTypes.leaseQueries.number, 0, 0, 0, 0),
+      "half a change of version 4": Buffer.of(1, 4, 0, 0, 0, 0),
     });
     await allServe("after frames");
   });
