@@ -54,5 +54,6 @@ export function openSockets(endpoints: readonly string[], access: Access): Calle
     if (tunnel?.isFallback === false) return endpoint;
     return webSocketUrl(url.origin.replace("http", "ws"));
   });
-  return new EmbeddedCaller(new SocketChannel(urls, dialNode(access.tls)), access.scope);
+  const channel = new SocketChannel(urls, dialNode(access.tls, access.proxy));
+  return new EmbeddedCaller(channel, access.scope);
 }

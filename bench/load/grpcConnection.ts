@@ -27,7 +27,7 @@ import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
 import { chargeRequest } from "./writeMeter.ts";
 
 /** How to connect to a cluster. It is plain data, so that threads can receive it. */
-export interface Access extends FollowedTls {
+export interface Access extends FollowedTls, Pick<DialOptions, "proxy"> {
   /** Whether endpoints without a scheme use TLS. */
   readonly isSecure?: boolean;
   readonly token?: string | undefined;
@@ -385,12 +385,13 @@ export class GrpcConnection implements Caller {
 /** @throws if the endpoint is invalid. */
 export function addressOf(
   endpoint: string,
-  { isSecure = false }: Access,
-): { url: URL } & Pick<DialOptions, "socketPath" | "tunnel"> {
+  { isSecure = false, proxy }: Access,
+): { url: URL } & Pick<DialOptions, "socketPath" | "tunnel" | "proxy"> {
   const parsed = parseEndpoint(endpoint, isSecure);
   if (parsed === undefined)
     throw new Error(`an endpoint must be HOST:PORT, a URL or unix:PATH; received "${endpoint}"`);
-  return { url: new URL(parsed.origin), socketPath: parsed.socketPath, tunnel: parsed.tunnel };
+  const { origin, socketPath, tunnel } = parsed;
+  return { url: new URL(origin), socketPath, tunnel, proxy };
 }
 
 const joined = (parts: readonly Buffer[]): Buffer =>

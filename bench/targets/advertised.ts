@@ -14,6 +14,7 @@ export async function withConnection<T>(
     endpoints,
     isSecure: access.isSecure ?? false,
     tls: await currentTls(access),
+    proxy: access.proxy,
     idleTimeoutMs: Number.POSITIVE_INFINITY,
     credentials: undefined,
     token: access.token ?? "",

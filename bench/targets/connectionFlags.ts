@@ -8,6 +8,7 @@ import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
 import { credentialsFlag, globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
 import { processIo } from "../../src/cli/processIo.ts";
+import { withoutLogin } from "../../src/protocol/net/proxyRules.ts";
 import { isInUse, nestedName, pkiName } from "../../src/storage/directory/dataDir.ts";
 import { type ConnectionSettings, conditionFlags, inGroup, pidList } from "../options.ts";
 
@@ -76,23 +77,17 @@ export async function resolveConnection(command: Command): Promise<void> {
     io: processIo(new StandardOutput()),
     local: memberDir === undefined ? undefined : { dataDir: memberDir, given },
   });
-  const { endpoints, isSecure, tls, token, credentials } = settings;
+  const { endpoints, isSecure, tls, token, credentials, proxy } = settings;
   if (endpoints.length === 0) throw new Error("--endpoints must name at least one member");
   const { cacert, cert, key } = globals;
   const hasFiles = memberDir === undefined && tls.cert !== undefined;
+  const strict = { "insecure-skip-tls-verify": false, "insecure-transport": false };
   const access = {
     isSecure,
     tls,
-    ...(hasFiles && {
-      tlsFiles: {
-        cacert,
-        cert,
-        key,
-        "insecure-skip-tls-verify": false,
-        "insecure-transport": false,
-      },
-    }),
+    ...(hasFiles && { tlsFiles: { cacert, cert, key, ...strict } }),
     token,
+    proxy,
     // The CLI's default timeouts are too short for a saturated cluster.
     ...(isSet("dial-timeout") && { dialTimeoutMs: settings.dialTimeoutMs }),
     ...(isSet("command-timeout") && { timeoutMs: settings.commandTimeoutMs }),
@@ -128,7 +123,9 @@ export function redactedCommand(args: readonly string[]): string {
   const shown = args.map((arg, i) => {
     const previous = secret.exec(args[i - 1] ?? "");
     if (previous && previous[2] === undefined) return "***";
-    return arg.includes("=") ? arg.replace(secret, "$1=***") : arg;
+    if (args[i - 1] === "--http-proxy") return withoutLogin(arg);
+    const text = arg.replace(/(?<=^--http-proxy=).*/s, withoutLogin);
+    return text.includes("=") ? text.replace(secret, "$1=***") : text;
   });
   return ["quorlet bench", ...shown].join(" ");
 }

@@ -124,6 +124,7 @@ function rejectConflicts(options: TargetOptions): void {
     "--user": connection.credentials ?? connection.access.token,
     "--cacert or --cert": connection.access.isSecure,
     "a TLS endpoint": options.endpoints?.some((endpoint) => /^(https|unixs):/.test(endpoint)),
+    "--http-proxy": connection.access.proxy,
     "--peer": peer,
     "a list of values": options.variants,
     [`--peer ${peer?.split("=")[0]}`]: true,
@@ -159,7 +160,7 @@ function rejectConflicts(options: TargetOptions): void {
     ["--transport port", needProcesses, "it requires separate processes"],
     [
       "--client go",
-      [...users, "--tls", "--cacert or --cert", "--uncached"],
+      [...users, "--tls", "--cacert or --cert", "--uncached", "--http-proxy"],
       "use the built-in generator",
     ],
     ["--client ws", users, "use the built-in generator"],
