@@ -4,7 +4,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Program } from "../harness/programs.ts";
-import { interrupted } from "../interrupt.ts";
+import { onInterruptedExit } from "../interrupt.ts";
 import { flagOf } from "../options.ts";
 import { showProgress } from "../report/progress.ts";
 import type { BenchResult } from "../result.ts";
@@ -32,11 +32,14 @@ export async function resultsOfProcess(
   });
   const prefix = core ? ["-c", core, process.execPath] : [];
   using _ = showProgress(`measuring ${command} on ${program.name}`);
+  // The other side can fail while this one is running.
+  const exit = new AbortController();
+  using _exit = onInterruptedExit(() => exit.abort());
   return await new Promise((resolve, reject) => {
     execFile(
       core ? "taskset" : process.execPath,
       [...prefix, program.path, "bench", command, ...args, "--json"],
-      { maxBuffer: outputBytesMax, signal: interrupted },
+      { maxBuffer: outputBytesMax, signal: exit.signal },
       (error, stdout, stderr) => {
         // The exit code is also 1 if operations failed, which the results report.
         const lines = stdout.split("\n").slice(0, -1);

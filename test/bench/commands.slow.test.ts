@@ -1,8 +1,9 @@
 // Runs each benchmark command with a tiny input, to check that it still works.
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { execFile, spawnSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -14,6 +15,7 @@ import { type BenchResult, ranAtOnce } from "../../bench/result.ts";
 import { noProc } from "../support/needs.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
+import { retryTransient } from "../support/turns.ts";
 import { userData } from "./support.ts";
 
 const run = promisify(execFile);
@@ -329,6 +331,23 @@ test("--loss-max runs two builds at once, for at least three rounds", async () =
   const text = await bench("put", "--members=1", "--warmup=0", ...few, "--json");
   const runs = text.match(/.+/g)?.map((line): BenchResult => JSON.parse(line)) ?? [];
   assert.deepEqual(runs.map(ranAtOnce), Array(6).fill(true));
+});
+
+test("a build that fails does not leave the other one running", { skip: noProc }, async () => {
+  const directory = tempDir();
+  mkdirSync(join(directory, ".build/bundle"), { recursive: true });
+  writeFileSync(join(directory, ".build/bundle/main.js"), "process.exit(3)");
+  const flags = ["--duration=90s", `--data-dir=${directory}`, `--peer=build=${directory}`];
+  const args = [serverEntry, "bench", "apply", "--store=lmdb", "--loss-max=5", ...flags];
+  assert.equal(spawnSync(process.execPath, args, { timeout: 60_000 }).status, 1);
+  const commandOf = (pid: string) => readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
+  await retryTransient(async () => {
+    const commands = await Promise.all(readdirSync("/proc").map(commandOf));
+    assert.deepEqual(
+      commands.filter((text) => text.includes(directory)),
+      [],
+    );
+  }, "the other build has exited");
 });
 
 test("each build of a comparison records the options of the command", async () => {
