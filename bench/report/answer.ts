@@ -107,7 +107,9 @@ function failureText([first = [], ...more]: Table["rows"]): string {
 
 export function answerLines({ tables, sentences, warnings }: Answer): readonly string[] {
   const text = sentences.flatMap((sentence) => wrap(sentence));
-  const lines = [...tables.flatMap(textTable), "", ...text].slice(1);
+  const table = tables.flatMap(textTable);
+  const isFull = table.length + text.length + warningLinesMin > linesMax;
+  const lines = [...table, ...(isFull && warnings.length > 0 ? [] : [""]), ...text].slice(1);
   const free = Math.max(warningLinesMin, linesMax - lines.length);
   const linesOf = (count: number) => warnings.slice(0, count).flatMap((warning) => wrap(warning));
   if (linesOf(Infinity).length <= free || warnings.length === 1)

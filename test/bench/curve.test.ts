@@ -99,6 +99,13 @@ test("the answer for eight points fits a terminal, however many warnings there a
   assert.match(lines.join(" "), /lost in throughput .* more warnings.$/);
 });
 
+test("a long answer omits its empty line to make room for the warnings", () => {
+  const table = { title: "put", head: ["point"], rows: Array(8).fill(["row"]), note: "A note." };
+  const sentences = Array(5).fill("A sentence.");
+  const lines = answerLines({ tables: [table], sentences, warnings: ["one", "two", "three"] });
+  assert.equal(lines.length, 18, lines.join("\n"));
+});
+
 test("the answer does not describe an existing cluster, whose notices need the lines", () => {
   const setup = startedSetup("Quorlet 1.0.0", { members: 3 }, "processes");
   const titleOf = (changes: object) =>
