@@ -23,10 +23,12 @@ const setTimeFactor = 1.1;
 /** The defaults for two clusters that run at once. Both are equally warm at any time. */
 export const simultaneousMs = { warmUp: 6_000, run: 2_000 };
 
-/** Limits on the speed, profiles, lists of clusters and limited hardware need the machine for each side. */
+/** Fixed rates, limits on the speed, profiles, lists of clusters and limited hardware need the whole machine. */
 export const canRunAtOnce = (options: BenchOptions): boolean =>
   isBuild(options.peer ?? "") &&
-  ["p99", "minRate", "explain", "profile", "variants", "embedded", "goClient"]
+  options.client !== "go" &&
+  !options.loadVariants?.some(({ rate }) => rate) &&
+  ["rate", "p99", "minRate", "explain", "profile", "variants", "embedded"]
     .concat(conditionFlags().map((flag) => flag.attributeName()))
     .every((name) => !Reflect.get(options, name)) &&
   !options.workload?.operations.some(({ p99Ms }) => p99Ms);

@@ -165,7 +165,7 @@ function setupOf({ kind, name }: Program): Setup {
   return startedSetup(version, { members: 3 }, "processes");
 }
 
-function conclusionOfTrials(
+export function conclusionOfTrials(
   trials: readonly Trial[],
   [first = "", second]: readonly string[],
   doubts: readonly (string | false)[],
@@ -181,7 +181,11 @@ function conclusionOfTrials(
       );
       const ratio = unpairedRatio(own, other);
       const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
-      return ratio ? { ...ratio, name, ratio: ratio.estimate, text } : [];
+      // Single trials have no interval, and each can be off by one probe.
+      const isNoise = ratio?.interval
+        ? ratio.isNoise
+        : Math.abs(maxOf(own) - maxOf(other)) <= 2 * probeEveryMs;
+      return ratio ? { ...ratio, name, ratio: ratio.estimate, isNoise, text } : [];
     });
   const measures = [
     { name: "outage", better: "lower", ratios: ratios("outageMs") },

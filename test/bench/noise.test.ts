@@ -1,6 +1,7 @@
 // The confidence interval of a ratio, and the decisions that follow from it, on seeded samples.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { conclusionOfTrials } from "../../bench/failover/command.ts";
 import type { BenchOptions } from "../../bench/options.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
@@ -137,7 +138,10 @@ test("only two builds run at once, and only if no limit or profile needs the who
   const allows = (options: object) => canRunAtOnce({ peer: "commit", ...options } as BenchOptions);
   assert.ok(allows({}) && allows({ peer: "build=old", tls: true, loadVariants: [{}, {}] }));
   const others = [{ peer: "etcd" }, { minRate: 1 }, { p99: 1 }, { explain: true }, { cpuLimit: 1 }];
-  assert.deepEqual([...others, { variants: [{}, {}] }].filter(allows), []);
+  assert.deepEqual([...others, { variants: [{}, {}] }, { client: "go" }].filter(allows), []);
+  const rates = [{ rate: 100 }, { rate: 0, loadVariants: [{ rate: 0 }, { rate: 100 }] }];
+  assert.deepEqual(rates.filter(allows), []);
+  assert.ok(allows({ rate: 0, client: "node", goClient: "from the environment" }));
   const order = (options: Pick<BenchOptions, "isSimultaneous">): readonly string[] =>
     turnsOf(["a", "b"], { rounds: 2, ...options }).map((turn) => turn.flat().join(""));
   assert.deepEqual(order({}), ["0a", "0b", "1b", "1a"]);
@@ -155,6 +159,24 @@ test("builds that ran at once are compared in pairs, and not with a build that r
   assert.match(answerLines(answerOf(turns.flat())).join(), /Both builds ran at once/);
   const [{ differences = [] } = {}] = comparisons(peer, [runOf("c", 100, 0)]);
   assert.deepEqual(differences, [{ name: "both builds at once", first: "true", second: "false" }]);
+});
+
+test("a failover is faster only beyond its interval, or the probes' resolution for one trial", () => {
+  const trial = {
+    fault: "kill",
+    recoveryMs: null,
+    finalLatencyMs: 1,
+    observedMs: 8e3,
+    lostWrites: 0,
+  };
+  const wins = (a: readonly number[], b: readonly number[]): boolean => {
+    const trials = Object.entries({ a, b }).flatMap(([name, times]) =>
+      times.map((outageMs) => ({ ...trial, name, outageMs })),
+    );
+    return conclusionOfTrials(trials, ["a", "b"], []).join().includes("won in outage");
+  };
+  assert.ok(wins([40], [400]) && wins([100, 105, 110], [200, 210, 220]));
+  assert.ok(!wins([45], [65]) && !wins([100, 200], [210, 400]));
 });
 
 test("an inconclusive pass is also reported with --json", (t) => {
