@@ -1,7 +1,7 @@
 // Bundles the compiler's output into the files of the package, which halves a thread's startup
 // time. The separate modules remain available for tests.
 //
-//   .build/bundle/main.js                 the quorlet command, which loads the server or ctl-*.cjs
+//   .build/bundle/main.cjs, main.js       the quorlet command, which loads server-*.cjs or ctl-*.cjs
 //   .build/bundle/bench.js                quorlet bench
 //   .build/bundle/quorlet.js, client.js   the library
 //   .build/bundle/testing.js              the test kit
@@ -11,7 +11,7 @@
 //   .build/bundle/ui                      the dashboard, compressed
 //   .build/bundle/flameGraph.js, .css     the part of a benchmark report that runs in the browser
 //   .build/bundle/*.sources.json          where each source file starts, for the profiles of `bench --explain`
-//   .build/bundle/member-*.cjs, ctl-*.cjs scripts that run from cached bytecode
+//   .build/bundle/*-HASH.cjs              scripts that run from cached bytecode
 //   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
 //   .build/bundle/types, types/cjs        declarations for ES modules and for CommonJS
 //   .build/bundle/LICENSES.txt            licenses of the bundled packages
@@ -63,19 +63,19 @@ const flattenPaths = {
   },
 };
 
-/** Keeps the benchmark out of the server, which its dynamic imports would split into many chunks. Saves 40 ms per start. */
-const externalBench = {
-  name: "external-bench",
-  setup({ onResolve }) {
-    onResolve({ filter: /\.\.\/bench\/cli\.js$/ }, () => ({ path: "./bench.js", external: true }));
-  },
-};
-
-/** The same for the client that `credentials` uses with endpoints, which would add 18 chunks to the server. */
-const externalCredentials = {
-  name: "external-credentials",
-  setup({ onResolve }) {
-    onResolve({ filter: /^\.\/remoteCredentials\.js$/ }, () => ({ path: "./remoteCredentials.js", external: true }));
+/**
+ * Keeps the benchmark, and the client that `credentials` uses with endpoints, out of the server's script. A script has no
+ * `import()`, so each is replaced by an object that resolves to the ES module when it is awaited.
+ */
+const importedByServer = {
+  name: "imported-by-server",
+  setup({ onResolve, onLoad }) {
+    const namespace = "imported";
+    onResolve({ filter: /\.\.\/bench\/cli\.js$/ }, () => ({ path: "./bench.js", namespace }));
+    onResolve({ filter: /^\.\/remoteCredentials\.js$/ }, ({ path }) => ({ path, namespace }));
+    onLoad({ filter: /./, namespace }, ({ path }) => ({
+      contents: `exports.then = (resolve) => resolve(globalThis.importForScript("${path}"));`,
+    }));
   },
 };
 
@@ -197,7 +197,7 @@ async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
     target: "node20",
     // The last two are optional accelerators of ws.
     external: [...installed.filter((name) => name !== "ws"), "bufferutil", "utf-8-validate"],
-    plugins: [flattenPaths, externalBench, externalS3, importsToRequire, ...plugins],
+    plugins: [flattenPaths, externalS3, importsToRequire, ...plugins],
     // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS, it has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
@@ -294,6 +294,8 @@ async function bundleMember() {
   await writeSourceIndex(join(folder, file));
   const contents = `
     import { runScript } from "./cachedScript.mjs";
+    import { awaitDefaultFlags } from "../.build/src/base/v8Flags.js";
+    awaitDefaultFlags();
     runScript(__dirname + "/${file}", process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
   await bundle({
     entryPoints: [entry],
@@ -305,23 +307,39 @@ async function bundleMember() {
 }
 
 /**
- * Bundles the quorlet command. Client commands are a script, whose cached bytecode saves 16 ms per command.
- * The server shares no chunks with the library, which saves 19 ms per start.
+ * Bundles the quorlet command as two scripts and their loader. Cached bytecode saves 16 ms per client command, and 100 ms
+ * per start of a server. The installed loader is CommonJS, which saves another 15 ms.
  */
 async function bundleCommand() {
-  const file = await bundleScript("ctl", ".build/src/cli/process.js");
-  const contents = `
+  const ctl = await bundleScript("ctl", ".build/src/cli/process.js");
+  const server = await bundleScript("server", ".build/src/cli/serve/server.js", [importedByServer]);
+  const head = `
     import { runScript } from "./cachedScript.mjs";
+    const flagsTag = () => process.getBuiltinModule("node:v8").cachedDataVersionTag();`;
+  const ctlLoader = `${head}
     import { isLongRunning } from "../.build/src/cli/longRunning.js";
-    const variantOf = (line) => (isLongRunning(line) ? process.getBuiltinModule("node:v8").cachedDataVersionTag() : 0);
-    export const runInProcess = (line) => runScript(import.meta.dirname + "/${file}", variantOf(line)).runInProcess(line);`;
-  const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
-  await bundleForNode([".build/src/main.js"], { plugins: [loader, externalCredentials], ...compact });
+    export const runInProcess = (line) =>
+      runScript(import.meta.dirname + "/${ctl}", isLongRunning(line) ? flagsTag() : 0).runInProcess(line);`;
+  const serverLoader = `${head}
+    export const runServer = (line) => runScript(import.meta.dirname + "/${server}", flagsTag()).runServer(line);`;
+  const plugins = [
+    replaceModule(/[/\\]cli[/\\]process\.js$/, ctlLoader),
+    replaceModule(/[/\\]cli[/\\]serve[/\\]server\.js$/, serverLoader),
+  ];
+  const main = { plugins, splitting: false, ...compact };
+  await bundleForNode([".build/src/main.js"], main);
+  await bundleForNode([".build/src/main.js"], {
+    ...main,
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
+    define: { "import.meta.dirname": "__dirname" },
+    banner: { js: '"use strict";' },
+  });
   await bundleForNode([".build/src/cli/setup/remoteCredentials.js"], compact);
 }
 
 /** @returns the name of the script's file. */
-async function bundleScript(name, entry) {
+async function bundleScript(name, entry, plugins = []) {
   await bundle({
     entryPoints: { [name]: entry },
     entryNames: "[name]-[hash]",
@@ -331,10 +349,10 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [externalS3, importsToRequire, msgpackrWithoutAddon],
+    plugins: [...plugins, externalS3, importsToRequire, msgpackrWithoutAddon],
     ...compact,
     // Loading Node's `performance` would add two milliseconds to every command.
-    define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
+    define: { "import.meta.url": "importMeta.url", ...(name === "ctl" && { "performance.now": "processUptimeMs" }) },
     banner: {
       // The global `Buffer` and `process` are getters.
       js: '"use strict"; const { Buffer, process } = globalThis; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',

@@ -28,10 +28,11 @@ export function runScript(file, variant = 0) {
   const compile = (cachedData) => new Script(text, { filename: file, cachedData });
   const script = withCache(cacheFile, compile) ?? withCache(cacheOf("packaged"), compile) ?? compile();
   if (script.cachedDataRejected !== false) {
+    const flagsHashAtLoad = flagsHash();
     // V8 compiles a function at its first call, so the cache is most complete at exit.
     let isSaved = false;
     const save = () => {
-      if (!isSaved) writeCache(cacheFile, script);
+      if (!isSaved) writeCache(cacheFile, script, flagsHashAtLoad);
       isSaved = true;
     };
     process.once("exit", (code) => code === 0 && save());
@@ -84,13 +85,32 @@ function withContents(file, [before, after], use) {
   }
 }
 
+/** The position of the hash of V8's flags in the header of its bytecode. */
+const flagsHashOffset = 12;
+
+function flagsHash() {
+  const { Script } = process.getBuiltinModule("node:vm");
+  const bytecode = new Script("").createCachedData();
+  return bytecode.length < flagsHashOffset + 4 ? 0 : bytecode.readUInt32LE(flagsHashOffset);
+}
+
+/**
+ * V8 labels bytecode with the flags of the moment at which it is saved. A server has changed them since it loaded the
+ * script, although none that affects bytecode (src/base/v8Flags.ts), so the next run would reject the cache.
+ */
+function bytecodeOf(script, flagsHashAtLoad) {
+  const bytecode = script.createCachedData();
+  if (flagsHash() !== flagsHashAtLoad) bytecode.writeUInt32LE(flagsHashAtLoad, flagsHashOffset);
+  return bytecode;
+}
+
 /** Writes a temporary file and renames it, so that no run reads an incomplete cache. */
-function writeCache(file, script) {
+function writeCache(file, script, flagsHashAtLoad) {
   const temporary = `${file}.${Math.random().toString(36).slice(2)}.cache`;
   try {
     const descriptor = fs.openSync(temporary, "wx", 0o644);
     try {
-      const bytecode = script.createCachedData();
+      const bytecode = bytecodeOf(script, flagsHashAtLoad);
       fs.writeFileSync(descriptor, Buffer.concat([bytecode, bytecode]));
       fs.fsyncSync(descriptor);
       fs.renameSync(temporary, file);

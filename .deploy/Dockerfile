@@ -12,11 +12,11 @@ WORKDIR /opt/quorlet/lib/node_modules/quorlet
 RUN tar --extract --file /packed/quorlet-*.tgz --strip-components 1 --no-same-owner \
   && cp /source/package-lock.json . \
   && npm ci --omit=dev --ignore-scripts \
-  && chmod 755 .build/bundle/main.js \
+  && chmod 755 .build/bundle/main.cjs .build/bundle/main.js \
   && /source/.deploy/cache-bytecode node .build/bundle \
   && mkdir /opt/quorlet/bin \
   && install /source/.deploy/healthcheck /opt/quorlet/bin \
-  && ln -s ../lib/node_modules/quorlet/.build/bundle/main.js /opt/quorlet/bin/quorlet
+  && ln -s ../lib/node_modules/quorlet/.build/bundle/main.cjs /opt/quorlet/bin/quorlet
 
 FROM ${NODE_IMAGE}
 COPY --from=build /opt/quorlet /opt/quorlet

@@ -2,8 +2,8 @@
 
 import { Argument, Command, Option } from "commander";
 import { keepFreedMemory } from "../src/base/memory/allocator.ts";
-import { tuneThreads } from "../src/base/system.ts";
 import { parseDuration } from "../src/base/time/duration.ts";
+import { tuneThreads } from "../src/base/v8Flags.ts";
 import { runInProcess } from "../src/cli/process.ts";
 import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";

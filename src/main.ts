@@ -4,7 +4,7 @@
 
 import { disableFastApiCalls } from "./base/fastApiCalls.ts";
 import { clientLine, isKeyValueLine } from "./cli/clientLine.ts";
-import { explainHangup, ignoresHangup } from "./cli/hangup.ts";
+import { ignoresHangup } from "./cli/hangup.ts";
 import { isLongRunning } from "./cli/longRunning.ts";
 
 // Without a listener, SIGUSR1 starts Node's debugger, which any local user can attach to.
@@ -12,13 +12,23 @@ process.on("SIGUSR1", () => {});
 
 const line = clientLine(process.argv);
 if (!(line && isKeyValueLine(line)) && ignoresHangup()) process.on("SIGHUP", () => {});
-else if (line === undefined || isLongRunning(line)) explainHangup();
-if (line !== undefined) {
-  // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short commands.
-  if (isLongRunning(line)) disableFastApiCalls();
-  const { runInProcess } = await import("./cli/process.ts");
-  await runInProcess(line);
-} else {
-  const { runServer } = await import("./cli/serve/server.ts");
-  await runServer(process.argv.slice(2));
+
+async function main(): Promise<void> {
+  if (line !== undefined) {
+    // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short commands.
+    if (isLongRunning(line)) disableFastApiCalls();
+    const { runInProcess } = await import("./cli/process.ts");
+    await runInProcess(line);
+  } else {
+    const { runServer } = await import("./cli/serve/server.ts");
+    await runServer(process.argv.slice(2));
+  }
 }
+
+/** The installed command is CommonJS, which has no top-level await. This is Node's exit code for one that never settles. */
+function reportUnfinished(): void {
+  process.exitCode ??= 13;
+}
+
+process.once("beforeExit", reportUnfinished);
+void main().then(() => process.off("beforeExit", reportUnfinished));

@@ -2,12 +2,14 @@
 // The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
 // It has no measurable cost.
 
+export const hasFastApiDefect = Number.parseInt(process.versions.node, 10) >= 25;
+
 /**
  * V8 14 aborts if a garbage collection during a fast API call, such as that of `Buffer.byteLength`,
- * invalidates the optimized caller. Call this before any thread starts and any code is optimized.
- * The flag applies to the whole process, so the library must not call it.
+ * invalidates the optimized caller. Call this before any code is optimized. V8 has no such setting
+ * for one thread: the flag applies to the whole process, so the library must not call it.
  */
 export function disableFastApiCalls(): void {
-  if (Number.parseInt(process.versions.node, 10) < 25) return;
+  if (!hasFastApiDefect) return;
   process.getBuiltinModule("node:v8").setFlagsFromString("--no-turbo-fast-api-calls");
 }

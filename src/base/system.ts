@@ -2,10 +2,7 @@
 // pure module.
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
-import { setFlagsFromString } from "node:v8";
-import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { lineWriter } from "./lineWriter.ts";
-import { supportedMemoryBytes } from "./memory/memoryLimits.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 import { escapeLine } from "./text/controlCharacters.ts";
 
@@ -108,30 +105,3 @@ export function textLine({ time, level, caller, message, fields = {} }: LogRecor
 /** Prints 64-bit IDs as etcd does: in lower-case hexadecimal. */
 const printable = (value: unknown): unknown =>
   typeof value === "bigint" ? value.toString(16) : value;
-
-/**
- * Gives threads that start from now on more heap before their first full garbage collections. Only
- * for processes that are nothing but a server; programs that embed a cluster keep their own
- * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
- *
- * @param memoryBytes the limit of the process. Below 512 MiB, the young generation starts small.
- */
-export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
-  disableFastApiCalls();
-  setFlagsFromString("--initial-old-space-size=64");
-  setFlagsFromString(`--min-semi-space-size=${memoryBytes < 2 * supportedMemoryBytes ? 1 : 4}`);
-  // For IdleMemory. Set once, before any thread starts, because flags apply to the whole process.
-  setFlagsFromString("--expose-gc");
-  if (process.versions.v8.startsWith("11."))
-    for (const flag of tieringFlags) setFlagsFromString(flag);
-}
-
-/**
- * Node 20 optimises each tiny function almost at once, and again within its callers; large ones wait
- * very long. With these flags, size hardly counts. Later versions of V8 decide by other rules.
- */
-const tieringFlags = [
-  "--max-bytecode-size-for-early-opt=0",
-  "--ticks-before-optimization=5",
-  "--bytecode-size-allowance-per-tick=1100",
-];

@@ -12,10 +12,14 @@ export function ignoresHangup(): boolean {
   return [1, 2].every((output) => fstatSync(output).isFile() || isNull(output)) || hasNohupInput();
 }
 
-/** Says how to avoid SIGHUP before that signal ends the process, or reaches its other listeners. */
+/**
+ * Says how to avoid SIGHUP before that signal ends the process, or reaches its later listeners. Does nothing if the
+ * signal already has a listener.
+ */
 export function explainHangup(): void {
   // The signal does not end the first process of a container.
   if (process.platform === "win32" || process.pid === 1) return;
+  if (process.listenerCount("SIGHUP") > 0) return;
   process.once("SIGHUP", async () => {
     const isHandled = process.listenerCount("SIGHUP") > 0;
     try {

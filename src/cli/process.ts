@@ -2,13 +2,16 @@
 
 import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
 import { Failure } from "./failure.ts";
+import { explainHangup } from "./hangup.ts";
 import { exactArguments } from "./input/processInput.ts";
+import { isLongRunning } from "./longRunning.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
 import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
 import { hideProxyPassword } from "./serve/processName.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
+  if (isLongRunning(line)) explainHangup();
   const stdout = new StandardOutput();
   let code: number;
   try {

@@ -2,13 +2,14 @@
 
 import { StartError } from "../base/startError.ts";
 import { openFilesMax } from "../base/system.ts";
+import { startFirstThreads } from "../base/v8Flags.ts";
 import { Client } from "../client/client.ts";
 import { retryTransient } from "../client/connection/retry.ts";
 import { majorityOf } from "../raft/quorum.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import { memberDirectory } from "../storage/directory/dataDir.ts";
 import type { ClusterOptions } from "./clusterOptions.ts";
-import { openDataLocation } from "./dataLocation.ts";
+import { chooseEngine, openDataLocation } from "./dataLocation.ts";
 import type { MemberGroup } from "./memberGroup.ts";
 
 export async function startMembers(group: MemberGroup, options: ClusterOptions): Promise<void> {
@@ -16,10 +17,12 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   const { dataDir, storeEngine, walDir } = options;
   const usesSockets = options.transport === "ws";
   checkOpenFiles(supervisors.length, openFilesMax(), usesSockets);
-  for (const supervisor of supervisors) supervisor.spawn();
-  await group.until(() => supervisors.every(({ state }) => state === "bound"));
+  const engine = await startFirstThreads(supervisors, async () => {
+    await group.until(() => supervisors.every(({ state }) => state === "bound"));
+    return dataDir === undefined ? undefined : chooseEngine(dataDir, storeEngine, supervisors[0]);
+  });
   const location = await openDataLocation(seed, dataDir, {
-    ...(storeEngine && { storeEngine }),
+    engine,
     ...(walDir && { logDirectoryOf: (id) => memberDirectory(walDir, id) }),
     log,
   });

@@ -12,9 +12,12 @@ import { type ClaimOptions, claimDataDir } from "../storage/directory/claim.ts";
 import type { ClaimedDataDir } from "../storage/directory/claimedDataDir.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { DataFormat, DataMarker } from "../storage/directory/markerFile.ts";
-import { EngineFault } from "../storage/engineFault.ts";
 import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
-import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
+import {
+  type EngineChoice,
+  type EngineRequest,
+  engineChoiceOf,
+} from "../storage/lmdb/engineChoice.ts";
 import { type ClusterSeed, type MemberSeed, seedCluster, seedOf } from "./identity.ts";
 import { isSecured } from "./securedDirectory.ts";
 
@@ -72,8 +75,8 @@ export async function planCluster(
 }
 
 export interface DataLocationOptions extends ClaimOptions {
-  /** Package that opens the stores. */
-  readonly storeEngine?: StoreEngine;
+  /** The result of `chooseEngine`. Default: its automatic choice, in this thread. */
+  readonly engine?: EngineName | undefined;
   /** Folder for a member's log from now on; missing: it stays where it is. */
   readonly logDirectoryOf?: ((id: MemberId) => string) | undefined;
 }
@@ -87,10 +90,10 @@ export interface DataLocationOptions extends ClaimOptions {
 export async function openDataLocation(
   marker: DataMarker,
   dataDir: string | undefined,
-  { storeEngine = "auto", logDirectoryOf, ...options }: DataLocationOptions = {},
+  { engine, logDirectoryOf, ...options }: DataLocationOptions = {},
 ): Promise<DataLocation> {
   if (dataDir === undefined) return new MemoryLocation();
-  const engine = await chooseEngine(dataDir, storeEngine);
+  engine ??= await chooseEngine(dataDir);
   const format = formatOf[engine];
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
   try {
@@ -110,15 +113,26 @@ export async function openDataLocation(
  */
 const formatOf: { readonly [E in EngineName]: DataFormat } = { "node-lmdb": 1, lmdb: 2 };
 
-async function chooseEngine(dataDir: string, wanted: StoreEngine): Promise<EngineName> {
+interface EngineChooser {
+  chooseEngine(request: EngineRequest): EngineChoice | Promise<EngineChoice>;
+}
+
+/**
+ * Chooses the package that opens the stores of a data directory.
+ *
+ * @param thread loads the package. A member's thread needs it anyway, and the main thread does not.
+ * @throws {StartError} if no package can open a store.
+ */
+export async function chooseEngine(
+  dataDir: string,
+  wanted: StoreEngine = "auto",
+  thread: EngineChooser = { chooseEngine: engineChoiceOf },
+): Promise<EngineName> {
   const state = await inspectDataDir(dataDir);
   const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
-  try {
-    return chooseAddon(wanted, found).name;
-  } catch (error) {
-    if (error instanceof EngineFault) throw new StartError(error.message, { cause: error });
-    throw error;
-  }
+  const choice = await thread.chooseEngine({ wanted, found });
+  if ("error" in choice) throw new StartError(choice.error);
+  return choice.name;
 }
 
 class DiskLocation implements DataLocation {

@@ -3,6 +3,7 @@
 import type { Log } from "../base/ports.ts";
 import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
+import { startFirstThreads } from "../base/v8Flags.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type {
   ClientListeners,
@@ -14,9 +15,9 @@ import type { Address } from "../server/host/listeners/address.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import type { ServerSettings } from "../server/host/settings.ts";
 import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";
-import type { StoreEngine } from "../storage/engineNames.ts";
+import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
 import type { MemberNotice } from "./clusterOptions.ts";
-import { type DataLocation, openDataLocation } from "./dataLocation.ts";
+import { chooseEngine, type DataLocation, openDataLocation } from "./dataLocation.ts";
 import { type ClusterSeed, hasAllInitialMembers, type MemberSeed } from "./identity.ts";
 import type { MemberState } from "./memberState.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
@@ -152,9 +153,11 @@ export class SoloMember {
   async start(): Promise<void> {
     try {
       checkOpenFiles(1);
-      this.#supervisor.spawn();
-      await this.#untilStarted(() => this.state === "bound");
-      await this.#claim();
+      const engine = await startFirstThreads([this.#supervisor], async () => {
+        await this.#untilStarted(() => this.state === "bound");
+        return chooseEngine(this.#options.dataDir, this.#options.storeEngine, this.#supervisor);
+      });
+      await this.#claim(engine);
       this.#started = true;
       await this.#boot();
       await this.#untilStarted(() => this.state === "serving");
@@ -208,11 +211,12 @@ export class SoloMember {
     await location?.release();
   }
 
-  async #claim(): Promise<void> {
-    const { seed, self, dataDir, walDir, storeEngine } = this.#options;
+  async #claim(engine: EngineName): Promise<void> {
+    this.#throwIfEnded();
+    const { seed, self, dataDir, walDir } = this.#options;
     const { clusterId, members: peers } = seed;
     this.#location = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
-      ...(storeEngine && { storeEngine }),
+      engine,
       ...(walDir && { logDirectoryOf: () => walDir }),
       layout: "nested",
       lockTimeout: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
@@ -286,11 +290,15 @@ export class SoloMember {
     );
   }
 
-  /** @throws {StartError} if the member failed or was closed. */
   #isReached(reached: () => boolean): boolean {
+    this.#throwIfEnded();
+    return reached();
+  }
+
+  /** @throws {StartError} if the member failed or was closed. */
+  #throwIfEnded(): void {
     if (this.#closing !== undefined) throw new StartError("the member was stopped");
     if (this.#failure !== undefined) throw new StartError(this.#failure);
-    return reached();
   }
 
   /** The client URLs of other members are unknown until they connect. */

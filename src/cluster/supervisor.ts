@@ -18,6 +18,7 @@ import type { LogFeed } from "../server/logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
 import type { LoopbackAddress } from "../server/transport/loopbackNetwork.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
+import type { EngineChoice, EngineRequest } from "../storage/lmdb/engineChoice.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
 import type { Boot, DataLocation } from "./dataLocation.ts";
 import type { MemberState } from "./memberState.ts";
@@ -70,6 +71,7 @@ export class Supervisor {
   readonly #advanceCallbacks: ((isBehind: boolean | undefined) => void)[] = [];
   /** Callers of `openProxy`, by the name of the proxy. */
   readonly #proxyCallbacks = new Map<string, (binding: ProxyBinding) => void>();
+  #onEngineChosen: ((choice: EngineChoice) => void) | undefined;
   #port: number;
   #thread: MemberThread | undefined;
   #state: MemberState = "down";
@@ -235,6 +237,15 @@ export class Supervisor {
     return new Promise((resolve) => this.#proxyCallbacks.set(name, resolve));
   }
 
+  /** Lets the thread load a package that opens stores. Call it before `boot`. */
+  async chooseEngine(request: EngineRequest): Promise<EngineChoice> {
+    if (this.#state !== "bound") return { error: `${this.name} is down` };
+    this.post({ kind: "chooseEngine", request });
+    return await new Promise((resolve) => {
+      this.#onEngineChosen = resolve;
+    });
+  }
+
   /** Lets the member finish its open requests before `stop`. */
   async drain(): Promise<void> {
     if (this.#state === "serving") await this.#thread?.drain();
@@ -270,6 +281,9 @@ export class Supervisor {
         this.#state = "bound";
         this.#startupStatus = "has bound its ports";
         this.#hooks.onBound(this);
+        break;
+      case "engineChosen":
+        this.#onEngineChosen?.(message.choice);
         break;
       case "progress":
         this.#startupStatus = progressText(message);
@@ -348,6 +362,7 @@ export class Supervisor {
     this.connectedPeers.clear();
     this.#state = "down";
     const reason = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
+    this.#onEngineChosen?.({ error: reason });
     if (this.#fault?.removed === true) {
       this.#state = "removed";
       this.#hooks.onRemoved(this, reason);

@@ -20,7 +20,7 @@ import { assert } from "../base/assert.ts";
 import { noMember } from "../base/brand.ts";
 import { type OnProgress, silentLog } from "../base/ports.ts";
 import { escapeControls } from "../base/text/controlCharacters.ts";
-import { openDataLocation } from "../cluster/dataLocation.ts";
+import { chooseEngine, openDataLocation } from "../cluster/dataLocation.ts";
 import type { ClusterSeed, MemberSeed } from "../cluster/identity.ts";
 import { count, size, type ValueType } from "../protocol/config/values.ts";
 import type { Entry, HardState, Membership } from "../raft/types.ts";
@@ -164,7 +164,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
   const { clusterId, members } = seed;
   const marker = { clusterId, members: [self], peers: members, ...(begunWith && { begunWith }) };
   const location = await openDataLocation(marker, staging, {
-    ...(storeEngine && { storeEngine }),
+    engine: await chooseEngine(staging, storeEngine),
     ...(walDir && { logDirectoryOf: () => walDir }),
   });
   let revision: number;

@@ -1,31 +1,75 @@
-// Long-running commands set the V8 flag without which Node 25 and 26 can abort.
+// Members and long-running commands have the V8 flag without which Node 25 and 26 can abort. A server has V8's
+// default flags only while its threads load.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { serverEntry } from "../support/paths.ts";
 
-/** Setting a flag changes the tag, unless it has that value already. */
-const probe = `process.once("exit", () => {
-  const { cachedDataVersionTag, setFlagsFromString } = require("node:v8");
-  const before = cachedDataVersionTag();
-  setFlagsFromString("--no-turbo-fast-api-calls");
-  require("node:fs").writeSync(1, "\\nflag was " + (before === cachedDataVersionTag() ? "set" : "unset"));
-});`;
-
-test("servers and long-running commands disable fast API calls on Node 25 and later", async () => {
-  const file = join(tempDir(), "probe.cjs");
-  writeFileSync(file, probe);
-  const expected = Number.parseInt(process.versions.node, 10) >= 25 ? "set" : "unset";
-  for (const line of ["dev --help", "backup run --help"]) {
-    const child = new Child({
-      command: process.execPath,
-      args: ["--require", file, serverEntry, ...line.split(" ")],
-      env: { NODE_DISABLE_COMPILE_CACHE: "1" },
-    });
-    assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
-    assert.match(child.output, new RegExp(`^flag was ${expected}$`, "m"), line);
+const probe = join(tempDir(), "probe.cjs");
+writeFileSync(
+  probe,
+  `const { cachedDataVersionTag, setFlagsFromString } = require("node:v8");
+  const { Worker } = require("node:worker_threads");
+  const defaultTag = cachedDataVersionTag();
+  const print = (text) => require("node:fs").writeSync(1, "\\nprobe: " + text + "\\n");
+  // Setting a flag changes the tag, unless it has that value already.
+  function flagState() {
+    const before = cachedDataVersionTag();
+    if (before === defaultTag) return "default";
+    setFlagsFromString("--no-turbo-fast-api-calls");
+    if (before === cachedDataVersionTag()) return "disabled";
+    setFlagsFromString("--turbo-fast-api-calls");
+    return "tuned";
   }
+  const { postMessage } = Worker.prototype;
+  Worker.prototype.postMessage = function (message, ports) {
+    if (["chooseEngine", "start"].includes(message.kind)) print(message.kind + " " + flagState());
+    postMessage.call(this, message, ports);
+  };
+  process.once("exit", () => {
+    print("exit " + flagState());
+    if (Object.keys(require.cache).some((file) => /node_modules.(node-)?lmdb/.test(file))) print("has loaded LMDB");
+  });`,
+);
+
+const hasDefect = Number.parseInt(process.versions.node, 10) >= 25;
+const serving = hasDefect ? "disabled" : "tuned";
+
+const start = (...args: readonly string[]): Child =>
+  new Child({
+    command: process.execPath,
+    args: ["--require", probe, serverEntry, ...args],
+    env: { NODE_DISABLE_COMPILE_CACHE: "1" },
+  });
+
+async function findingsOf(child: Child): Promise<readonly string[]> {
+  assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
+  return child.output.match(/(?<=^probe: ).*/gm) ?? [];
+}
+
+test("long-running commands disable fast API calls on Node 25 and later", async () => {
+  const findings = await findingsOf(start("backup", "run", "--help"));
+  assert.deepEqual(findings, [`exit ${hasDefect ? "disabled" : "default"}`]);
+});
+
+test("a server sets its flags before its member opens the data, and its main thread loads no store engine", async () => {
+  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const server = start(
+    `--data-dir=${join(tempDir(), "data")}`,
+    ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
+    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+  );
+  await server.line({ pattern: /^ready /, timeoutMs: 60_000 }).finally(() => server.stop());
+  const findings = await findingsOf(server);
+  assert.deepEqual(findings, ["chooseEngine default", `start ${serving}`, `exit ${serving}`]);
+});
+
+test("dev sets its flags before the first of its members starts", async () => {
+  const flags = ["--memory", "--members=2", "--client-ports=0,0"];
+  const findings = await findingsOf(start("dev", ...flags, "--", process.execPath, "--version"));
+  assert.deepEqual(findings, [`start ${serving}`, `start ${serving}`, `exit ${serving}`]);
 });

@@ -6,7 +6,7 @@ import { errorMessage } from "../../base/builtins.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
-import { tuneThreads } from "../../base/system.ts";
+import { tuneServer } from "../../base/v8Flags.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
@@ -25,6 +25,7 @@ import { isInUse } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import type { serverCommands } from "../catalog/serverCommands.ts";
 import { programName } from "../clientLine.ts";
+import { explainHangup } from "../hangup.ts";
 import { isImage, thisContainer } from "../image/container.ts";
 import { chooseDirectories, withoutImageDefault } from "../image/directories.ts";
 import { admittingCheck, forwardHealthSocket, withHealthSocket } from "../image/healthSocket.ts";
@@ -326,12 +327,13 @@ function printVersions(): void {
 
 /** @param line the arguments after the name of the program. */
 export async function runServer(line: readonly string[]): Promise<void> {
+  explainHangup();
   hideProxyPassword();
   const isPlainEtcd = line.length === 0 && programName(process.argv) === "etcd";
   const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  tuneThreads(memoryBudgetOf(1).bytes);
+  tuneServer(memoryBudgetOf(1).bytes);
   const isDev = args[0] === "dev";
   try {
     if (requestsVersion(args)) printVersions();

@@ -7,6 +7,7 @@ import type { MemberInfo } from "../../member/membership/memberInfo.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
+import type { EngineChoice, EngineRequest } from "../../storage/lmdb/engineChoice.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
 import type { MemberSubject } from "../enrollment/pkiDirectory.ts";
 import type { ActiveFaults } from "../inspect/protocol.ts";
@@ -165,6 +166,8 @@ export type ToMember =
   /** A channel to an embedded client. */
   | { readonly kind: "client"; readonly port: MessagePort; readonly clientKind: ClientKind }
   | { readonly kind: "campaign" }
+  /** Loads a package that opens stores. It responds with "engineChosen". */
+  | { readonly kind: "chooseEngine"; readonly request: EngineRequest }
   /** Block the thread for `ms`, or until `gate` is opened. */
   | { readonly kind: "pause"; readonly ms: number; readonly gate: Int32Array }
   /** Advances the member's clock. It responds with "advanced". */
@@ -212,6 +215,7 @@ export type FromMember =
       readonly action: DashboardAction | undefined;
     }
   | { readonly kind: "proxyBound"; readonly name: string; readonly binding: ProxyBinding }
+  | { readonly kind: "engineChosen"; readonly choice: EngineChoice }
   | { readonly kind: "drained" }
   | { readonly kind: "waitersEnded" }
   /** The stop may take up to `ms` longer, because other voters need this member as their relay. */

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId, Term } from "../../base/brand.ts";
 import { systemClock } from "../../base/system.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
+import { engineChoiceOf } from "../../storage/lmdb/engineChoice.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
@@ -83,6 +84,9 @@ export class MemberHost implements Lifecycle {
         break;
       case "client":
         embedded.attach(overMessagePort(message.port, message.clientKind === "owner"));
+        break;
+      case "chooseEngine":
+        post({ kind: "engineChosen", choice: engineChoiceOf(message.request) });
         break;
       case "campaign":
         running?.member.handle({ kind: "campaign" });

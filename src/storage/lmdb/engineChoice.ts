@@ -33,6 +33,22 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
   throw new EngineFault({ kind: "noEngine", reason: reasons.join("; ") });
 }
 
+export interface EngineRequest {
+  readonly wanted: StoreEngine;
+  readonly found: DataVersion | undefined;
+}
+
+export type EngineChoice = { readonly name: EngineName } | { readonly error: string };
+
+/** `chooseAddon` with a result that can be sent to another thread. */
+export function engineChoiceOf({ wanted, found }: EngineRequest): EngineChoice {
+  try {
+    return { name: chooseAddon(wanted, found).name };
+  } catch (error) {
+    return { error: errorMessage(error) };
+  }
+}
+
 function candidates(wanted: StoreEngine, found: DataVersion | undefined): readonly EngineName[] {
   if (wanted !== "auto") return [wanted];
   // On macOS, only lmdb flushes the cache of the drive (F_FULLFSYNC).

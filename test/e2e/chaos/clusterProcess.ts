@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { tuneThreads } from "../../../src/base/system.ts";
+import { tuneThreads } from "../../../src/base/v8Flags.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import {
   type Client,
