@@ -5,14 +5,19 @@ import { existsSync } from "node:fs";
 
 const compiler = "node_modules/typescript/bin/tsc";
 const isGlobalInstall = process.env.npm_config_global === "true" || process.env.npm_config_location === "global";
+const isPrepare = process.argv.includes("--where-possible");
+const isBuilt = existsSync(".build/bundle/main.cjs");
 
-if (existsSync(compiler) || !process.argv.includes("--where-possible")) {
+// In a checkout, the first `npx quorlet` links the package into npm's cache, and that runs `prepare`.
+if (isPrepare && isBuilt && process.env.npm_command === "exec") process.exit();
+
+if (existsSync(compiler) || !isPrepare) {
   const { status } = spawnSync(process.execPath, [compiler, "-p", "tsconfig.json"], {
     stdio: "inherit",
   });
   if (status !== 0) process.exit(status ?? 1);
   await import("./bundle.mjs");
-} else if (isGlobalInstall && !existsSync(".build/bundle/main.js")) {
+} else if (isGlobalInstall && !isBuilt) {
   // npm would report success. For a Git URL, its inner `npm install` inherits --global, so it installs no
   // dependencies in the clone. It also replaces the package's directory, so installing them here would not help.
   console.error(`npm cannot build Quorlet during a global installation. Pack it first:

@@ -18,6 +18,21 @@ test("a global installation fails if it would install no command", () => {
     assert.match(`${stderr}`, /npm pack/);
   }
   mkdirSync(join(cwd, ".build/bundle"), { recursive: true });
-  writeFileSync(join(cwd, ".build/bundle/main.js"), "");
+  writeFileSync(join(cwd, ".build/bundle/main.cjs"), "");
   assert.equal(prepare({ npm_config_global: "true" }).status, 0, "a built checkout is linked");
+});
+
+test("npx builds a checkout only if it has no build", () => {
+  const cwd = tempDir();
+  const compilerStatus = 7;
+  mkdirSync(join(cwd, "node_modules/typescript/bin"), { recursive: true });
+  writeFileSync(join(cwd, "node_modules/typescript/bin/tsc"), `process.exit(${compilerStatus})`);
+  const args = [join(projectRoot, ".config/build.mjs"), "--where-possible"];
+  const statusOf = (command: string): number | null =>
+    spawnSync(process.execPath, args, { cwd, env: { npm_command: command } }).status;
+  assert.equal(statusOf("exec"), compilerStatus);
+  mkdirSync(join(cwd, ".build/bundle"), { recursive: true });
+  writeFileSync(join(cwd, ".build/bundle/main.cjs"), "");
+  assert.equal(statusOf("exec"), 0);
+  assert.equal(statusOf("pack"), compilerStatus);
 });
