@@ -62,6 +62,9 @@ export class Cluster implements AsyncDisposable {
   /**
    * Starts a cluster in this process and resolves when it accepts writes. Startup times out only
    * after two minutes without progress. An unknown option causes a process warning.
+   *
+   * On Node 25 and later, run the program with `node --no-turbo-fast-api-calls`. Without it, a
+   * defect of Node can, rarely, abort a busy process.
    * @throws {RangeError} if an option has an invalid value.
    * @throws {StartError} or DataDirError if a port or directory cannot be used. All threads are
    * stopped in that case.

@@ -86,6 +86,7 @@ const closedHandles = new Set<string>();
 /**
  * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. Test processes find
  * it through an environment variable. If `close` is not called, the process still ends, with a warning.
+ * On Node 25 and later, it needs the flag that `Cluster.start` describes.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
@@ -104,7 +105,8 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
 
 /**
  * Starts a cluster for a single test, which may inject faults and advance the clock. The cluster closes with
- * the test; without a context, use `close` or `await using`.
+ * the test; without a context, use `close` or `await using`. On Node 25 and later, it needs the flag that
+ * `Cluster.start` describes.
  */
 export async function testCluster(
   context: TestContext | undefined = undefined,
