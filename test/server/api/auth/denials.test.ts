@@ -12,8 +12,16 @@ import { encode, type Fields } from "../../../../src/cli/message.ts";
 import { findMethod } from "../../../../src/protocol/proto/descriptors.ts";
 import { Malformed } from "../../../../src/protocol/proto/reader.ts";
 import { decodeWatchResponse } from "../../../../src/protocol/proto/watchCodec.ts";
-import { bufferedMessagesMax } from "../../../../src/server/api/auth/bufferedStream.ts";
-import type { MethodTable, StreamCall, UnaryCall } from "../../../../src/server/api/call.ts";
+import {
+  BufferedStream,
+  bufferedMessagesMax,
+} from "../../../../src/server/api/auth/bufferedStream.ts";
+import {
+  type MethodTable,
+  noopStreamHandler,
+  type StreamCall,
+  type UnaryCall,
+} from "../../../../src/server/api/call.ts";
 import { bindMethods } from "../../../../src/server/api/methods.ts";
 import { callUnary, sendToStream } from "../../../support/lentMessages.ts";
 import { LocalCluster } from "../../../support/localCluster.ts";
@@ -211,8 +219,17 @@ test("the watches of a stream get their responses in order, and only a bounded n
   assert.deepEqual([few.results.length, many.results.length], [0, 1 + bufferedMessagesMax]);
   cluster.tick(1);
   assert.deepEqual(
-    few.results.map((text) => text.endsWith(errPermissionDenied.message)),
-    [true, false],
+    few.results.map((text) => (text.endsWith(errPermissionDenied.message) ? "denied" : text)),
+    ["denied", "ok"],
   );
   assert.equal(many.results.length, 1 + bufferedMessagesMax);
+});
+
+test("the messages of a stream that waits for a quorum round reach its handler intact", () => {
+  const stream = new BufferedStream(new Caller("ann"), errPermissionDenied);
+  for (const text of ["first", "second"]) sendToStream(stream, Buffer.from(text));
+  const received: string[] = [];
+  const onMessage = (message: Uint8Array): void => void received.push(`${Buffer.from(message)}`);
+  stream.start(() => ({ ...noopStreamHandler, onMessage }));
+  assert.deepEqual(received, ["first", "second"]);
 });
