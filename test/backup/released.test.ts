@@ -75,6 +75,7 @@ for (const [release, commit] of Object.entries({
   "0.7.0": "4eb22557",
   "0.8.0": "46e3ce4d",
   "0.9.1": "e78f615c",
+  "0.10.0": "0a17e514",
 }))
   test(`a backup of ${release} is verified and restored`, async () => {
     const [backup, folder] = [new TestBackup(), join(releases, commit)];
