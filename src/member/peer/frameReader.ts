@@ -25,8 +25,14 @@ export interface PayloadPart {
   readonly end: number;
 }
 
-export const readCounter = (reader: FrameReader): number =>
-  reader.counters[reader.nextCounter++] ?? rejectFrame("a message is truncated");
+/**
+ * After one large counter, such as the ID of a read, V8 stores all headers as doubles. The conversion keeps
+ * doubles out of every index, term and offset, where unoptimised code would allocate a number for each use.
+ */
+export function readCounter(reader: FrameReader): number {
+  const value = reader.counters[reader.nextCounter++] ?? rejectFrame("a message is truncated");
+  return value < 2 ** 31 ? value | 0 : value;
+}
 
 export function readFlag(reader: FrameReader): boolean {
   const value = readCounter(reader);
