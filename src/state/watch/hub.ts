@@ -23,6 +23,7 @@ import { Deferrals, progressRequestsMax } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
 import { bitsOf, Want } from "./flags.ts";
 import { bytesAtOnceMax } from "./historyChunk.ts";
+import { isUnchangedKey } from "./indexedCatchUp.ts";
 import { LongDeliveries } from "./longDeliveries.ts";
 import type { LongMessage } from "./longMessage.ts";
 import { Backlog, type EventMessage } from "./message.ts";
@@ -261,7 +262,8 @@ export class WatchHub implements WatchStreamHost {
     if (!this.#capacity.makeSpace(stream, interval)) return "tooMany";
     this.deliver();
     const revision = this.#store.revision;
-    const next = spec.start === 0 ? revision + 1 : spec.start;
+    const startsNow = spec.start === 0 || isUnchangedKey(this.#store, interval, spec.start);
+    const next = startsNow ? Math.max(spec.start, revision + 1) : spec.start;
     const id = spec.id === 0 ? stream.pickId() : spec.id;
     assert(!stream.watchers.has(id), "the watchers of a stream have different IDs");
     const wants = bitsOf(spec.wants);

@@ -147,8 +147,21 @@ export class IndexReader {
 /** In rows of history: a mebibyte counts as much as 8,192 rows. */
 export const costOfBytes = (bytes: number): number => bytes / 128;
 
-function keysOf({ from, to }: Interval): string | KeyBounds {
-  if (to === `${from}\0`) return from;
+/**
+ * Whether the interval is one key that has no change from this revision on, so that its watcher has nothing to
+ * catch up on. That is usual for a client that reads a key and then watches it, as each waiter for a lock does.
+ */
+export function isUnchangedKey(store: Store, interval: Interval, from: number): boolean {
+  if (!isOneKey(interval) || from <= store.compactedRevision) return false;
+  const query = { keys: interval.from, from, keysMax: 1, changesMax: 0 };
+  return store.read.keyChanges(query).changes !== undefined;
+}
+
+const isOneKey = ({ from, to }: Interval): boolean => to === `${from}\0`;
+
+function keysOf(interval: Interval): string | KeyBounds {
+  const { from, to } = interval;
+  if (isOneKey(interval)) return from;
   return {
     from: Buffer.from(from, "latin1"),
     to: to === undefined ? to : Buffer.from(to, "latin1"),

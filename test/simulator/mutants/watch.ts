@@ -28,7 +28,7 @@ export const watchMutants: readonly Mutant[] = [
     name: "a watcher with a past start revision starts at the current one",
     trap: "own",
     file: "src/state/watch/hub.ts",
-    find: `    const next = spec.start === 0 ? revision + 1 : spec.start;`,
+    find: `    const next = startsNow ? Math.max(spec.start, revision + 1) : spec.start;`,
     replace: `    const next = Math.max(spec.start, revision + 1);`,
     focus: busy,
   },

@@ -12,6 +12,9 @@ function openSlow(harness: WatchHarness): ReturnType<WatchHarness["open"]> {
   return client;
 }
 
+const revisionsOf = (sink: TestSink, id: number): readonly number[] =>
+  sink.events(id).map(({ revision }) => revision);
+
 /** Counts the index lookups and the reads of history. */
 function countReads(t: TestContext, { store }: WatchHarness): () => [number, number] {
   const lookups = t.mock.method(store.read, "keyChanges").mock;
@@ -183,4 +186,46 @@ test("a slow stream continues at a compacted revision that has put and deleted a
   harness.settle();
   const kinds = sink.events(0).map(({ kind }) => kind);
   assert.deepEqual(kinds.slice(256), ["delete", "put"]);
+});
+
+test("a watcher of one key that has not changed since its start needs no turn to catch up", () => {
+  const harness = new WatchHarness();
+  harness.put("holder");
+  const start = harness.put("waiter");
+  harness.put("other");
+  const { sink, stream } = harness.open();
+  for (const key of ["holder", "missing"]) stream.create(spec(key, { start }));
+  assert.deepEqual([harness.hub.behindCount, harness.wakes], [0, 0]);
+  const deleted = harness.delete("holder");
+  harness.hub.deliver();
+  assert.deepEqual(revisionsOf(sink, 0), [deleted]);
+});
+
+for (const [change, write] of [
+  ["a put", (harness: WatchHarness) => harness.put("b")],
+  ["a deletion", (harness: WatchHarness) => harness.delete("b")],
+  ["an unfinished deletion of many keys", (harness: WatchHarness) => harness.deleteFrom("a")],
+] as const) {
+  test(`a watcher of one key receives ${change} at its start revision`, () => {
+    const longDeletes = { keysMin: 2, keysPerStep: 1, batchRowsMax: 8 };
+    const harness = new WatchHarness({ longDeletes });
+    for (const key of "abc") harness.put(key);
+    const start = write(harness);
+    const { sink, stream } = harness.open();
+    stream.create(spec("b", { start }));
+    harness.settle();
+    assert.deepEqual(revisionsOf(sink, 0), [start]);
+  });
+}
+
+test("a watcher of one unchanged key is cancelled if its start is compacted", () => {
+  const harness = new WatchHarness();
+  harness.put("quiet");
+  const start = harness.put("other");
+  const floor = harness.put("other");
+  harness.compact(floor);
+  const { sink, stream } = harness.open();
+  stream.create(spec("quiet", { start }));
+  harness.settle();
+  assert.equal(sink.record(0).compacted, floor);
 });
