@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { generateIdentity } from "age-encryption";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { Cluster } from "../../src/quorlet.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
+import { startCluster } from "../support/servers/pooledCluster.ts";
 import { retryTransient } from "../support/turns.ts";
 
 const quorlet = (...args: string[]) => ownCtl({ tool: "quorlet", args });
@@ -35,7 +35,7 @@ async function startBackup(...flags: string[]) {
 }
 
 test("an encrypted backup is restored with its key, and cannot be continued without it", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const [directory, folder] = [tempDir(), tempDir()];
   const [key, out] = [join(folder, "key.txt"), join(folder, "state.db")];
   writeFileSync(key, await generateIdentity());
@@ -59,7 +59,7 @@ test("an encrypted backup is restored with its key, and cannot be continued with
 });
 
 test("the age metric stays low in an idle cluster, and grows when the cluster stops", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const where = [`--to=${tempDir()}`, `--endpoints=${cluster.endpoints}`];
   await using backup = await startBackup(...where);
   await backup.until("the backup is current long after the last write", (metric) => {
@@ -79,7 +79,7 @@ test("a running backup uses certificate files that were replaced", {
 }, async () => {
   const [own, other] = [new CertificateFolder(), new CertificateFolder()];
   const { cert, key } = own.issue("member");
-  await using cluster = await Cluster.start({ members: 1, tls: { certFile: cert, keyFile: key } });
+  await using cluster = await startCluster({ members: 1, tls: { certFile: cert, keyFile: key } });
   const where = [`--to=${tempDir()}`, `--endpoints=${cluster.endpoints}`];
   await using backup = await startBackup(...where, `--cacert=${other.ca.cert}`);
   await backup.until("the wrong CA causes a failure", (metric) => metric("failures_total") > 0);

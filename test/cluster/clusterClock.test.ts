@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallError } from "../../src/client/callError.ts";
-import { Cluster } from "../../src/cluster/cluster.ts";
 import { graceMsOf } from "../../src/member/leases/leaseProposals.ts";
+import { startCluster } from "../support/servers/pooledCluster.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
 test("advancing the clock expires leases and notifies their holders", async () => {
-  await using cluster = await Cluster.start({ members: 3, timing });
+  await using cluster = await startCluster({ members: 3, timing });
   const client = cluster.client();
   const terms = async (): Promise<number> => (await client.getAll("x")).header.term;
   const term = await terms();
@@ -38,7 +38,7 @@ test("advancing the clock expires leases and notifies their holders", async () =
 });
 
 test("advancing the clock also affects paused members, and a new leader uses its own clock", async () => {
-  await using cluster = await Cluster.start({ members: 3 });
+  await using cluster = await startCluster({ members: 3 });
   const client = cluster.client();
   const holder = cluster.client();
   const lease = await holder.lease({ ttl: 600 });
@@ -56,7 +56,7 @@ test("advancing the clock also affects paused members, and a new leader uses its
 test("advancing the clock triggers automatic compaction, even before the first tick", async () => {
   const autoCompaction = { mode: "periodic", periodMs: 3_600_000 } as const;
   const timing = { tickMs: 5_000, electionTicks: 10, heartbeatTicks: 1 };
-  await using cluster = await Cluster.start({ members: 1, autoCompaction, timing });
+  await using cluster = await startCluster({ members: 1, autoCompaction, timing });
   const client = cluster.client();
   const old = (await client.put("a", "1")).header.revision;
   await client.put("a", "2");
@@ -71,7 +71,7 @@ test("advancing the clock triggers automatic compaction, even before the first t
 });
 
 test("the clock advances only by a valid, non-negative duration", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   for (const span of [-1, Number.NaN, Number.POSITIVE_INFINITY, "", "soon", "-1h"]) {
     await assert.rejects(cluster.clock.advance(span), RangeError, String(span));
   }

@@ -1,8 +1,8 @@
 // Lease reads, which a leader serves only if they are enabled.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cluster } from "../../src/quorlet.ts";
 import { KvClient } from "../support/clients/kvClient.ts";
+import { startCluster } from "../support/servers/pooledCluster.ts";
 
 /** A lease longer than any test; the first leader is chosen without waiting for it. */
 const timing = { tickMs: 20, electionTicks: 5_000, heartbeatTicks: 1 };
@@ -19,7 +19,7 @@ interface Response {
 
 /** The leader's response to a linearizable read while all other members are paused. */
 async function readWithoutFollowers(options: { leaseReads?: boolean }): Promise<Response> {
-  await using cluster = await Cluster.start({ members: 3, timing, ...options });
+  await using cluster = await startCluster({ members: 3, timing, ...options });
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader, "one of them leads");
   const client = new KvClient(leader.endpoint);

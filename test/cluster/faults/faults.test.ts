@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberTiming } from "../../../src/member/events.ts";
-import { Cluster } from "../../../src/quorlet.ts";
+import type { Cluster } from "../../../src/quorlet.ts";
 import { KvClient } from "../../support/clients/kvClient.ts";
+import { startCluster } from "../../support/servers/pooledCluster.ts";
 import { stableTiming } from "../../support/timing.ts";
 import { retryTransient } from "../../support/turns.ts";
 
@@ -21,7 +22,7 @@ interface Cast {
 }
 
 async function play(scene: (cast: Cast) => Promise<void>, timing = shortTiming): Promise<void> {
-  await using cluster = await Cluster.start({ members: 3, timing });
+  await using cluster = await startCluster({ members: 3, timing });
   const clients = new Map(cluster.members.map((m) => [m.name, new KvClient(m.endpoint)]));
   const leader = (await cluster.leader()).name;
   const [first, second] = cluster.members.map((m) => m.name).filter((name) => name !== leader);
@@ -78,7 +79,7 @@ test("a timed pause ends automatically", () =>
   }));
 
 test("applied() waits for a pause to begin, but not to end", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const { faults } = cluster;
   const client = cluster.client();
   for (let round = 0; round < 50; round++) {

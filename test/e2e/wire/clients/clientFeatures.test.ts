@@ -9,13 +9,14 @@ import { connect } from "../../../../src/client/connect.ts";
 import type { ConnectionEvent } from "../../../../src/client/connection/channel.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import type { FollowBatch } from "../../../../src/client/watch/follow.ts";
-import { Cluster } from "../../../../src/cluster/cluster.ts";
+import type { Cluster } from "../../../../src/cluster/cluster.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
+import { startCluster } from "../../../support/servers/pooledCluster.ts";
 import { turnsUntil } from "../../../support/turns.ts";
 
 const binary = findEtcd();
 const servers = [
-  { name: "Quorlet", skip: false, start: () => Cluster.start({ members: 1 }) },
+  { name: "Quorlet", skip: false, start: () => startCluster({ members: 1 }) },
   {
     name: "etcd",
     skip: binary === undefined && noEtcdReason,
@@ -175,7 +176,7 @@ for (const { name, skip, start } of servers) {
 }
 
 test("typed values are validated by their schema", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const client = cluster.client();
   interface Config {
     readonly port: number;
@@ -201,7 +202,7 @@ test("typed values are validated by their schema", async () => {
 });
 
 test("a key-value is displayed as text, or as base64 if it is binary", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const client = cluster.client();
   await client.put("k", Uint8Array.of(255, 0));
   const pair = (await client.get("k")) ?? assert.fail();
@@ -218,7 +219,7 @@ test("a key-value is displayed as text, or as base64 if it is binary", async () 
 });
 
 test("the client reports connection events, and calls can wait for a connection", async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const client = connect(cluster.endpoints, { retryForMs: 60_000 });
   const events: ConnectionEvent[] = [];
   const stop = client.on("connection", (event) => events.push(event));

@@ -8,10 +8,10 @@ import { CallError } from "../../../../src/client/callError.ts";
 import type { Client } from "../../../../src/client/client.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import type { Credentials } from "../../../../src/client/connection/channel.ts";
-import { Cluster } from "../../../../src/cluster/cluster.ts";
 import { makeUsers, User } from "../../../support/clients/user.ts";
 import { WireClient } from "../../../support/clients/wireClient.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
+import { startCluster } from "../../../support/servers/pooledCluster.ts";
 import { serveMember } from "../../../support/servers/servedMember.ts";
 
 const binary = findEtcd();
@@ -24,7 +24,7 @@ interface Server {
 }
 
 async function onCluster(isEmbedded: boolean, use: (server: Server) => Promise<void>) {
-  await using cluster = await Cluster.start({ members: 1, auth });
+  await using cluster = await startCluster({ members: 1, auth });
   const [endpoint = ""] = cluster.endpoints;
   const client = (user: Credentials): Client =>
     isEmbedded ? cluster.client(user) : connect(cluster.endpoints, user);
@@ -115,12 +115,12 @@ test("a client with a signed token follows every change of users and roles", asy
 test("a cluster with auth enabled restarts, and its handle can add and remove members", async () => {
   const dataDir = tempDir();
   {
-    await using cluster = await Cluster.start({ members: 1, dataDir, auth });
+    await using cluster = await startCluster({ members: 1, dataDir, auth });
     const wire = new WireClient(cluster.endpoints[0] ?? "");
     await makeUsers(wire);
     wire.close();
   }
-  await using cluster = await Cluster.start({ members: 1, dataDir, auth });
+  await using cluster = await startCluster({ members: 1, dataDir, auth });
   const added = await cluster.addMember();
   await cluster.removeMember(added.id);
   await assert.rejects(cluster.client().put("a", "1"), /user name is empty/);
