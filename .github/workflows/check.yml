@@ -6,7 +6,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        second-node: [22, 24, 26]
+        # Only one job runs the tests on the container's Node 20.
+        include:
+          - { second-node: 22, only-second-node: 1 }
+          - { second-node: 24, only-second-node: 1 }
+          - { second-node: 26 }
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
@@ -26,6 +30,7 @@ jobs:
       - run: bash .ci/run
         env:
           QUORLET_CI_SECOND_NODE: ${{ matrix.second-node }}
+          QUORLET_CI_ONLY_SECOND_NODE: ${{ matrix.only-second-node }}
           QUORLET_CI_FULL: 1
   smoke:
     strategy:
