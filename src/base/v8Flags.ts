@@ -99,7 +99,8 @@ export async function startFirstThreads<Result>(
 
 /**
  * In a thread of `startFirstThreads`, waits until all of them exist. The last one restores the defaults.
- * Call it before the thread loads its code.
+ *
+ * @public The loader of the member's script calls it first (.config/bundle.mjs).
  */
 export function awaitDefaultFlags(): void {
   const barrier = getEnvironmentData(barrierKey) as Int32Array | undefined;
