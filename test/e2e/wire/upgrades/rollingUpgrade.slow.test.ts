@@ -1,10 +1,13 @@
 // A rolling upgrade from the previous releases, and a rollback to them, with their real members.
+// In a new cluster, the first and the last member are linked only through the second. Replacing those
+// two first gives the ends and the relay every combination of releases.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { PeerNetwork } from "../../../../bench/harness/peerNetwork.ts";
 import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { quorlet } from "../../../../bench/harness/programs.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
@@ -15,6 +18,9 @@ import { buildRelease } from "../../../support/release.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const writesPerStep = 100;
+const timeoutMs = 60_000;
+/** The log keeps few entries for a member that is stopped. */
+const flags = ["--snapshot-count=5", "--snapshot-catchup-entries=1"];
 const falseAlarm = /of a peer differs|another history|lost the data directory|cannot be decoded/;
 
 const rows = [
@@ -23,6 +29,7 @@ const rows = [
   { version: "0.8.0", commit: "46e3ce4d", isRestored: true },
   { version: "0.9.1", commit: "e78f615c", isRestored: false },
   { version: "0.9.1", commit: "e78f615c", isRestored: true },
+  { version: "0.10.0", commit: "0a17e514", isRestored: false },
 ];
 const releases = new Map<string, string | undefined>();
 for (const { commit } of rows) releases.set(commit, await buildRelease(commit));
@@ -30,7 +37,7 @@ for (const { commit } of rows) releases.set(commit, await buildRelease(commit));
 for (const { version, commit, isRestored } of rows) {
   const release = releases.get(commit) ?? "";
   const skip = release === "" && `the checkout lacks release ${version} (commit ${commit})`;
-  const title = `a ${isRestored ? "restored" : "new"} cluster of ${version} keeps its writes, settings and quotas through rolling upgrades and a rollback`;
+  const title = `a ${isRestored ? "restored" : "new"} cluster of ${version} keeps its writes, settings and quotas through rolling upgrades and a rollback${isRestored ? "" : ", through a relay"}`;
   test(title, { skip }, () => upgradeAndRollBack(release, isRestored));
 }
 
@@ -57,7 +64,10 @@ async function newRestorer(
 async function upgradeAndRollBack(release: string, isRestored: boolean): Promise<void> {
   const program = { ...quorlet, path: release };
   const restore = isRestored && { prepare: await newRestorer(release) };
-  await using cluster = await ProcessCluster.start({ program, ...restore });
+  await using network = new PeerNetwork();
+  const peerProxy = network.addProxy;
+  if (!isRestored) network.partition(0, [2]);
+  await using cluster = await ProcessCluster.start({ program, flags, peerProxy, ...restore });
   const expect = (at: number, line: string, output: RegExp): Promise<void> =>
     retryTransient(async () => {
       const args = [...line.split(" "), `--endpoints=${cluster.endpoints[at]}`];
@@ -69,15 +79,48 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
   await expect(0, "put team/a value", /OK/);
 
   const load = new AckedLoad();
-  for (const path of [quorlet.path, release, quorlet.path]) {
+  const logs = async (at: number, pattern: RegExp): Promise<unknown> =>
+    cluster.member(at).child?.line({ pattern, timeoutMs });
+  const writeBeside = (at: number, writes: number): Promise<void> =>
+    load.write(cluster.endpoints.toSpliced(at, 1), (count) => count < writes);
+  const replace = async (at: number, path: string): Promise<void> => {
+    const writing = writeBeside(at, 5 * writesPerStep);
+    // A relay that is asked to stop would wait for a direct link.
+    await (at === 1 && !isRestored ? cluster.kill9(at) : cluster.stop(at));
     program.path = path;
-    for (const at of cluster.all) {
-      const others = cluster.endpoints.filter((_, other) => other !== at);
-      const writing = load.write(others, (count) => count < 5 * writesPerStep);
-      await cluster.stop(at);
-      await cluster.run(at);
-      await writing;
+    await cluster.run(at);
+    await writing;
+  };
+  /** The other end leads, and sends the member a snapshot through the relay. */
+  const replaceWithSnapshot = async (at: number, path: string): Promise<void> => {
+    await retryTransient(async () => {
+      const endpoints = `--endpoints=${cluster.endpoints}`;
+      const { stdout } = await ownCtl({ tool: "quorlet", args: ["member", "list", endpoints] });
+      const [, id] = new RegExp(`^(\\w+), started, m${3 - at},`, "m").exec(stdout) ?? [];
+      const args = ["move-leader", `${id}`, endpoints];
+      assert.equal((await ownCtl({ tool: "quorlet", args })).code, 0);
+    }, "the other end leads");
+    await cluster.stop(at);
+    await writeBeside(at, 5 * writesPerStep);
+    if (at === 0) {
+      // The release changes during a transfer, whose chunks the network holds back.
+      network.link(1, at).chunkBytesMax = 4_000;
+      cluster.spawn(at);
+      await logs(at, /receiving a snapshot/);
+      await cluster.kill9(at);
+      network.link(1, at).heal();
+    }
+    program.path = path;
+    await Promise.all([
+      cluster.run(at),
+      logs(at, /relaying through another member/),
+      logs(at, /receiving a snapshot/).then(() => writeBeside(at, writesPerStep)),
+    ]);
+  };
 
+  for (const [pass, path] of [quorlet.path, release, quorlet.path].entries()) {
+    for (const at of [0, 2, 1]) {
+      await (isRestored || at === 1 || pass === 2 ? replace : replaceWithSnapshot)(at, path);
       await expect(at, "put probe value", /OK/);
       const before = load.ackedCount;
       await load.write(cluster.endpoints, (count) => count < writesPerStep);
@@ -93,6 +136,8 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
       const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
       const equalParts = metrics.match(/^quorlet_peer_state_differs\{.*\} 0$/gm);
       assert.equal(equalParts?.length, 2 * stateParts.length);
+      assert.match(metrics, /^quorlet_peer_sent_frames_total\{kind="stateDigests"\} [1-9]/m);
+      assert.match(metrics, /^quorlet_peer_received_frames_total\{kind="raft"\} [1-9]/m);
     }, "the states are compared, and equal");
   }
 }
