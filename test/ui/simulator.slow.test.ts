@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import type { Doubles } from "../../src/simulator/doubles.ts";
+import { type Doubles, override } from "../../src/simulator/doubles.ts";
 import { Recorder, recordSeed } from "../../src/simulator/recorder.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
 import { recordTour } from "../../src/simulator/tour.ts";
@@ -35,17 +35,16 @@ const digestOf = (text: string): string => createHash("sha256").update(text).dig
 function failingLinks(): Doubles {
   let frames = 0;
   return {
-    link: (link) => ({
-      ...link,
-      send(to, frame) {
-        if (++frames === 100) throw new Error("planted");
-        return link.send(to, frame);
-      },
-    }),
+    link: (link) =>
+      override(link, {
+        send(to, frame) {
+          if (++frames === 100) throw new Error("planted");
+          return link.send(to, frame);
+        },
+      }),
   };
 }
 
-/** Without a relay, since `failingLinks` can copy only a plain link. */
 const failedRun = (recorder?: Recorder) =>
   recordSeed(
     1,
