@@ -53,7 +53,7 @@ export const tokens = {
   trust: { names: [{ name: "zoë", untilMs: 1, generation: 1 }], certificates: [] },
 } as const;
 
-export const sampleMessages: readonly PeerMessage[] = [
+const sampleMessages: readonly PeerMessage[] = [
   { kind: "ping", sentMs: 1234.5, confirms: true },
   { kind: "pong", sentMs: 1234.5, version: 4 },
   { kind: "relayForward", member: id, logId: 2 ** 47, isLong: true, payload: heartbeat },

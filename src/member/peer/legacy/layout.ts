@@ -28,13 +28,10 @@ const uint = (bytes: number, order: "LE" | "BE" = "LE"): Type<number> => ({
   write: (frame, offset, value) => frame[`writeUInt${order}`](value, offset, bytes),
 });
 
-export const [u8, u16, u32, u48, u48BigEndian] = [
-  uint(1),
-  uint(2),
-  uint(4),
-  uint(6),
-  uint(6, "BE"),
-];
+export const u8 = uint(1);
+export const u32 = uint(4);
+export const u48 = uint(6);
+export const u48BigEndian = uint(6, "BE");
 
 export const flag: Type<boolean> = {
   bytes: 1,
