@@ -112,8 +112,18 @@ function poolOf(file: URL): Pool {
   return Reflect.get(Worker, name);
 }
 
+/**
+ * If no idle thread fits, the caller's new thread replaces one. Otherwise tests that each change the
+ * environment would fill the pool with threads that nothing can use.
+ */
 function take(pool: Pool, conditions: string): Worker | undefined {
-  return [...pool].findLast((idle) => idle.conditions === conditions)?.take();
+  const fitting = [...pool].findLast((idle) => idle.conditions === conditions);
+  if (fitting === undefined) endOldest(pool);
+  return fitting?.take();
+}
+
+function endOldest([oldest]: Pool): void {
+  void oldest?.take().on("error", ignore).terminate();
 }
 
 function keep(pool: Pool, worker: Worker, conditions: string): void {
@@ -129,8 +139,7 @@ function keep(pool: Pool, worker: Worker, conditions: string): void {
   };
   worker.on("error", end).on("exit", end).unref();
   pool.add(idle);
-  const [oldest] = pool;
-  if (pool.size > idleThreadsMax) void oldest?.take().on("error", ignore).terminate();
+  if (pool.size > idleThreadsMax) endOldest(pool);
 }
 
 /** No member depends on an idle thread. */

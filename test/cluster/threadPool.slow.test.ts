@@ -95,7 +95,7 @@ test("a thread ends after a data directory, a failed start or much data", async 
   assert.deepEqual([created.length, runningCount()], [3, 0]);
 });
 
-test("a thread is not reused with another environment or memory limit", async (t) => {
+test("a thread is replaced if the environment or the memory limit differs", async (t) => {
   await withCluster();
   await withCluster({ memoryBudgetBytes: 128 << 20 });
   assert.equal(created.length, 2);
@@ -103,6 +103,7 @@ test("a thread is not reused with another environment or memory limit", async (t
   t.after(() => delete process.env.QUORLET_POOL_TEST);
   await withCluster();
   assert.equal(created.length, 3);
+  await turnsUntil(() => runningCount() === 1, "the replaced threads have ended");
 });
 
 test("a closed cluster cannot affect the next member of its thread", async (t) => {
