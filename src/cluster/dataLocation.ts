@@ -120,7 +120,7 @@ interface EngineChooser {
 /**
  * Chooses the package that opens the stores of a data directory.
  *
- * @param thread loads the package. A member's thread needs it anyway, and the main thread does not.
+ * @param thread tries the packages. A member's thread needs one anyway.
  * @throws {StartError} if no package can open a store.
  */
 export async function chooseEngine(
@@ -130,7 +130,11 @@ export async function chooseEngine(
 ): Promise<EngineName> {
   const state = await inspectDataDir(dataDir);
   const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
-  const choice = await thread.chooseEngine({ wanted, found });
+  let choice = await thread.chooseEngine({ wanted, found });
+  // node-lmdb registers itself only when the system loads its library, and Node forgets that when the last
+  // thread that uses it ends. If the system keeps the library in memory, no later thread could load it.
+  if ("name" in choice && choice.name === "node-lmdb")
+    choice = engineChoiceOf({ wanted: choice.name, found });
   if ("error" in choice) throw new StartError(choice.error);
   return choice.name;
 }

@@ -32,7 +32,7 @@ writeFileSync(
   };
   process.once("exit", () => {
     print("exit " + flagState());
-    if (Object.keys(require.cache).some((file) => /node_modules.(node-)?lmdb/.test(file))) print("has loaded LMDB");
+    if (Object.keys(require.cache).some((file) => /node_modules.lmdb/.test(file))) print("has loaded lmdb");
   });`,
 );
 
@@ -56,7 +56,7 @@ test("long-running commands disable fast API calls on Node 25 and later", async 
   assert.deepEqual(findings, [`exit ${hasDefect ? "disabled" : "default"}`]);
 });
 
-test("a server sets its flags before its member opens the data, and its main thread loads no store engine", async () => {
+test("a server sets its flags before its member opens the data, and its main thread does not load lmdb", async () => {
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const server = start(
     `--data-dir=${join(tempDir(), "data")}`,

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
@@ -11,6 +12,7 @@ import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
 import { oneEngineReason } from "../storage/lmdb/storeFixture.ts";
+import { loaderFlags, runnable } from "../support/paths.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();
@@ -56,6 +58,21 @@ test("a cluster switches store engines and back, and its directory records the e
   assert.deepEqual(stays, { names: ["a", "b", "c"], ...fresh }, "the directory names it");
   const back = await live(dataDir, "d", "node-lmdb");
   assert.deepEqual(back, { names: ["a", "b", "c", "d"], ...old }, "release 0.1.0 can read it");
+});
+
+test("node-lmdb stays loaded after its last member has ended, since a second load may fail", {
+  skip: oneEngineReason,
+}, async () => {
+  const library = runnable(new URL("../../src/quorlet.ts", import.meta.url));
+  const options = { members: 1, dataDir: join(folder, "loaded"), storeEngine: "node-lmdb" };
+  const program = `
+    const { Cluster } = await import(${JSON.stringify(library)});
+    await (await Cluster.start(${JSON.stringify(options)})).close();
+    console.log(process.report.getReport().sharedObjects.join("\\n"));`;
+  const args = [...loaderFlags, "--input-type=module", "-e", program];
+  const child = new Child({ command: process.execPath, args });
+  assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
+  assert.match(child.output, /node-lmdb.*\.node$/m);
 });
 
 test("an unknown store engine is rejected before any file is created", async () => {
