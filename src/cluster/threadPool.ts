@@ -28,8 +28,9 @@ export class PooledThread extends EventEmitter {
   #worker: Worker | undefined;
   #mustEnd = false;
 
-  constructor(file: URL, { workerData, transferList, ...options }: ThreadOptions) {
+  constructor(file: URL, { workerData, transferList, resourceLimits, execArgv }: ThreadOptions) {
     super();
+    const options = { resourceLimits, execArgv };
     this.#pool = poolOf(file);
     // A thread copies the environment at its creation, and its compiled code depends on V8's flags.
     this.#conditions = JSON.stringify([options, process.env, cachedDataVersionTag()]);

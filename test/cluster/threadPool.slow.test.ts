@@ -73,6 +73,12 @@ test("Cluster.start takes and keeps threads only with reuseThreads", async () =>
   });
 });
 
+test("a thread is reused by a member with another name", async () => {
+  await withCluster({ members: 2 }, ({ cluster }) => cluster.member(0).kill());
+  await withCluster();
+  assert.deepEqual([created.length, runningCount()], [2, 1]);
+});
+
 test("kill ends the thread, also during a stop", async () => {
   await withCluster({}, async ({ cluster }) => {
     await cluster.member(0).kill();
