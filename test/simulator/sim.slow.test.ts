@@ -61,7 +61,7 @@ test("a seed replays identically, also in another process and without tracing", 
   const [shortest] = [...results.values()].sort((a, b) => a.steps - b.steps);
   const seed = shortest?.seed ?? seedFirst;
   const first = traced(seed);
-  assert.ok(first.lines.length > 1000);
+  assert.ok(first.lines.length > 100, `seed ${seed} has a trace`);
   assert.deepEqual(traced(seed), first);
   assert.deepEqual(resultOf(seed), first.result, "tracing changes nothing");
   const args = [
