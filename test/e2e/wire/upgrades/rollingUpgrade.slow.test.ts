@@ -14,6 +14,7 @@ import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { stateParts } from "../../../../src/protocol/agreementText.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { AckedLoad } from "../../../support/ackedLoad.ts";
+import { numberOf, parseMetrics } from "../../../support/metricsPage.ts";
 import { buildRelease } from "../../../support/release.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
@@ -21,6 +22,11 @@ const writesPerStep = 100;
 const timeoutMs = 60_000;
 /** The log keeps few entries for a member that is stopped. */
 const flags = ["--snapshot-count=5", "--snapshot-catchup-entries=1"];
+/**
+ * Batches of the store after which the log has certainly removed an entry: one that was already in
+ * progress, the one with the entry, the next, which makes it durable, and one for a tick to pass.
+ */
+const batchesUntilCompaction = 4;
 const falseAlarm = /of a peer differs|another history|lost the data directory|cannot be decoded/;
 
 const rows = [
@@ -61,6 +67,10 @@ async function newRestorer(
   };
 }
 
+async function metricsOf(endpoint: string | undefined): Promise<string> {
+  return (await fetch(`http://${endpoint}/metrics`)).text();
+}
+
 async function upgradeAndRollBack(release: string, isRestored: boolean): Promise<void> {
   const program = { ...quorlet, path: release };
   const restore = isRestored && { prepare: await newRestorer(release) };
@@ -83,6 +93,20 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
     cluster.member(at).child?.line({ pattern, timeoutMs });
   const writeBeside = (at: number, writes: number): Promise<void> =>
     load.write(cluster.endpoints.toSpliced(at, 1), (count) => count < writes);
+  /** Writes until the log of the leader no longer has the entries that the stopped member needs. */
+  const writeUntilCompaction = async (at: number, leader: number): Promise<void> => {
+    const batches = async (): Promise<number> =>
+      numberOf(
+        parseMetrics(await metricsOf(cluster.endpoints[leader])),
+        "etcd_disk_backend_commit_duration_seconds_count",
+      ) ?? assert.fail("the member reports its batches");
+    await writeBeside(at, 5 * writesPerStep);
+    const wanted = (await batches()) + batchesUntilCompaction;
+    await retryTransient(async () => {
+      await writeBeside(at, 1);
+      assert.ok((await batches()) >= wanted);
+    }, "the leader writes its store");
+  };
   const replace = async (at: number, path: string): Promise<void> => {
     const writing = writeBeside(at, 5 * writesPerStep);
     // A relay that is asked to stop would wait for a direct link.
@@ -101,7 +125,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
       assert.equal((await ownCtl({ tool: "quorlet", args })).code, 0);
     }, "the other end leads");
     await cluster.stop(at);
-    await writeBeside(at, 5 * writesPerStep);
+    await writeUntilCompaction(at, 2 - at);
     if (at === 0) {
       // The release changes during a transfer, whose chunks the network holds back.
       network.link(1, at).chunkBytesMax = 4_000;
@@ -133,7 +157,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
   }
   for (const endpoint of cluster.endpoints) {
     await retryTransient(async () => {
-      const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
+      const metrics = await metricsOf(endpoint);
       const equalParts = metrics.match(/^quorlet_peer_state_differs\{.*\} 0$/gm);
       assert.equal(equalParts?.length, 2 * stateParts.length);
       assert.match(metrics, /^quorlet_peer_sent_frames_total\{kind="stateDigests"\} [1-9]/m);
