@@ -180,12 +180,14 @@ export function conclusionOfTrials(
         side.map((one) => Math.max(resolutionMs, one[figure] ?? one.observedMs)),
       );
       const ratio = unpairedRatio(own, other);
+      if (ratio === undefined) return [];
       const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
-      // Single trials have no interval, and each can be off by one probe.
-      const isNoise = ratio?.interval
+      // Single trials have no interval, and can be off by one probe. An unfinished one cannot win.
+      const isNoise = ratio.interval
         ? ratio.isNoise
         : Math.abs(maxOf(own) - maxOf(other)) <= 2 * probeEveryMs;
-      return ratio ? { ...ratio, name, ratio: ratio.estimate, isNoise, text } : [];
+      const isUnfinished = sides[ratio.estimate < 1 ? 0 : 1]?.some((one) => one[figure] === null);
+      return { ...ratio, name, ratio: ratio.estimate, isNoise: isUnfinished || isNoise, text };
     });
   const measures = [
     { name: "outage", better: "lower", ratios: ratios("outageMs") },

@@ -179,6 +179,21 @@ test("a failover is faster only beyond its interval, or the probes' resolution f
   assert.ok(!wins([45], [65]) && !wins([100, 200], [210, 400]));
 });
 
+test("an outage that has not ended can lose, but not win", () => {
+  const trial = { fault: "hang", recoveryMs: null, finalLatencyMs: null, lostWrites: 0 };
+  const conclusion = (outageMs: number | null, order: readonly string[]): string => {
+    const trials = [
+      { ...trial, name: "a", outageMs, observedMs: 4_000 },
+      { ...trial, name: "b", outageMs: null, observedMs: 8_000 },
+    ];
+    return conclusionOfTrials(trials, order, []).join();
+  };
+  assert.match(conclusion(2_000, ["a", "b"]), /won in outage/);
+  assert.match(conclusion(2_000, ["b", "a"]), /lost in outage/);
+  assert.doesNotMatch(conclusion(null, ["a", "b"]), /(won|lost) in/);
+  assert.doesNotMatch(conclusion(null, ["b", "a"]), /(won|lost) in/);
+});
+
 test("an inconclusive pass is also reported with --json", (t) => {
   const { mock } = t.mock.method(console, "error", () => {});
   failIfViolated([runOf("a", 100, 0), runOf("b", 100, 0)], { lossMax: 5, json: true });
