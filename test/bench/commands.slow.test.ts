@@ -327,8 +327,10 @@ test("apply and pipeline run their rounds, and alternate with another build", as
 });
 
 test("--loss-max runs two builds at once, for at least three rounds", async () => {
-  const few = ["--total=40", "--key-space=20", `--peer=build=${projectRoot}`, "--loss-max=9999"];
-  const text = await bench("put", "--members=1", "--warmup=0", ...few, "--json");
+  // The CPU time of fewer puts can be 0, since the kernel reports it in steps of 10 ms.
+  const load = ["--members=1", "--warmup=0", "--total=3000", "--key-space=20"];
+  const limits = ["--loss-max=9999", "--time-limit=1ms"];
+  const text = await bench("put", ...load, `--peer=build=${projectRoot}`, ...limits, "--json");
   const runs = text.match(/.+/g)?.map((line): BenchResult => JSON.parse(line)) ?? [];
   assert.deepEqual(runs.map(ranAtOnce), Array(6).fill(true));
 });
