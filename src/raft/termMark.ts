@@ -10,6 +10,8 @@ import { type Entry, EntryKind } from "./types.ts";
 
 const markBytes = 6;
 export const noMark = 0;
+/** Of the term in which a restored log begins. That term had no leader, and no leader draws this mark. */
+export const restoredMark = 2 ** 24;
 
 export function drawTermMark(random: Random): Uint8Array {
   const data = Buffer.alloc(markBytes);

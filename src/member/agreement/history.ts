@@ -4,7 +4,7 @@
 import { LogIndex } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
 import type { LogView } from "../../raft/log.ts";
-import { noMark, termMarkOf } from "../../raft/termMark.ts";
+import { noMark, restoredMark, termMarkOf } from "../../raft/termMark.ts";
 import type { Entry } from "../../raft/types.ts";
 import { type EntryChecksum, type TermSpan, termsMax } from "../../state/apply/appliedTerms.ts";
 import type { Applier } from "../../state/apply/applier.ts";
@@ -90,7 +90,9 @@ export class History {
       const term = this.#termAt(last);
       const first = this.#firstIndexOf(term, { from: oldest, last });
       const known = spans.get(term);
-      const mark = known?.mark || this.#markAt(first);
+      // Otherwise the start of a restored log would match the first term of a new cluster.
+      const defaultMark = term === 1 && this.fingerprint !== 0 ? restoredMark : noMark;
+      const mark = known?.mark || this.#markAt(first) || defaultMark;
       spans.set(term, { term, first: Math.min(first, known?.first ?? first), last, mark });
       last = first - 1;
     }

@@ -48,7 +48,7 @@ function putOf(key: string): Uint8Array {
   return encodePutRequest(new Writer(), request);
 }
 
-class SimulatedHosts implements Hosts {
+export class SimulatedHosts implements Hosts {
   readonly kind: ClusterKind;
   readonly unreachableHost: number | undefined;
   readonly #queue = new EventQueue();

@@ -9,6 +9,7 @@ import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts
 import { encodeMessage, frameKind, messageIn } from "../../../src/member/peer/messageFrame.ts";
 import { EventQueue } from "../../../src/simulator/eventQueue.ts";
 import { Sites } from "../../../src/simulator/faults/sites.ts";
+import { SimulatedHosts } from "../../../src/simulator/operator/simulatedHosts.ts";
 import type { Machine } from "../../../src/simulator/restores/machine.ts";
 import {
   MachineCluster,
@@ -268,4 +269,17 @@ test("a member that was restored from another file stops, and the others accept 
   const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };
   checkRestores(world, RestoreKind.files, 1);
   assert.ok(world.sites.counts.has("restores.otherFile"));
+});
+
+test("a restored member does not follow a cluster that its peers began with empty disks", () => {
+  const hosts = new SimulatedHosts(new Prng(1));
+  assert.equal(hosts.kind, "flags");
+  for (const host of [0, 1]) hosts.start(host, { force: false });
+  hosts.pause(5);
+  assert.ok(hosts.put(0, "before"));
+  hosts.restore(2, "right");
+  hosts.start(2, { force: false });
+  hosts.pause(8);
+  assert.equal(hosts.observe(2).state, "otherFile");
+  assert.ok(hosts.put(0, "after"));
 });
