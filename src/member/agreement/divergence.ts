@@ -33,7 +33,7 @@ const standByMs = 2_000;
 
 const remedy = `save its data, and replace it: see ${runbookText}`;
 const restoreRemedy =
-  "stop all members, and restore them from the same file with the same program and --bump-revision, or remove this member from the cluster and add it again";
+  "to keep the data of the others, remove this member from the cluster and add it again. To discard their data instead, stop all members, and restore them from the same file with the same program and --bump-revision";
 const conversionRemedy = `it was removed, or etcd has run on it after the others were converted. It may have writes that they lack, so ${remedy}`;
 
 export class Divergence {

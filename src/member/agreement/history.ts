@@ -90,7 +90,7 @@ export class History {
       const term = this.#termAt(last);
       const first = this.#firstIndexOf(term, { from: oldest, last });
       const known = spans.get(term);
-      // Otherwise the start of a restored log would match the first term of a new cluster.
+      // Without a mark, the start of a restored log would match the first term of a new cluster.
       const defaultMark = term === 1 && this.fingerprint !== 0 ? restoredMark : noMark;
       const mark = known?.mark || this.#markAt(first) || defaultMark;
       spans.set(term, { term, first: Math.min(first, known?.first ?? first), last, mark });
