@@ -11,6 +11,7 @@ import { processIo } from "../../src/cli/processIo.ts";
 import { withoutLogin } from "../../src/protocol/net/proxyRules.ts";
 import { isInUse, nestedName, pkiName } from "../../src/storage/directory/dataDir.ts";
 import { type ConnectionSettings, conditionFlags, inGroup, pidList } from "../options.ts";
+import { findReachable } from "./reachable.ts";
 
 const listed = ["credentials", "endpoints", "user", "cacert", "cert", "key"];
 const outputFlags = ["write-out", "hex", "debug"];
@@ -92,7 +93,11 @@ export async function resolveConnection(command: Command): Promise<void> {
     ...(isSet("dial-timeout") && { dialTimeoutMs: settings.dialTimeoutMs }),
     ...(isSet("command-timeout") && { timeoutMs: settings.commandTimeoutMs }),
   };
-  if (hasEndpoints) command.setOptionValue("endpoints", endpoints);
+  if (typed.has("credentials") && !typed.has("endpoints")) {
+    command.setOptionValue("endpoints", await findReachable(endpoints, access));
+  } else if (hasEndpoints) {
+    command.setOptionValue("endpoints", endpoints);
+  }
   command.setOptionValue("connection", { access, credentials } satisfies ConnectionSettings);
 }
 

@@ -141,6 +141,17 @@ test("the benchmark accepts --credentials", async () => {
   assert.deepEqual(violations.splice(0), []);
 });
 
+test("the benchmark skips and names an unreachable endpoint of --credentials", async () => {
+  const { path } = await directoryWith(issue("root"));
+  const unreachable = `https://127.0.0.1:${unusedPort}`;
+  writeFileSync(join(path, "endpoints"), `${unreachable},${url}`);
+
+  const args = ["bench", "put", "--total=5", "--warmup=0", "--clients=1", `--credentials=${path}`];
+  const output = await succeeds(host.spawn([process.execPath, serverEntry, ...args]));
+  assert.match(output, new RegExp(`unreachable endpoint\\s+${unreachable}`));
+  assert.match(output, new RegExp(`Using the key prefix \\S+ on ${url}$`, "m"));
+});
+
 test("the endpoint replaces a URL of another cluster and a URL without TLS", async () => {
   const run = (line: string) =>
     ownCtl({ tool: "quorlet", args: [...line.split(" "), ...connection] });
