@@ -1,6 +1,7 @@
 // `snapshot restore` into a directory that still has the keys of `init` or `join`.
 import { randomUUID } from "node:crypto";
 import { unusableKeys } from "../../setup/actions.ts";
+import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { Failure } from "../failure.ts";
 
@@ -32,7 +33,7 @@ export async function withStoredMember(
     "initial-cluster",
     urls.map((url) => `${name}=${url}`),
   );
-  const plain = members.find((member) => !member.includes("=https://"));
+  const plain = members.find((member) => !isHttpsUrl(member.slice(member.indexOf("=") + 1)));
   if (plain !== undefined) {
     throw new Failure(
       `peer URLs must start with https:// because of the keys in ${local.pki.path}; received ${plain}`,
