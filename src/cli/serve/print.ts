@@ -1,5 +1,7 @@
 // Prints the messages of the server commands.
+
 import { escapeControls, escapeLine } from "../../base/text/controlCharacters.ts";
+import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
 import { alignedLines } from "../output/columns.ts";
 
 export const table = (rows: readonly (readonly string[])[]): string =>
@@ -35,7 +37,8 @@ export const printError = (text: string): void => print(process.stderr, "error",
  * terminal, the steps come last.
  */
 export function printReady(endpoints: string, nextSteps?: string): void {
-  const parts = [`ready ETCDCTL_ENDPOINTS=${endpoints}`, ...(nextSteps ? [nextSteps] : [])];
+  const ready = `ready ETCDCTL_ENDPOINTS=${withTunnelsLast(endpoints)}`;
+  const parts = [ready, ...(nextSteps ? [nextSteps] : [])];
   const text = (process.stdout.isTTY ? parts : parts.toReversed()).join("\n\n");
   process.stdout.write(`${printable(text)}\n`);
 }

@@ -1,6 +1,8 @@
 // The output of `credentials NAME` and `credentials env`, which a shell evaluates.
+
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { variableOf } from "../globals.ts";
 
@@ -15,7 +17,9 @@ export function printVariables(directory: string, endpoints?: string): void {
   // After an unset variable in a script, these would select the working directory or the default endpoint.
   if (directory === "") throw usageError("DIR must not be empty");
   if (endpoints === "") throw usageError("--endpoints must not be empty");
-  printExports(directoryFlags(directory, endpoints));
+
+  const flags = directoryFlags(directory, endpoints);
+  printExports({ ...flags, endpoints: endpoints ?? withTunnelsLast(flags.endpoints) });
 }
 
 /**

@@ -47,3 +47,10 @@ export function tunnelTo(port: TunnelRoute["port"], address: string): TunnelRout
 /** The URL of the member inside a tunnel. Any other address is returned unchanged. */
 export const innerUrl = (address: string): string =>
   isTunnelUrl(address) ? `https://${new URL(address).host}` : address;
+
+/** Orders a list with commas for etcdctl 3.4, which takes the scheme from the first endpoint. */
+export const withTunnelsLast = (endpoints: string): string =>
+  endpoints
+    .split(",")
+    .sort((a, b) => Number(isTunnelUrl(a)) - Number(isTunnelUrl(b)))
+    .join();
