@@ -1,6 +1,6 @@
 // The system's trusted issuers of certificates, found as Go finds them.
 import { X509Certificate } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** Where distributions keep their lists; only the first existing one is read. */
@@ -31,6 +31,13 @@ export const systemIssuerTexts = (environment: Environment): string[] =>
     const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
     return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
   });
+
+/** Windows keeps its list in no file, and a slim container image has none. */
+export function lacksSystemIssuers(environment: Environment, files = systemFiles): boolean {
+  if (environment.SSL_CERT_FILE) return false;
+  if (process.platform === "win32") return true;
+  return !environment.SSL_CERT_DIR && !files.some((file) => existsSync(file));
+}
 
 function unparsedIssuers(environment: Environment): readonly Buffer[] {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders, NODE_EXTRA_CA_CERTS: extra } = environment;

@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type ConnectionOptions, createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
-import { systemIssuerTexts } from "./systemIssuers.ts";
+import { lacksSystemIssuers, systemIssuerTexts } from "./systemIssuers.ts";
 import { TunnelStream, tunnelSocketOptions } from "./tunnelStream.ts";
 import { type TunnelRoute, tunnelProtocols } from "./tunnelUrl.ts";
 
@@ -13,8 +13,7 @@ let outerOptions: ConnectionOptions | undefined;
 export function outerTls(): ConnectionOptions {
   if (outerOptions !== undefined) return outerOptions;
   const ca = systemIssuerTexts(process.env);
-  // Windows keeps its CAs in no file.
-  if (process.platform === "win32" && !process.env.SSL_CERT_FILE) ca.push(...rootCertificates);
+  if (lacksSystemIssuers(process.env)) ca.push(...rootCertificates);
   // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
   outerOptions = { secureContext: createSecureContext({ ca }), rejectUnauthorized: true };
   return outerOptions;

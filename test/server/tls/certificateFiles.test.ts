@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
-import { issuersOfSystem } from "../../../src/protocol/net/systemIssuers.ts";
+import { issuersOfSystem, lacksSystemIssuers } from "../../../src/protocol/net/systemIssuers.ts";
 import { readCertificates, readPair } from "../../../src/server/tls/certificateFiles.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
@@ -143,6 +143,15 @@ test("system CA certificates are loaded from the paths in the environment variab
   assert.deepEqual(subjects({ SSL_CERT_DIR: folders }), both);
   const twice = { SSL_CERT_FILE: folder.ca.cert, NODE_EXTRA_CA_CERTS: other.ca.cert };
   assert.deepEqual(subjects({ ...twice, SSL_CERT_DIR: folder.path }), both);
+});
+
+test("a system lacks CAs only if it has no list and no variable replaces that", {
+  skip: process.platform === "win32" && "Windows has no list",
+}, () => {
+  assert.equal(lacksSystemIssuers({ NODE_EXTRA_CA_CERTS: "extra.crt" }, ["/none"]), true);
+  assert.equal(lacksSystemIssuers({}, ["/none", process.execPath]), false);
+  assert.equal(lacksSystemIssuers({ SSL_CERT_FILE: "own.crt" }, ["/none"]), false);
+  assert.equal(lacksSystemIssuers({ SSL_CERT_DIR: "own" }, ["/none"]), false);
 });
 
 test("a revocation list with 20,000 entries is read, and a truncated one is not", { skip }, () => {
