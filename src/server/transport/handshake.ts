@@ -254,7 +254,7 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
   const urls = text.split(",");
-  const valid = /^((https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
+  const valid = /^((tunnel\+)?(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
   return urls.every((url) => valid.test(url)) ? urls : [];
 }
 

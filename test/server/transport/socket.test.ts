@@ -225,6 +225,7 @@ test("a sender's handshake details are either fully accepted or ignored", async 
   const rows = [
     { logId: "ff", url: "https://[::1]:2", want: "255 https://[::1]:2" },
     { logId: "1", url: "http://a:1,ws://b:2", want: "1 http://a:1,ws://b:2" },
+    { logId: "1", url: "tunnel+https://a:443/q", want: "1 tunnel+https://a:443/q" },
     { logId: "0", url: "http://a:1,,b", want: "0 " },
     { logId: "1".repeat(13), url: "http://a:1/path?query", want: "0 " },
     { logId: "-1", url: "javascript:alert(1)", want: "0 " },
