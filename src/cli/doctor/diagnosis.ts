@@ -12,6 +12,7 @@ import { conversionProblem } from "./conversion.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
+import { mayLackLink, tunnelProblems } from "./tunnels.ts";
 
 const syncMsMax = 100;
 /** Until all syncs together have taken this long, a few delayed ones can decide their mean. */
@@ -70,6 +71,7 @@ export function diagnose(
   const problems = agreeing.flatMap((member) => [
     ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum }),
     ...diskProblems(member),
+    ...tunnelProblems(member),
     ...replicationProblems(member, members),
     ...linkProblems(member, agreeing),
   ]);
@@ -184,7 +186,7 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
 function toleranceOf(voters: Members, quorum: number): number {
   if (voters.length < quorum) return -1;
   const isDirect = (from: MemberState, to: MemberState): boolean =>
-    (from.status?.links[to.id]?.state ?? "direct") === "direct";
+    (from.status?.links[to.id]?.state ?? "direct") === "direct" && !mayLackLink(from, to, voters);
   const reach = voters
     .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
     .sort((a, b) => b - a);
@@ -212,6 +214,9 @@ function* memberProblems(
   }
   if (status === undefined) {
     if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
+    const addressRemedy = member.tunnel
+      ? "Check its --tunnel and the proxy."
+      : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
     const unreachableRemedy = hasQuorum
       ? "Start the member and check its log. If it is permanently lost, remove and replace it."
       : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
@@ -220,7 +225,7 @@ function* memberProblems(
       remedy:
         connectionRemedy(error) ??
         (isWorking(member, members)
-          ? "Its peers still reach it. Check --advertise-client-urls, or add a reachable address to --endpoints."
+          ? `Its peers still reach it. ${addressRemedy}`
           : unreachableRemedy),
     };
     return;

@@ -108,6 +108,8 @@ export type MemberState = {
   /** It has no client URL, and no member's links are known, so it may be a working arbiter. */
   readonly isUnchecked?: true;
   readonly status?: Status;
+  /** `error` is set if the member has responded at another URL, but not at this one. */
+  readonly tunnel?: { readonly url: string; readonly error?: string };
   /** Set if several instances of this member respond: one URL of each. */
   readonly copyUrls?: readonly string[];
   /** It was converted from etcd, and serves no clients yet. */

@@ -1,6 +1,7 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 
 import { isLoopback } from "../../base/loopback.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { differ } from "../../setup/clusterIds.ts";
@@ -28,6 +29,7 @@ import {
 } from "./memberState.ts";
 import { memoryOf } from "./memory.ts";
 import { type Pages, readPages } from "./pages.ts";
+import { uncheckedTunnels } from "./tunnels.ts";
 
 const syncHistogram = "etcd_disk_wal_fsync_duration_seconds";
 
@@ -190,6 +192,11 @@ function statesOf(
     const sample = samples.get(url);
     return sample instanceof Failure ? sample.message : `${url} leads to another member`;
   };
+  const checkTunnel = (id: string, url: string): NonNullable<MemberState["tunnel"]> => {
+    const sample = own.find((one) => one.url === url);
+    const leadsToMember = sample && headerOf(sample.message).memberId.toString(16) === id;
+    return leadsToMember || !statuses.has(id) ? { url } : { url, error: errorAt(url) };
+  };
   const reachesLeader = (id: string): boolean =>
     [...statuses].some(
       ([from, { leader, links }]) =>
@@ -203,6 +210,7 @@ function statesOf(
     const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
     const [url] = cluster.usableUrls(member.texts("clientURLs"));
+    const tunnelUrl = member.texts("clientURLs").find(isTunnelUrl);
     // The initial members have a name before they have started, and publish their URLs through a leader.
     const hasStarted = member.text("name") !== "" && reachesLeader(id);
     return {
@@ -217,6 +225,7 @@ function statesOf(
       ...(status ? { status } : { error: errorAt(url) }),
       ...(!status &&
         samples.get(url ?? "") instanceof ConversionWait && { awaitsConversion: true }),
+      ...(tunnelUrl && { tunnel: checkTunnel(id, tunnelUrl) }),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });
@@ -227,6 +236,7 @@ function statesOf(
     const reason = "it has no client URL, and the links of the other members are unknown";
     skipped.push({ checks: `whether ${name} is running, and so the fault tolerance`, reason });
   }
+  skipped.push(...uncheckedTunnels(states));
   return states;
 }
 

@@ -1,0 +1,38 @@
+// Findings about tunnels, and about the members behind NAT that depend on them.
+import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
+import type { Problem } from "./comparison.ts";
+import type { Skipped } from "./inquiry.ts";
+import type { MemberState } from "./memberState.ts";
+
+/** Any other failure may only mean that a host cannot reach its own public name. */
+const wrongResponse = new RegExp(
+  `${tunnelErrorText}\\S+ failed: HTTP status|leads to another member`,
+);
+
+export function* tunnelProblems({ name, tunnel }: MemberState): Generator<Problem> {
+  if (tunnel?.error === undefined || !wrongResponse.test(tunnel.error)) return;
+  yield {
+    problem: `${name} is running, but its tunnel does not lead to it: ${tunnel.error}.`,
+    remedy: "Correct the proxy, or repeat the member's init or join with the correct --tunnel.",
+  };
+}
+
+export function* uncheckedTunnels(members: readonly MemberState[]): Generator<Skipped> {
+  for (const { name, tunnel } of members) {
+    if (tunnel?.error === undefined || wrongResponse.test(tunnel.error)) continue;
+    yield {
+      checks: `the tunnel of ${name}, which doctor may reach from another host`,
+      reason: tunnel.error,
+    };
+  }
+}
+
+/** In a cluster that needs a tunnel, two members without a response may both be behind NAT. */
+export const mayLackLink = (
+  a: MemberState,
+  b: MemberState,
+  members: readonly MemberState[],
+): boolean =>
+  a !== b &&
+  [a, b].every(({ status, tunnel }) => status === undefined && tunnel === undefined) &&
+  members.some(({ tunnel }) => tunnel !== undefined);
