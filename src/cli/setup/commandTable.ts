@@ -66,7 +66,7 @@ export const setupCommands = {
       "token-file": flag("", "read TOKEN from this file; QUORLET_JOIN_TOKEN can also hold it"),
       replace: flag("", "name or ID of a lost member to remove"),
       server: repeatableList(
-        "HOST:PORT of members' peer ports or their tunnels' URLs, instead of the addresses in the token",
+        "HOST:PORT of members' peer ports or their tunnels' URLs, instead of the addresses in the token; the member also tries them whenever a peer is unreachable",
       ),
       "join-timeout": flag("1m", "how long to retry while the cluster is unavailable"),
     },

@@ -3,11 +3,12 @@
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
-import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
+import { checkOwnTunnels } from "../../setup/ownTunnel.ts";
 import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/prepare.ts";
 import { prepareRecovery } from "../../setup/prepareRecovery.ts";
 import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
@@ -51,12 +52,14 @@ export async function finishSetup(
   token: TokenChoice = {},
 ): Promise<string> {
   if (wantsProduction(line)) await prepareProduction(local);
+  await checkOwnTunnels(local, reporter);
   return nextSteps(local, line, token);
 }
 
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const { settings } = line;
   const timeoutMs = lifetimeMs(settings, "join-timeout");
+  const servers = parseServers(settings);
   const isRestart = (await local.actionFor("join")) === "restart";
   const token = await joinTokenOf(local, line);
   if (!isRestart && settings.bool("force-new-cluster")) {
@@ -65,6 +68,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   const { command, member } = validateFlags(local, line);
   const replace = settings.text("replace");
   await prepareJoin(local, { ...member, token, replace, timeoutMs }, reporter);
+  await saveServers(local.pki, servers);
   const usedToken = isRestart ? undefined : line.operands[0];
   return { ...command, finishSetup: () => finishSetup(local, line, { usedToken }) };
 }
@@ -97,16 +101,18 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
   if (!text)
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
   const token = parseToken(text);
-  const urls = settings.list("server").flatMap(serverUrls);
-  if (!urls.every(isHttpsUrl))
-    throw settings.invalid("server", "a list of HOST:PORT or https URLs");
+  const urls = parseServers(settings).flatMap(expandServer);
   return urls.length > 0 ? { ...token, urls } : token;
 }
 
-/** An https URL may be that of a peer port or of a tunnel, so both are tried. */
-function serverUrls(text: string): readonly string[] {
-  if (parseAddress(text)) return [`https://${text}`];
-  return !text.startsWith("https://") ? [text] : [text, `${tunnelPrefix}${text}`];
+export function parseServers(settings: SetupLine["settings"]): readonly string[] {
+  const servers = settings.list("server");
+  const isValid = (text: string): boolean =>
+    isHttpsUrl(parseAddress(text) ? `https://${text}` : text);
+  if (!servers.every(isValid)) {
+    throw settings.invalid("server", "a list of HOST:PORT or https URLs");
+  }
+  return servers;
 }
 
 /** Windows PowerShell redirects output as UTF-16. */

@@ -8,7 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { checkJoin } from "../../setup/prepare.ts";
 import { checkRecovery } from "../../setup/prepareRecovery.ts";
@@ -19,9 +21,17 @@ import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { syncParent } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { printInfo, printReady } from "../serve/print.ts";
-import { finishSetup, initMember, joinMember, joinTokenOf, validateFlags } from "./member.ts";
+import { printInfo, printReady, printWarning } from "../serve/print.ts";
+import {
+  finishSetup,
+  initMember,
+  joinMember,
+  joinTokenOf,
+  parseServers,
+  validateFlags,
+} from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
+import { type Connections, findMissingVariables, hasVariable } from "./serviceVariables.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 
 const unit = "quorlet.service";
@@ -47,7 +57,16 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   if (name === "init") lifetimeMs(line.settings, "token-ttl", 0);
   else lifetimeMs(line.settings, "join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
-  if (name === "join") await checkJoin(local, await joinTokenOf(local, line, () => {}));
+
+  const servers = name === "join" ? parseServers(line.settings) : [];
+  const token = name === "join" ? await joinTokenOf(local, line, () => {}) : undefined;
+  if (name === "join") await checkJoin(local, token);
+  const urls = [...member.peerUrls, ...(token?.urls ?? servers.flatMap(expandServer))];
+  await warnOfMissingVariables({
+    usesTunnel: urls.some(isTunnelUrl),
+    usesProxy: line.settings.text("http-proxy") !== "",
+  });
+
   const recoveryNote = recovery ? `# Restored with --from-backup (${recovery.id}).\n` : "";
   // Provisioning tools repeat their commands, also after a disk is lost.
   const isRepeated = existsSync(dropIn) && readTextFile(dropIn).includes(recoveryNote);
@@ -59,6 +78,8 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   }
   const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
   const command = isCurrent ? undefined : await stopAndPrepare(name, local, line);
+  if (isCurrent && name === "join") await saveServers(local.pki, servers);
+
   await mkdir(path.dirname(dropIn), { recursive: true });
   await syncParent(path.dirname(dropIn));
   await writeFileDurably(dropIn, dropInText + recoveryNote);
@@ -120,26 +141,44 @@ async function checkService(line: SetupLine): Promise<void> {
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);
   }
-  const variables = existsSync(environmentFile) ? readTextFile(environmentFile) : "";
-  const conflict = conflictingSetting.exec(variables)?.[1];
+  const conflict = conflictingSetting.exec(readEnvironmentFile())?.[1];
   if (conflict !== undefined) {
     throw new StartError(
       `${environmentFile} sets ${conflict}: remove it, since init and join store the member's name and addresses in ${dataDir}`,
     );
   }
-  if (line.settings.text("http-proxy") === "env") {
-    const others = [await property("Environment"), await systemctl("show-environment")];
-    if (![variables, ...others].some((text) => /^[^#\n]*\bhttps_proxy=/im.test(text))) {
-      throw usageError(
-        `${unit} does not inherit this shell's variables: for --http-proxy env, set HTTPS_PROXY in ${environmentFile}, or pass the proxy's URL`,
-      );
-    }
+  const needsProxyVariable = line.settings.text("http-proxy") === "env";
+  if (needsProxyVariable && !hasVariable(await readAssignments(), "HTTPS_PROXY")) {
+    throw usageError(
+      `${unit} does not inherit this shell's variables: for --http-proxy env, set HTTPS_PROXY in ${environmentFile}, or pass the proxy's URL`,
+    );
   }
   if (isInUse(dataDir) && !(await isSecured(dataDir)) && (await isRunning())) {
     throw new StartError(
       `${unit} already runs a member that init or join did not create: to discard its data, run systemctl stop quorlet and empty ${dataDir}`,
     );
   }
+}
+
+/** Does not reject the command, because the shell may have these variables for other programs. */
+async function warnOfMissingVariables(connections: Connections): Promise<void> {
+  if (!connections.usesTunnel && !connections.usesProxy) return;
+
+  const missing = findMissingVariables(process.env, await readAssignments(), connections);
+  for (const name of missing) {
+    printWarning(
+      `${unit} does not inherit ${name} from this shell: if the member needs it to reach its peers, set it in ${environmentFile}, and run systemctl restart quorlet`,
+    );
+  }
+}
+
+const readEnvironmentFile = (): string =>
+  existsSync(environmentFile) ? readTextFile(environmentFile) : "";
+
+async function readAssignments(): Promise<string> {
+  const ofUnit = await property("Environment");
+  const ofManager = await systemctl("show-environment");
+  return [readEnvironmentFile(), ofUnit, ofManager].join("\n");
 }
 
 /** The unit becomes active without a leader too, so this waits for the member itself. */

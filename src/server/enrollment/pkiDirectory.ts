@@ -55,7 +55,7 @@ export class PkiDirectory {
     name:
       | `${PairName}.pem`
       | `${AuthorityName}.crt`
-      | `${"member" | "recovery" | "tokens" | "trust"}.json`
+      | `${"member" | "recovery" | "servers" | "tokens" | "trust"}.json`
       | typeof journalName,
   ): string {
     return path.join(this.path, name);

@@ -20,6 +20,8 @@ import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink, type RelayOptions } from "../../member/peer/relay.ts";
 import { ipv6First } from "../../protocol/net/listen.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
+import { readServers } from "../enrollment/serverFile.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
@@ -43,6 +45,7 @@ import { reject, SocketLink } from "../transport/socket.ts";
 import type { MeshEndpoint } from "./control.ts";
 import { linkUrl } from "./listeners/address.ts";
 import { bindEvery } from "./listeners/bindEvery.ts";
+import { PeerSearch } from "./peerSearch.ts";
 
 /**
  * Longest pause before a member that comes back is dialled; below the shortest election timeout.
@@ -61,6 +64,7 @@ export interface MeshOptions {
   readonly electionTicks: number;
   readonly peerStatus: PeerStatusOf;
   readonly acceptsRelayed: RelayOptions["accepts"];
+  readonly isRemoved?: (peer: MemberId) => boolean;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
@@ -82,6 +86,8 @@ export class PeerNetwork {
   #tls: PeerTls | undefined;
   /** Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS. */
   #requiresTls = false;
+  #pki: PkiDirectory | undefined;
+  #search: PeerSearch | undefined;
   #sockets: SocketLink | undefined;
   /** Only between processes: an injected partition between threads must not be bypassed. */
   #relay: RelayLink | undefined;
@@ -91,6 +97,8 @@ export class PeerNetwork {
   /** Peers in other processes, with their addresses. */
   readonly #remotes = new Map<MemberId, readonly string[]>();
   readonly #unlistedPeers = new Map<MemberId, readonly string[]>();
+  /** The URL at which the search has found a peer. It is dialled until the listed ones change. */
+  readonly #foundUrls = new Map<MemberId, string>();
   /** Peers in this process. */
   readonly #attached = new Set<MemberId>();
 
@@ -148,6 +156,7 @@ export class PeerNetwork {
     // `open` needs these for ws. They load faster now, while a server has V8's default flags.
     for (const name of ["node:https", "node:zlib"]) process.getBuiltinModule(name);
     this.#requiresTls = enrollment !== undefined;
+    this.#pki = enrollment && new PkiDirectory(enrollment.directory);
     const rejections = new RejectionLog(this.#log, undefined, this.#requiresTls);
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
@@ -187,7 +196,8 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, electionTicks, peerStatus, acceptsRelayed, members }: MeshOptions): void {
+  open(options: MeshOptions): void {
+    const { self, electionTicks, peerStatus, acceptsRelayed, members } = options;
     const sockets = new SocketLink({
       self,
       random: systemRandom,
@@ -221,6 +231,7 @@ export class PeerNetwork {
       this.onEvent?.({ kind: "peerDisconnected", peer });
     };
     sockets.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
+    this.#search = this.#pki && this.#createSearch(this.#pki, options);
   }
 
   /** @returns undefined if the URL gives no list of members in time. It works before `open`. */
@@ -230,7 +241,9 @@ export class PeerNetwork {
   }
 
   tick(): void {
-    this.#sockets?.tick(systemClock.nowMs());
+    const nowMs = systemClock.nowMs();
+    this.#sockets?.tick(nowMs);
+    this.#search?.tick(nowMs);
     this.#relay?.tick();
     this.loopback?.tick();
   }
@@ -273,6 +286,7 @@ export class PeerNetwork {
   }
 
   close(): void {
+    this.#search = undefined;
     this.enrollment?.close();
     (this.loopback ?? this.link).close();
     for (const listener of this.#listeners) void listener.close();
@@ -283,6 +297,7 @@ export class PeerNetwork {
   #dial(id: MemberId, urls: readonly string[]): void {
     if (this.#remotes.get(id)?.join() === urls.join() || this.#attached.has(id)) return;
     this.#remotes.set(id, urls);
+    this.#foundUrls.delete(id);
     for (const url of urls.filter((one) => !this.#mayDial(one))) {
       this.#log.warn("ignoring a peer URL without TLS", {
         peer: id,
@@ -294,10 +309,38 @@ export class PeerNetwork {
     this.#sockets?.setPeer(id, ...urls.filter(this.#mayDial));
   }
 
+  #createSearch(pki: PkiDirectory, { self, isRemoved }: MeshOptions): PeerSearch {
+    return new PeerSearch({
+      clusterId: self.clusterId,
+      log: this.#log,
+      readServers: () => readServers(pki),
+      fetchMembers: (url) => fetchMembers(url, this.#tls),
+      peers: () => [...this.#remotes.keys()],
+      isReachable: (peer) => peer === self.id || this.link.connected(peer),
+      onFound: (peer, url) => {
+        const isOpen = this.#search !== undefined;
+        if (isOpen && !isRemoved?.(peer)) this.#dialFound(peer, linkUrl(url));
+      },
+    });
+  }
+
+  #dialFound(id: MemberId, url: string): void {
+    const listed = this.#remotes.get(id);
+    if (listed === undefined) {
+      // The peer has joined while this member was away.
+      this.#admit(id, [url]);
+    } else if (!listed.includes(url) && this.#foundUrls.get(id) !== url) {
+      this.#log.info("found a peer at an address of --server", { peer: id, address: url });
+      this.#foundUrls.set(id, url);
+      this.#sockets?.setPeer(id, url, ...listed.filter(this.#mayDial));
+    }
+  }
+
   readonly #mayDial = (url: string): boolean => !this.#requiresTls || isTlsUrl(url);
 
   #leave(id: MemberId): void {
     this.#remotes.delete(id);
+    this.#foundUrls.delete(id);
     this.#sockets?.removePeer(id);
   }
 

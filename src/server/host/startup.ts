@@ -312,6 +312,7 @@ function openMesh({ host, message }: Start, member: () => Member): void {
     electionTicks: settings.timing.electionTicks,
     peerStatus: (peer, greeting) => member().internals.handshakes.onGreeting(peer, greeting),
     acceptsRelayed: (peer, logId) => member().internals.handshakes.acceptsRelayed(peer, logId),
+    isRemoved: (peer) => member().internals.directory.isRemoved(peer),
     members: () => membersJson(member()),
   });
 }
@@ -412,9 +413,10 @@ function openDashboard(
 }
 
 /** The format that cluster/joining.ts and forceCheck.ts read. */
-function membersJson({ service, internals }: Member): string {
+function membersJson({ id: memberId, service, internals }: Member): string {
   return JSON.stringify({
     clusterId: service.clusterId.toString(16),
+    memberId: memberId.toString(16),
     hasLeader: internals.raftStatus.leader !== noMember,
     // Include members whose addition is not applied yet: one of them may be the voter that the
     // cluster needs to elect a leader.
