@@ -10,11 +10,13 @@ import { retryTransient } from "../../../support/turns.ts";
 import { Lab, noLabReason } from "../../hosts/lab.ts";
 import { Hosts, hostNames } from "./hosts.ts";
 import { releasedGuide, type Step, sections, stepsOf } from "./pages.ts";
+import { Tunnel } from "./tunnel.ts";
 
 const members = ["host1", "host2", "host3"];
 const checkSection = "production.md#check-the-cluster";
 /** These do not continue from the walkthrough's cluster. */
 const otherClusters = ["recovery.md#with-etcds-flags", "recovery.md#containers"];
+const newUrlSection = "recovery.md#a-new-url";
 const local = "--data-dir /var/lib/quorlet";
 const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt";
 /** The words in capitals whose values the reader takes from an earlier command's output. */
@@ -39,7 +41,7 @@ const withShortIntervals = (script: string): string =>
     .replace(/^BACKUP_ARGS=/m, "$&--flush-interval 500ms --idle-interval 1s ")
     .replace(/(scrape_interval:) \w+/, "$1 1s");
 
-const missing = ["age-keygen", "prometheus", "promtool"].find(
+const missing = ["age-keygen", "nft", "prometheus", "promtool"].find(
   (program) => spawnSync(program, ["--version"]).error !== undefined,
 );
 const skip = noLabReason() || (!hasSeaweed() && noSeaweedReason) || (missing && `needs ${missing}`);
@@ -49,10 +51,12 @@ class Operator {
   readonly values = new Map<string, string>();
   readonly followed = new Set<string>();
   readonly #hosts: Hosts;
+  readonly #tunnel: Tunnel | undefined;
   /** Copies that survive the loss of all hosts. */
   readonly #files = new Map<string, Buffer>();
 
-  constructor(hosts: Hosts) {
+  constructor(hosts: Hosts, tunnel: Tunnel | undefined) {
+    this.#tunnel = tunnel;
     this.#hosts = hosts;
   }
 
@@ -84,7 +88,7 @@ class Operator {
       this.#files.set(copiedFile, archive);
       for (const host of hosts) this.#hosts.write(host, archive);
     }
-    const filled = withShortIntervals(script).replace(
+    const filled = withShortIntervals(this.#tunnel?.adapt(script) ?? script).replace(
       /\b[A-Z]+\b/g,
       (word) => this.values.get(word) ?? word,
     );
@@ -117,6 +121,18 @@ class Operator {
     }
   }
 
+  /** Members behind NAT are the only problems, and they depend on the tunnel's host. */
+  async #checkBehindTunnel(step: Step): Promise<string> {
+    const script = step.script.replace(/^quorlet doctor$/m, "$& # exits with 1");
+    const report = await this.#run({ ...step, script });
+    const problems = report.match(/(?<=^Problem: )(?!The link between host1)[^:\n]+/gm);
+
+    assert.deepEqual(problems, ["host2 is unreachable", "host3 is unreachable"], report);
+    assert.equal(report.match(/Its peers still reach it/g)?.length, 2, report);
+    assert.match(report, /survive 0 more/);
+    return report;
+  }
+
   async #check(): Promise<void> {
     const [onClient, onMonitor, onMember, ...more] = stepsOf(checkSection);
     assert.ok(onClient && onMonitor && onMember && more.length === 0);
@@ -126,17 +142,22 @@ class Operator {
     await this.#waitForMetric("max(quorlet_backup_revision)", header.revision);
     await this.#waitForMetric("sum(up)", 2 * members.length);
     assert.equal((await this.#run(onMonitor)).match(/=> 3 @/g)?.length, 2);
-    const report = await this.#runOnceLinksRecover(onMember);
+    const report = this.#tunnel
+      ? await this.#checkBehindTunnel(onMember)
+      : await this.#runOnceLinksRecover(onMember);
     assert.match(report, new RegExp(`revision ${header.revision}\\b`));
+    assert.doesNotMatch(report, /config set/);
+    // Doctor cannot see a backup that follows a member behind NAT.
+    if (this.#tunnel !== undefined) return;
+
     assert.match(report, /No problems found/);
     assert.match(report, /survive/);
     assert.match(report, /A\s+backup\s+is\s+following/);
-    assert.doesNotMatch(report, /config set/);
   }
 }
 
-async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
-  const operator = new Operator(hosts);
+async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel): Promise<void> {
+  const operator = new Operator(hosts, tunnel);
   const follow = (section: string): Promise<string> => operator.follow(stepsOf(section));
   /** Each part continues from the previous one, so the first failure ends the test. */
   const part = async (title: string, run: () => Promise<unknown>): Promise<void> => {
@@ -243,7 +264,11 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     await hosts.run("host1", `echo '${kept.trim()}' > keep.jsonl`);
     await operator.follow(steps.slice(importAt));
     assert.match(await hosts.run("host1", `quorlet get /app/both ${local}`), /^member$/m);
-    assert.match(output.replace(/\s+/g, " "), /history of host3 differs from that of host1, host2/);
+    const others = tunnel ? "host1" : "host1, host2";
+    assert.match(
+      output.replace(/\s+/g, " "),
+      new RegExp(`history of host3 differs from that of ${others}`),
+    );
     assert.match(output, /^< .*"\/app\/new"/m);
     assert.match(output, /^> .*"\/app\/undone"/m);
     await follow("recovery.md#one-host");
@@ -268,18 +293,60 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
     assert.match(await follow("recovery.md#without-the-cas"), /^hello$/m);
   });
 
+  if (tunnel !== undefined) {
+    const write = (): Promise<string> =>
+      hosts.run("client", "quorlet put /app/moved yes --credentials /etc/quorlet/app");
+
+    await part("the tunnel gets a new URL, and the other members keep running", async () => {
+      const before = await servicesOf("host2");
+      await tunnel.leadTo("host1");
+      await follow(newUrlSection);
+
+      await write();
+      assert.equal(await servicesOf("host2"), before);
+    });
+    await part("the tunnel's host is lost, and another member gets a tunnel", async () => {
+      const [name, move, renew] = stepsOf(newUrlSection);
+      assert.ok(name && move && renew);
+      await hosts.replace(["host1"]);
+      await tunnel.leadTo("host2");
+      await operator.follow([
+        { ...name, hosts: ["host3"] },
+        { ...move, hosts: ["host2"], script: move.script.replaceAll("host1", "host2") },
+        renew,
+      ]);
+      await write();
+
+      const token = await hosts.run("host2", "quorlet token create");
+      await hosts.run("host1", `quorlet join ${token.trim()} --advertise host1 --replace host1`);
+      assert.match(await hosts.run("host1", "quorlet get /app/moved"), /^yes$/m);
+    });
+  }
+
   const notFollowed = [...sections]
     .filter(([name, text]) => text.includes("```") && !operator.followed.has(name))
     .map(([name]) => name);
-  assert.deepEqual(notFollowed, otherClusters);
+  assert.deepEqual(notFollowed, [...(tunnel ? [] : [newUrlSection]), ...otherClusters]);
 }
 
-test("the walkthrough and the runbooks work as written", { skip }, async (context) => {
+async function testPages(context: TestContext, topology: "direct" | "tunnel"): Promise<void> {
   await using lab = await Lab.start(hostNames.length);
   // The test itself has the last address of the hosts' network.
   const s3 = await startSeaweed(undefined, lab.address(254));
   context.after(() => s3.stop());
   await using hosts = new Hosts(lab, s3.environment);
   await hosts.replace(hostNames);
-  await followPages(context, hosts);
-});
+
+  using tunnel = topology === "tunnel" ? new Tunnel(hosts, lab.address(254)) : undefined;
+  await tunnel?.closePorts(members);
+  await tunnel?.leadTo("host1");
+  await followPages(context, hosts, tunnel);
+}
+
+test("the walkthrough and the runbooks work as written", { skip }, (context) =>
+  testPages(context, "direct"),
+);
+
+test("the runbooks work with one tunnel and two members behind NAT", { skip }, (context) =>
+  testPages(context, "tunnel"),
+);
