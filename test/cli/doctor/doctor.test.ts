@@ -61,6 +61,15 @@ test("a member whose TLS handshake stalls is not to be replaced", () => {
   assert.doesNotMatch(advice, /replace/);
 });
 
+test("two members behind NAT depend on the member with the tunnel", () => {
+  const members = membersWith({}).map(({ status, ...member }) =>
+    status && member.id === "1"
+      ? { ...member, status, tunnel: { url: "tunnel+https://a.example.org:443" } }
+      : { ...member, error: "connection refused" },
+  );
+  assert.equal(diagnose(members).failuresTolerated, 0);
+});
+
 test("each fault is reported as one problem", () => {
   const rows: readonly (readonly [Partial<Status>, RegExp])[] = [
     [{}, /^$/],

@@ -170,6 +170,10 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     console.log(await hosts.logs());
     assert.fail(`"${title}" failed. The hosts' logs are printed above.`);
   };
+  const hasAllParts = tunnel === undefined || Boolean(process.env.QUORLET_CI_FULL);
+  /** A part that opens no new connection between hosts, so only a full run repeats it. */
+  const localPart = (title: string, run: () => Promise<unknown>): Promise<void> =>
+    hasAllParts ? part(title, run) : Promise.resolve();
   /** Also checks that the last write before the loss survives it. */
   const recovers = async (lost: readonly string[], section: string): Promise<string> => {
     const before = await operator.asClient("get /app/check");
@@ -195,7 +199,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     assert.match(output, /"user":"app".*"method":"KV\/Put"/);
   });
   // The walkthroughs of earlier releases cannot be repeated.
-  if (releasedGuide === undefined) {
+  if (releasedGuide === undefined && hasAllParts) {
     await part("repeating the walkthrough restarts no member and fails no write", async () => {
       const before = await Promise.all(members.map(servicesOf));
       const writer = hosts.spawn(
@@ -227,13 +231,13 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
   }
   // Taken before the drill, because members know the time of a write only to within a second.
   operator.values.set("TIME", new Date().toISOString());
-  await part("a drill restores the data beside the running cluster", async () => {
+  await localPart("a drill restores the data beside the running cluster", async () => {
     const [restore, ...erase] = stepsOf("production.md#practise-a-recovery");
     assert.match(await operator.follow(restore ? [restore] : []), /^hello$/m);
     await operator.follow(erase);
     assert.equal(await hosts.run("spare", "find . /var/lib/quorlet -type f"), "");
   });
-  await part("deleted keys return from the history, and from the backup", async () => {
+  await localPart("deleted keys return from the history, and from the backup", async () => {
     const [revert, ...rest] = stepsOf("recovery.md#some-keys");
     await operator.asClient("del --prefix /app/");
     await operator.follow(revert ? [revert] : []);
@@ -242,7 +246,10 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     await hosts.run("host1", `quorlet compaction ${header.revision} ${local}`);
     await operator.follow(rest);
   });
-  await part("a lost host is replaced", () => recovers(["host3"], "recovery.md#one-host"));
+  // The next part also ends with this runbook.
+  if (hasAllParts) {
+    await part("a lost host is replaced", () => recovers(["host3"], "recovery.md#one-host"));
+  }
   await part("a host that a restore has missed is saved, compared and replaced", async () => {
     const on = (names: readonly string[], script: string): Promise<unknown> =>
       Promise.all(names.map((name) => hosts.run(name, script)));
@@ -278,7 +285,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     assert.match(output, /^Last log entry: +term \d+, index \d+$/m);
   });
   await part("all hosts are lost", () => recovers(members, "recovery.md#everything"));
-  await part("the state before the loss is released", async () => {
+  await localPart("the state before the loss is released", async () => {
     const list = (): Promise<string> => hosts.run("host1", `quorlet backup list ${backup}`);
     operator.values.set("PERIOD", "1");
     assert.equal(
@@ -290,6 +297,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
   await part("a snapshot file is restored, with and without the CAs", async () => {
     await hosts.run("host1", `quorlet snapshot save state.db ${local}`);
     await recovers([], "recovery.md#from-a-snapshot-file");
+    await tunnel?.leadTo("spare");
     assert.match(await follow("recovery.md#without-the-cas"), /^hello$/m);
   });
 
@@ -323,6 +331,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     });
   }
 
+  if (!hasAllParts) return;
   const notFollowed = [...sections]
     .filter(([name, text]) => text.includes("```") && !operator.followed.has(name))
     .map(([name]) => name);

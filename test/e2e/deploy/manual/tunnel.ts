@@ -40,6 +40,8 @@ export class Tunnel implements Disposable {
   adapt(script: string): string {
     return script
       .replace("--advertise host1", "--tunnel URL --name host1")
+      .replace(/--advertise spare$/m, "--tunnel URL --name spare")
+      .replaceAll("https://spare:2380", "URL")
       .replaceAll(/\bURL\b/g, this.url);
   }
 
