@@ -8,6 +8,8 @@ export interface CommitSample {
   readonly startMs: number;
   readonly commitMs: number;
   readonly diskMs: number;
+  /** False if the entry may have been on its way before `startMs`. */
+  readonly isFromAppend: boolean;
   /** The peers that had the entry when it was committed. */
   readonly fastPeers: readonly MemberId[];
 }
@@ -19,6 +21,9 @@ export class CommitSampler {
   /** The entry being timed. */
   #index: LogIndex | undefined;
   #startMs = 0;
+  /** The end of the log when a sample last became possible. */
+  #earlierIndex = 0;
+  #isFromAppend = false;
   #commitMs: number | undefined;
   #diskMs: number | undefined;
   #fastPeers: readonly MemberId[] = [];
@@ -29,6 +34,7 @@ export class CommitSampler {
   }
 
   tick(): void {
+    if (!this.#isDue) this.#earlierIndex = this.#raft.status().lastIndex;
     this.#isDue = true;
   }
 
@@ -49,13 +55,21 @@ export class CommitSampler {
     const [commitMs, diskMs] = [this.#commitMs, this.#diskMs];
     if (commitMs === undefined || diskMs === undefined) return undefined;
     this.#index = undefined;
-    return { startMs: this.#startMs, commitMs, diskMs, fastPeers: this.#fastPeers };
+    this.#earlierIndex = raft.status().lastIndex;
+    return {
+      startMs: this.#startMs,
+      commitMs,
+      diskMs,
+      isFromAppend: this.#isFromAppend,
+      fastPeers: this.#fastPeers,
+    };
   }
 
   #start(): void {
     const { lastIndex } = this.#raft.status();
     this.#isDue = false;
     this.#index = lastIndex;
+    this.#isFromAppend = lastIndex > this.#earlierIndex;
     this.#startMs = this.#clock.nowMs();
     this.#commitMs = undefined;
     this.#diskMs = this.#raft.durableIndex >= lastIndex ? 0 : undefined;

@@ -83,6 +83,11 @@ export class LeaderMonitor {
     this.#arbiter = settings.placement.arbiter ? new Arbiter(context, this.#probes) : undefined;
   }
 
+  /** Whether this member leads and sends no probes, although its commits are slow. */
+  get areProbesResting(): boolean {
+    return this.#rules?.areProbesResting === true && !this.#probes.isActive;
+  }
+
   /** Call it after raft has run. */
   turn(): void {
     this.#currentRules()?.turn();

@@ -26,6 +26,8 @@ const lingerTimeouts = 3;
 const windowTimeouts = 8;
 /** A delay is reported only after measurements of this many election timeouts. */
 const reportTimeoutsMin = 3;
+/** The first report has normally arrived after this many election timeouts. */
+const firstReportTimeouts = reportTimeoutsMin + 0.7;
 const largeProbesPerTimeout = 3;
 /** Sequence numbers are 32 bits on the wire; measurement restarts when they run out. */
 const sequenceMax = 0xffff_fffe;
@@ -109,8 +111,13 @@ export class LinkProbes {
   /** Starts or prolongs the measurement. */
   request({ large }: { readonly large: boolean }): void {
     const { electionTicks } = this.#parts;
-    this.#probingEndsAtTick = this.#tick + lingerTimeouts * electionTicks;
+    this.#continueFor(lingerTimeouts);
     if (large) this.#largeProbingEndsAtTick = this.#tick + electionTicks;
+  }
+
+  /** Like `request`, but a new measurement lasts long enough for the peers to report theirs. */
+  requestReports(): void {
+    this.#continueFor(this.isActive ? lingerTimeouts : firstReportTimeouts);
   }
 
   /** Stops and discards the measurement. */
@@ -183,6 +190,11 @@ export class LinkProbes {
   /** Large frames use the same connection as log entries, unless they are urgent. */
   sendLarge(to: MemberId, message: Omit<LargeMessage, "payload">): void {
     this.send(to, { ...message, payload: padding }, !message.urgent);
+  }
+
+  #continueFor(timeouts: number): void {
+    const endTick = this.#tick + timeouts * this.#parts.electionTicks;
+    this.#probingEndsAtTick = Math.max(this.#probingEndsAtTick, endTick);
   }
 
   #onProbe(from: MemberId, { sequence, large }: PeerMessage<"probe">): void {

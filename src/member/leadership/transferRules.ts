@@ -6,16 +6,19 @@
 // its uncommitted entries would take at `bytesPerMsMin`. It ignores periods in which the chunks of
 // a snapshot are reaching a peer.
 //
-// Small probes are sent on every tick once a commit takes longer than `marginMs`, or a quorum
-// misses heartbeats. Large probes are added while writes are stalled: the commit index does not
-// advance, or a follower reports that its forwarded writes are overdue. If an urgent probe blocks
-// the heartbeats, the followers elect a new leader as they would for a silent one.
+// Small probes are sent on every tick once a quorum misses heartbeats, or a commit is much worse
+// than the shortest known round trip (knownDistance.ts), which counts as zero until it is measured.
+//
+// Large probes are added while writes are stalled: the commit index does not advance, or a follower
+// reports that its forwarded writes are overdue. If an urgent probe blocks the heartbeats, the
+// followers elect a new leader as they would for a silent one.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";
 import { areQuorum } from "../../raft/quorum.ts";
 import type { MemberTiming } from "../events.ts";
 import { type CommitSample, CommitSampler } from "./commitSampler.ts";
+import { KnownDistance } from "./knownDistance.ts";
 import type { LinkProbes } from "./linkProbes.ts";
 
 /** A delay is much worse than another if it exceeds this multiple of it, plus the margin. */
@@ -47,8 +50,11 @@ export interface TransferRulesParts {
 export class TransferRules {
   /** Duration of the last commit that was timed. */
   commitMs = 0;
+  /** Whether that commit was slow, but needed no probes because the voters are far apart. */
+  areProbesResting = false;
   readonly #parts: TransferRulesParts;
   readonly #sampler: CommitSampler;
+  readonly #distance: KnownDistance;
   #lastTickMs: number;
   #commit = 0;
   /** Ticks without a commit while entries wait. */
@@ -69,6 +75,7 @@ export class TransferRules {
   constructor(parts: TransferRulesParts) {
     this.#parts = parts;
     this.#sampler = new CommitSampler(parts.raft, parts.clock);
+    this.#distance = new KnownDistance(parts.timing.electionTicks);
     this.#lastTickMs = parts.clock.nowMs();
   }
 
@@ -76,7 +83,7 @@ export class TransferRules {
     const sample = this.#sampler.turn();
     if (sample === undefined) return;
     this.commitMs = sample.commitMs;
-    if (sample.commitMs > marginMs) this.#parts.probes.request({ large: false });
+    this.#compareDistance(sample);
     this.#compareDisk(sample);
   }
 
@@ -99,6 +106,7 @@ export class TransferRules {
     probes.stuckPeers = this.#checkStuck(peers);
     probes.tick(this.#localDelayMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));
     this.#checkBlocked(peers, isStalled && !probes.largeReachesQuorum);
+    this.#updateDistance(peers);
     this.#sampler.tick();
   }
 
@@ -147,6 +155,24 @@ export class TransferRules {
       this.#unblockedPeers.size === 0 ? 0 : this.#largeProbeFailureTicks + 1;
     if (this.#largeProbeFailureTicks !== urgentProbeTick) return;
     for (const { id } of peers) probes.sendLarge(id, { kind: "largeProbe", urgent: true });
+  }
+
+  /** A commit includes a round trip, so no peer's links can be much better after a normal one. */
+  #compareDistance(sample: CommitSample): void {
+    this.#distance.onCommit(sample);
+
+    const needsProbes = isMuchWorse(sample.commitMs, this.#distance.roundTripMs ?? 0);
+    if (needsProbes) this.#parts.probes.requestReports();
+    this.areProbesResting = !needsProbes && sample.commitMs > marginMs;
+  }
+
+  #updateDistance(peers: readonly PeerStatus[]): void {
+    this.#distance.tick();
+
+    for (const { id } of peers) {
+      const delayMs = this.#parts.probes.reportOf(id)?.delayMs;
+      if (delayMs !== undefined) this.#distance.onReport(delayMs);
+    }
   }
 
   #checkStuck(peers: readonly PeerStatus[]): readonly MemberId[] {
