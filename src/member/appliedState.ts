@@ -8,6 +8,8 @@ import type { HashSeed } from "../state/mvcc/index/keyHash.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { TxnObserver } from "./service.ts";
 
+const smallBacklogShare = 1 / 32;
+
 type Options = ApplierOptions & {
   /** Applying pauses while the changes that wait for the store take more memory than this. */
   readonly limits: Pick<MemoryLimits, "storeBacklogBytes">;
@@ -46,6 +48,13 @@ export class AppliedState {
     const { store, unflushedBytes } = this.current;
     if (store.hasWaitingCopies) return 0;
     return Math.max(0, this.#options.limits.storeBacklogBytes / 2 - unflushedBytes);
+  }
+
+  /** Whether the backlog is so far below its limit that no write waits for the store. */
+  get isBacklogSmall(): boolean {
+    const { store, unflushedBytes } = this.current;
+    const bytesMax = smallBacklogShare * this.#options.limits.storeBacklogBytes;
+    return unflushedBytes < bytesMax && !store.hasWaitingCopies;
   }
 
   /** See `RaftConfig.mayApply`. The store causes a turn when it has written a batch. */

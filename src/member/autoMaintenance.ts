@@ -26,7 +26,7 @@ import { EarlyCompactor } from "./store/earlyCompactor.ts";
 import { MemoryAlarm } from "./store/memoryAlarm.ts";
 import { Quota } from "./store/quota.ts";
 import { QuotaCounter } from "./store/quotaCounter.ts";
-import { isSpaceShort } from "./store/spaceShortage.ts";
+import { isNearQuota, isSpaceShort } from "./store/spaceShortage.ts";
 import type { StoreMaintenance } from "./store/storeMaintenance.ts";
 
 interface AutoMaintenanceParts {
@@ -47,6 +47,8 @@ export class AutoMaintenance {
   #followed = { version: 0, kept: "", keptMin: "" };
   /** When this member first knew a leader. */
   #servingSinceMs: number | undefined;
+  /** The last result of `isNearQuota`, and the applied index for which it holds. */
+  #lastQuotaCheck = { applied: -1, isNear: false };
   readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
   readonly #autoDefragment: AutoDefragment;
@@ -62,6 +64,7 @@ export class AutoMaintenance {
     this.#autoDefragment = new AutoDefragment(context, parts.store.defragment, this.quota);
     this.memory = this.#newMemoryAlarm();
     parts.store.onWritten(() => this.memory.check());
+    parts.store.isNearQuota = () => this.#isNearQuota();
     this.capacity = new Capacity(context, this.quota, this.memory);
     this.checks = this.#newDataChecks();
     this.clocks = new ClockMonitor(context);
@@ -120,6 +123,17 @@ export class AutoMaintenance {
       this.#earlyCompactor = minimum && new EarlyCompactor(minimum, this.#context, parts);
     }
     this.#followed = { version, kept, keptMin };
+  }
+
+  /** The writer asks in every turn, and there may be thousands of prefixes. */
+  #isNearQuota(): boolean {
+    const { applied } = this.#context.state.current;
+    if (applied !== this.#lastQuotaCheck.applied) {
+      const isNear = isNearQuota(this.#context, this.memory, this.quota);
+      this.#lastQuotaCheck = { applied, isNear };
+    }
+
+    return this.#lastQuotaCheck.isNear;
   }
 
   /** Asking a stalled disk for its space could block the thread. */

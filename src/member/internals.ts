@@ -62,6 +62,16 @@ export class MemberInternals {
     return this.#components.rounds.series;
   }
 
+  /** See store/trickle.ts. */
+  get isPostponingCommit(): boolean {
+    return this.#components.store.writer.isPostponing;
+  }
+
+  /** See leadership/knownDistance.ts. */
+  get areProbesResting(): boolean {
+    return this.#components.monitor.areProbesResting;
+  }
+
   /** Whether committed entries wait for the store. */
   get isPaused(): boolean {
     return this.#components.state.isPaused;

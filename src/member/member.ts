@@ -133,6 +133,7 @@ export class Member {
    * call or later.
    */
   handOver(done: () => void): void {
+    this.#components.store.keepCurrent();
     this.#components.membership.transfers.handOver(done);
     this.#components.ports.requestTurn();
   }
@@ -205,6 +206,7 @@ export class Member {
           state.current.skip(entry);
           this.#components.states.onBarrier();
         }
+        store.writer.trickle.exemptNextBatch();
         ports.requestTurn();
       }
     }
@@ -214,6 +216,8 @@ export class Member {
       raft.releaseDeferred();
       turns.isFullTickDue = true;
       this.#components.maintenance.onControlCommands();
+      // After a crash, only the store shows at once that the last entry was committed.
+      if (counters.apply.hasAdminCommands) store.writer.trickle.exemptNextBatch();
     }
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
@@ -326,5 +330,9 @@ export class Member {
     store.stop();
     membership.rejectAll(errStopped);
     watches.hub.stop();
+
+    // The owner waits for a batch in progress when it closes the store.
+    store.writer.trickle.exemptNextBatch();
+    if (store.writer.isPostponing && !this.#components.pump.isHeld) store.write();
   }
 }

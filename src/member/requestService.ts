@@ -165,9 +165,9 @@ export class RequestService implements MemberService {
   }
 
   status(): MemberStatus {
-    const { effective, ports, raft, state, membership } = this.#components;
+    const { effective, raft, state, store, membership } = this.#components;
     const { id, role, term, leader, commit } = raft.status();
-    const { allocatedBytes, inUseBytes } = ports.backend.engine.size();
+    const { allocatedBytes, inUseBytes } = store.size();
     return {
       id,
       role,
@@ -187,6 +187,10 @@ export class RequestService implements MemberService {
       isOutOfMemory: this.#components.maintenance.memory.isAlarmed,
       hasLostStore: this.#components.hasLostStore,
     };
+  }
+
+  keepStoreCurrent(): void {
+    this.#components.store.keepCurrent();
   }
 
   timeOf(revision: number): number | undefined {

@@ -243,6 +243,8 @@ export interface MemberService {
   /** Rebuilds this member's store without free pages while it continues to serve. */
   defragment(completion: Completion<void>): void;
   status(): MemberStatus;
+  /** Makes the sizes in `status` exact for some seconds, by postponing no commit of the store. */
+  keepStoreCurrent(): void;
   /** When an applied revision was written, in Unix milliseconds; undefined if that is unknown. */
   timeOf(revision: number): number | undefined;
   /** Finds the applied revision that was current at a time. */

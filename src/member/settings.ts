@@ -145,6 +145,8 @@ export interface Thresholds {
   readonly changedKeysMax?: number;
   /** Keys of an incoming snapshot after which they are sorted. */
   readonly unsortedKeysMax?: number;
+  /** Small store commits after which further ones are postponed. */
+  readonly trickleBatches?: number;
   /** Pages in one message of a download. */
   readonly downloadPages?: number;
   /** Keys in a chunk of the sorted index. */

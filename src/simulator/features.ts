@@ -49,6 +49,7 @@ const choices = {
   fragmentBytes: [60],
   /** Ranges with fewer keys are first tried in one step. Otherwise, every range has steps. */
   singleStepKeys: [8, 64],
+  /** A quarter as many small store commits begin a trickle. */
   stepRows: [4, 32],
   changedKeys: [2, 20],
   chunkKeys: [2, 4],
@@ -211,7 +212,7 @@ export function thresholdsOf(features: Features): Thresholds {
     ...(features.smallWriteWindow > 0 && {
       writeWindow: { costMin: 1_500, costMax: features.smallWriteWindow === 3 ? 1 << 20 : 8_000 },
     }),
-    ...(stepRows > 0 && { stepRows }),
+    ...(stepRows > 0 && { stepRows, trickleBatches: stepRows / 4 }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
     watch: {

@@ -3,6 +3,7 @@
 import { isError } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { checkAvailability } from "./checkers/availability.ts";
+import { checkLightLoad } from "./checkers/lightLoad.ts";
 import { checkLoneClient } from "./checkers/loneClient.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { checkRegisters } from "./checkers/registerCalls.ts";
@@ -13,6 +14,8 @@ import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
 import { checkRestores } from "./restores/restores.ts";
 import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
+
+const lightLoadOneIn = 5;
 
 export interface SeedOptions {
   readonly doubles?: Doubles;
@@ -57,6 +60,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     checkProgress(cluster);
     checkAvailability(cluster, random);
     if (config.features.smallWriteWindow === 3) checkLoneClient(cluster, random);
+    else if (random.oneIn(lightLoadOneIn)) checkLightLoad(cluster, random);
     cluster.checkers.finish();
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));

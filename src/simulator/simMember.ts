@@ -313,6 +313,8 @@ export class SimMember implements EventOwner {
     const { trace, sites } = this.#world;
     if (this.#incarnation.applier.isPartlyWritten)
       sites.count("store.crash within a long deletion");
+    if (this.#incarnation.member.internals.isPostponingCommit)
+      sites.count("store.postponedAtCrash");
     this.#incarnation = undefined;
     this.#epoch++;
     this.#pausedUntilUs = 0;
@@ -479,6 +481,8 @@ export class SimMember implements EventOwner {
     const { isDeferring, isSteady } = incarnation.member.internals.writeSeries;
     if (isDeferring) this.#world.sites.count(`replication.${isSteady ? "steady" : "deferred"}`);
     if (incarnation.member.internals.isPaused) this.#world.sites.count("memory.applyPaused");
+    if (incarnation.member.internals.isPostponingCommit) this.#world.sites.count("store.postponed");
+    if (incarnation.member.internals.areProbesResting) this.#world.sites.count("probes.resting");
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
     this.#parts.checkers.afterTurn(
       incarnation.member.service.status(),

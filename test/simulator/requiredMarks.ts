@@ -46,6 +46,7 @@ export const coverageMarks: readonly string[] = [
   "operator.majorityEmptied",
   "operator.rolledBack",
   "operator.unusedImport",
+  "probes.resting",
   "quota.recovered",
   "read.fetched",
   "read.fetchedCompares",
@@ -69,6 +70,7 @@ export const coverageMarks: readonly string[] = [
   "service.largeExpiry",
   "service.pausedReader",
   "service.verified",
+  "store.postponed",
   "time.conflict",
   "time.raised",
   "time.recovered",
@@ -93,6 +95,7 @@ export const rareMarks: readonly string[] = [
   "compaction.forPrefix",
   "defragment.automatic",
   "lease.tooMany",
+  "store.postponedAtCrash",
   "usage.overtakenByCompaction",
 ];
 

@@ -14,7 +14,7 @@
 type StoreUse = "sweep" | "write" | "pin";
 
 interface StoreLocksParts {
-  /** Whether no batch is being written and the store contains no partial change. */
+  /** Whether no batch is postponed or being written, and the store contains no partial change. */
   readonly isWriterIdle: () => boolean;
   /** Whether replacing the store would interrupt a download or an outgoing snapshot. */
   readonly isPinned: () => boolean;
@@ -41,7 +41,7 @@ export class StoreLocks implements StoreLocksParts {
 
   readonly canSweep = (): boolean => !this.#excluded.includes("sweep");
 
-  /** A partly written change always continues, since the writer is not idle before its end. */
+  /** A postponed or partly written change continues, since the writer is not idle before its end. */
   readonly canWrite = (): boolean => !this.#excluded.includes("write") || !this.isWriterIdle();
 
   readonly canPin = (): boolean => this.isWriterIdle() && !this.#excluded.includes("pin");

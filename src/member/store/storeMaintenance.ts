@@ -4,6 +4,7 @@ import { errNoLeader } from "../../base/errors.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { Entry } from "../../raft/types.ts";
 import type { HashKind } from "../../state/mvcc/checksums/hash.ts";
+import type { EngineSize } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
 import { Downloads } from "../snapshots/downloads.ts";
@@ -30,6 +31,8 @@ export class StoreMaintenance {
   readonly #writeListeners: (() => void)[] = [];
   /** Replaced together with the state. */
   writer: StoreWriter;
+  /** Whether a quota is so near that its checks need every commit; set by autoMaintenance.ts. */
+  isNearQuota: () => boolean = () => false;
 
   constructor(context: MemberContext, pending: Pending) {
     const { settings, ports, raft, state, scheduler, counters } = context;
@@ -79,6 +82,19 @@ export class StoreMaintenance {
     if (this.#locks.canWrite()) this.writer.turn();
   }
 
+  /** The size of the store, with an estimate for the rows whose commit is postponed. */
+  size(): EngineSize {
+    const size = this.#context.ports.backend.engine.size();
+    const inUseBytes = size.inUseBytes + this.writer.postponedBytes;
+    return { allocatedBytes: Math.max(size.allocatedBytes, inUseBytes), inUseBytes };
+  }
+
+  /** Starts a postponed commit in the next turn, and postpones none for some seconds. */
+  keepCurrent(): void {
+    this.writer.trickle.suspend(this.#context.ports.clock.nowMs());
+    if (this.writer.isPostponing) this.#context.ports.requestTurn();
+  }
+
   /** Called after entries have been applied. */
   onApplied(entries: readonly Entry[]): void {
     this.#logCompaction.onApplied(entries);
@@ -126,7 +142,7 @@ export class StoreMaintenance {
   }
 
   #newWriter(): StoreWriter {
-    const { ports, turns, raft, state, scheduler, counters } = this.#context;
+    const { settings, ports, turns, raft, state, scheduler, counters } = this.#context;
     return new StoreWriter({
       clock: ports.clock,
       engine: ports.backend.engine,
@@ -137,6 +153,8 @@ export class StoreMaintenance {
       flushSec: counters.storeFlushSec,
       wakeIn: ports.requestTurnIn,
       isAwaited: () => scheduler.hasTasks,
+      mayPostpone: () => state.isBacklogSmall && !this.isNearQuota(),
+      trickleBatches: settings.thresholds.trickleBatches,
       onAwaitingLog: () => {
         turns.isFullTurnDue = true;
       },

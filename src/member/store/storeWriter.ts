@@ -2,6 +2,7 @@
 import type { Histogram } from "../../base/collections/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engine.ts";
+import { Trickle } from "./trickle.ts";
 
 /** A batch is written when this many rows are waiting ... */
 export const flushRows = 4_000;
@@ -58,6 +59,7 @@ interface LogPosition {
 }
 
 export class StoreWriter {
+  readonly trickle: Trickle;
   readonly #clock: Clock;
   readonly #engine: Engine;
   readonly #source: ChangeSource;
@@ -67,6 +69,9 @@ export class StoreWriter {
   readonly #wakeIn: ((ms: number) => void) | undefined;
   readonly #isAwaited: () => boolean;
   readonly #onAwaitingLog: (() => void) | undefined;
+  readonly #mayPostpone: () => boolean;
+  /** The applied index when the source was last asked for a batch. */
+  #batchedIndex = 0;
   /** The applied index, and when its series ends. */
   #appliedIndex = 0;
   #seriesEndMs = Number.NEGATIVE_INFINITY;
@@ -80,6 +85,10 @@ export class StoreWriter {
   #batchAwaitingSpace: EngineBatch | undefined;
   /** Whether the engine is writing a batch. */
   isWriting = false;
+  /** Whether a batch that was due waits for further changes of a trickle. */
+  isPostponing = false;
+  /** The size of the postponed changes, until the engine has completed their batch. */
+  postponedBytes = 0;
   /** False if the last `turn` found nothing to write. */
   mayHaveChanges = true;
   readonly #log: LogPosition;
@@ -101,11 +110,16 @@ export class StoreWriter {
     wakeIn?: ((ms: number) => void) | undefined;
     /** Whether a background task may be waiting for the next batch. */
     isAwaited?: () => boolean;
+    /** Whether the batches of a trickle may be postponed now. Without it, they never are. */
+    mayPostpone?: () => boolean;
+    trickleBatches?: number | undefined;
     /** Called by each `turn` that leaves a batch waiting for the log, whose sync causes a turn. */
     onAwaitingLog?: () => void;
   }) {
     this.#onAwaitingLog = parts.onAwaitingLog;
     this.#isAwaited = parts.isAwaited ?? (() => false);
+    this.#mayPostpone = parts.mayPostpone ?? (() => false);
+    this.trickle = new Trickle(parts.trickleBatches);
     this.#wakeIn = parts.wakeIn;
     this.#flushSec = parts.flushSec;
     this.#clock = parts.clock;
@@ -127,9 +141,9 @@ export class StoreWriter {
     return this.#writtenBatchCount;
   }
 
-  /** Whether no batch is being written and the engine contains no partial change. */
+  /** Whether no batch is postponed or being written, and the engine contains no partial change. */
   get isIdle(): boolean {
-    return !this.#isBusy && !this.#source.isPartlyWritten;
+    return !this.#isBusy && !this.isPostponing && !this.#source.isPartlyWritten;
   }
 
   /** Number of the batch that the engine is writing, if any. */
@@ -151,14 +165,24 @@ export class StoreWriter {
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
     // The rest of a change follows soon: until then the engine holds no state that could be used.
-    if (!this.#isDue(nowMs) && !this.#source.isPartlyWritten) return;
+    if (!this.#isDue(nowMs) && !this.isPostponing && !this.#source.isPartlyWritten) return;
+
+    this.isPostponing = this.#shouldPostpone(nowMs);
+    if (this.isPostponing) {
+      this.postponedBytes = this.#source.unflushedBytes;
+      return;
+    }
     if (this.#mayPause(nowMs) && this.#wakeIn !== undefined) {
       this.#wakeIn(1);
       return;
     }
+
     const batch = this.#source.takeBatch();
+    this.#batchedIndex = this.#log.appliedIndex;
     this.mayHaveChanges = batch !== undefined;
     if (batch === undefined) return;
+
+    this.trickle.onBatch(nowMs, this.#source.unflushedBytes);
     this.#startedBatchCount++;
     this.#unflushedBytesAtLastBatch = this.#source.unflushedBytes;
     this.#batchAwaitingLogSync = { batch, index: this.#log.appliedIndex };
@@ -178,6 +202,15 @@ export class StoreWriter {
     const isSeries = nowMs < this.#seriesEndMs && bytes < seriesBytesMax;
     if (waitedMs < flushDelayMs) return false;
     return waitedMs >= seriesDelayMs || !isSeries || this.#isAwaited();
+  }
+
+  #shouldPostpone(nowMs: number): boolean {
+    const { unflushedBytes, isPartlyWritten } = this.#source;
+    if (isPartlyWritten || this.#log.appliedIndex === this.#batchedIndex) return false;
+
+    return (
+      this.trickle.shouldWait(nowMs, unflushedBytes) && !this.#isAwaited() && this.#mayPostpone()
+    );
   }
 
   #submitHeld(): void {
@@ -223,6 +256,7 @@ export class StoreWriter {
         this.#writtenBatchCount++;
         this.#onWritten?.(batch);
         this.#source.batchWritten();
+        this.postponedBytes = 0;
       }
       this.#onDone(error);
     });

@@ -60,6 +60,9 @@ export class MaintenanceService {
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+
+    // A client that asks for the size often compares it with a later one.
+    this.#member.keepStoreCurrent();
     const status = this.#member.status();
     const response = {
       version: etcdVersion,

@@ -7,6 +7,13 @@ import type { Outcome } from "./outcome.ts";
 const kindsMax = 256;
 const ttlBoundsSec = exponentialBounds(1, 2, 24);
 
+const leaseKinds: readonly CommandKind[] = [
+  CommandKind.leaseGrant,
+  CommandKind.leaseRevoke,
+  CommandKind.leaseCheckpoint,
+  CommandKind.leaseExpire,
+];
+
 export class ApplyCounters {
   /** Number of commands in the present group of entries, and the kinds among them. */
   commands = 0;
@@ -21,6 +28,11 @@ export class ApplyCounters {
   leasesRevoked = 0;
   leasesExpired = 0;
   readonly leaseTtlSec = new Histogram(ttlBoundsSec);
+
+  /** Whether the group has a control command that does not concern leases. */
+  get hasAdminCommands(): boolean {
+    return this.kinds.some((kind) => kind > CommandKind.txn && !leaseKinds.includes(kind));
+  }
 
   startGroup(): void {
     for (const kind of this.kinds) this.done[kind] = this.rejected[kind] = 0;

@@ -185,6 +185,8 @@ export class FakeMember implements MemberService {
     this.defragments.push(completion);
   }
 
+  keepStoreCurrent(): void {}
+
   compactionSettled(_revision: number, done: () => void): void {
     this.compactions.push(done);
   }
