@@ -15,7 +15,7 @@ import { callerIn } from "../server/transport/handshake.ts";
 import { acceptTunnels } from "../server/transport/tunnelAcceptor.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 
-/** Above the longest pause between two attempts of a peer. */
+/** Above the longest pause between two attempts of a peer, unless a proxy sends Retry-After. */
 const listenMs = 2_000;
 const certificateValidMs = 3_600_000;
 

@@ -18,6 +18,7 @@ import { isAggregateError } from "../base/builtins.ts";
 import { supportedLevel } from "../base/features.ts";
 import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
+import { isLoginRejection } from "../protocol/net/proxyRules.ts";
 import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
 import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
 import {
@@ -83,7 +84,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
         await local.update({ joinId: newId(), replaces: undefined });
-      } else if (errors.every(isFinal)) {
+      } else if (errors.every((one) => isFinal(one) || isLoginRejection(reasonOf(one)))) {
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;

@@ -16,7 +16,11 @@ import type { Dial, TransportListener } from "../../client/connection/transport.
 import { messagesOf } from "../../client/messages.ts";
 import { timeoutMsOf, timerMsMax } from "../../client/numbers.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
-import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
+import {
+  hasIgnoredProxyNote,
+  isLoginRejection,
+  type ProxyRules,
+} from "../../protocol/net/proxyRules.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { Certificates } from "./certificates.ts";
 import type { ClusterIdentity } from "./clusterIdentity.ts";
@@ -48,6 +52,8 @@ export interface ClusterSettings {
   readonly responseBytesMax?: number;
   /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
   readonly hasDetailedErrors: boolean;
+  /** Without detailed errors, receives the cause of a timeout if a proxy was ignored. */
+  readonly warn?: (message: string) => void;
   /** After a timeout, receives the last connection error of each endpoint. */
   readonly failures?: Map<string, string>;
 }
@@ -86,6 +92,8 @@ export class ClusterConnection {
   #probe: ClusterConnection | undefined;
   /** Set while the URL leads to another cluster. */
   #rejection: EtcdError | undefined;
+  /** Set while the outgoing proxy prevents the first connection by rejecting the login. */
+  #proxyRejection: EtcdError | undefined;
 
   /** @throws {Failure} if there are no endpoints. */
   constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}, from?: Derivation) {
@@ -206,6 +214,7 @@ export class ClusterConnection {
         throw this.timeoutError(timeoutMs);
       });
       if (this.#rejection) throw this.#rejection;
+      if (this.#proxyRejection) throw this.#proxyRejection;
       const loginMs = Math.min(
         this.#settings.dialTimeoutMs || timerMsMax,
         endMs - performance.now(),
@@ -325,10 +334,24 @@ export class ClusterConnection {
     };
     this.#sockets = new SocketChannel(valid, dial, options, staggerMs);
     this.#sockets.onConnection(this.#onConnected);
+    this.#watchProxyLogin(this.#sockets, valid);
     this.#keepRunning = setInterval(() => {}, timerMsMax);
     return credentials && token === ""
       ? new UserChannel(this.#sockets, credentials)
       : this.#sockets;
+  }
+
+  /** Ends the wait for the first connection once the login was rejected for every endpoint. */
+  #watchProxyLogin(sockets: SocketChannel, endpoints: readonly string[]): void {
+    sockets.onError = () => {
+      if (!endpoints.every((text) => isLoginRejection(sockets.errors.get(text) ?? ""))) return;
+      this.#proxyRejection = new EtcdError(StatusCode.unavailable, this.connectionErrors);
+      this.#onConnected();
+    };
+    sockets.onConnection(() => {
+      sockets.onError = undefined;
+      this.#proxyRejection = undefined;
+    });
   }
 
   /** The last connection error of each endpoint; "" if there was none. */
@@ -353,8 +376,13 @@ export class ClusterConnection {
   timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
     for (const [endpoint, reason] of this.#sockets?.errors ?? [])
       this.#settings.failures?.set(endpoint, reason);
-    if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
+
     const detail = lastError?.message ?? this.#errors({ isLate: true });
+    if (!this.#settings.hasDetailedErrors) {
+      if (hasIgnoredProxyNote(detail)) this.#settings.warn?.(detail);
+      return deadlineExceeded();
+    }
+
     const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;
     return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
   }

@@ -62,6 +62,7 @@ export async function settingsOf(
     requestBytesMax: globals["max-request-bytes"],
     responseBytesMax: globals["max-recv-bytes"],
     hasDetailedErrors: tool === "quorlet",
+    warn: (message) => io.writeError(`Warning: ${message}`),
   };
 }
 

@@ -37,8 +37,12 @@ export function readPage(
     const sentMs = Date.now();
     const ended = new AbortController();
     const options = { tls, socketPath, tunnel, proxy, timeoutMs: connectMs, signal: ended.signal };
-    const request = httpRequest(new URL(path, origin), options);
-    const late = setTimeout(() => fail("the request timed out"), Math.min(timeoutMs, timerMsMax));
+    let timeoutMessage = "the request timed out";
+    const onStep = (message: string): void => {
+      timeoutMessage = message;
+    };
+    const request = httpRequest(new URL(path, origin), { ...options, onStep });
+    const late = setTimeout(() => fail(timeoutMessage), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {
       clearTimeout(late);
       resolve(new Failure(reason));

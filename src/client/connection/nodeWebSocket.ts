@@ -4,6 +4,7 @@ import { WebSocket } from "ws";
 import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
 import { tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
+import { userAgentHeader } from "../../protocol/net/userAgent.ts";
 import { quietTimer } from "../platform.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import {
@@ -38,6 +39,7 @@ export async function openWebSocket(
   const target = tunnelBelow(socket) ? webSocketUrl(new URL(url).origin) : url;
   const webSocket = new WebSocket(target, {
     createConnection: () => socket,
+    headers: userAgentHeader,
     perMessageDeflate: false,
     handshakeTimeout: handshakeMsDefault,
     maxPayload: frameBytesMax,

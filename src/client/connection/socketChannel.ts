@@ -34,6 +34,8 @@ interface Endpoint {
 export class SocketChannel extends BatchChannel {
   /** The last connection error of each URL. */
   readonly errors = new Map<string, string>();
+  /** Called after each update of `errors`. */
+  onError: (() => void) | undefined;
   readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
   #lastError = "";
@@ -149,5 +151,6 @@ export class SocketChannel extends BatchChannel {
     this.#lastError = `${endpoint.url}: ${closeReason || "closed"}`;
     this.errors.set(endpoint.url, closeReason);
     endpoint.timer = quietTimer(() => this.#connect(endpoint), endpoint.backoff.failed());
+    this.onError?.();
   }
 }

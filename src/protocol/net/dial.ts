@@ -7,6 +7,7 @@ import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errorCode, errorMessage, isError } from "../../base/builtins.ts";
 import { validityDetail } from "./certificateDates.ts";
+import { throwIfPaused } from "./proxyBackoff.ts";
 import {
   defaultProxy,
   hostOf,
@@ -57,6 +58,8 @@ export interface DialOptions {
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
   const { tunnel } = options;
   if (tunnel?.isFallback === false) return await dialTunnel(url, tunnel, options);
+  throwIfPaused(url.href);
+
   const note = options.socketPath ? "" : ignoredProxyNote(url, options.proxy ?? defaultProxy());
   if (note === "") return await dialServer(url, options);
   const onStep = (text: string): void => options.onStep?.(withNote(text, note));
@@ -94,9 +97,18 @@ const hasUnknownIssuer = ({ code = "" }: NodeJS.ErrnoException): boolean =>
 async function dialTunnel(url: URL, route: TunnelRoute, options: DialOptions): Promise<Socket> {
   const stream = await openTunnel(route, options);
   const secure = await startTls(stream, url, options);
+  stream.carry(secure);
+
   // Only the outer socket can keep the process running.
-  const hold = (how: "ref" | "unref") => (): Socket => stream.outer[how]() && secure;
-  return Object.assign(secure, { ref: hold("ref"), unref: hold("unref") });
+  secure.ref = () => {
+    stream.outer.ref();
+    return secure;
+  };
+  secure.unref = () => {
+    stream.outer.unref();
+    return secure;
+  };
+  return secure;
 }
 
 /** @throws {TunnelError} */
@@ -149,7 +161,9 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
   const own = { ...options, onStep: (text: string) => options.onStep?.(prefix + text) };
   let socket: Socket | undefined;
   try {
-    const { requestConnect } = await import("./proxyConnect.ts");
+    const { nameRoute, requestConnect } = await import("./proxyConnect.ts");
+    throwIfPaused(nameRoute(proxy, url));
+
     socket = await connectDirectly(proxy, own);
     if (usesTls(proxy)) {
       const { outerTls } = await import("./tunnelRequest.ts");

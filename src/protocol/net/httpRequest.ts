@@ -2,6 +2,7 @@
 import { type ClientRequest, type RequestOptions, request } from "node:http";
 import type { Socket } from "node:net";
 import { type DialOptions, dial } from "./dial.ts";
+import { userAgentHeader } from "./userAgent.ts";
 
 /** Options that make `node:http` or `ws` connect with `dial`. */
 export const viaDial = (url: URL, options: DialOptions): object => ({
@@ -20,7 +21,7 @@ export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
     protocol: "http:",
     defaultPort: url.protocol === "https:" ? 443 : 80,
     method,
-    headers,
+    headers: { ...userAgentHeader, ...headers },
     signal,
     ...viaDial(url, options),
   }).on("socket", () => options.onStep?.("the request timed out"));

@@ -2,7 +2,13 @@
 import { request, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import querystring from "node:querystring";
-import { portOf } from "./proxyRules.ts";
+import { obeyRetryAfter, pauseAfterFailedLogin, resetBackoff } from "./proxyBackoff.ts";
+import { isLoginRejection, portOf } from "./proxyRules.ts";
+import { userAgentHeader } from "./userAgent.ts";
+
+/** A pause applies to one target, since a proxy may accept the same login for others. */
+export const nameRoute = (proxy: URL, target: URL): string =>
+  `${proxy.href} ${target.hostname}:${portOf(target)}`;
 
 /** @param socket is connected to the proxy, and then carries the server's bytes. */
 export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise<Socket> {
@@ -11,27 +17,39 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
   const hasLogin = login.length > 1;
   const headers = {
     host,
+    ...userAgentHeader,
     connection: "keep-alive",
     ...(hasLogin && { "proxy-authorization": `Basic ${login.toString("base64")}` }),
   };
+  const route = nameRoute(proxy, target);
+
   return new Promise((resolve, reject) => {
     // Node removes its own listener before the caller can add one.
     socket.on("error", reject);
     request({ method: "CONNECT", path: host, headers, createConnection: () => socket })
       .on("error", reject)
-      .on("connect", ({ statusCode = 0 }, _, head) => {
+      .on("connect", (response, _, head) => {
+        const { statusCode = 0 } = response;
         if (head.length > 0) socket.unshift(head);
-        if (statusCode >= 200 && statusCode < 300) return resolve(socket);
+        if (statusCode >= 200 && statusCode < 300) {
+          resetBackoff(route);
+          return resolve(socket);
+        }
+
         // The proxy's own text is not shown, because it may repeat the request's headers.
         const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ""}`.trim();
-        reject(new Error(`CONNECT ${host} returned ${status}: ${causeOf(statusCode, hasLogin)}`));
+        const reason = `CONNECT ${host} returned ${status}: ${explainStatus(statusCode, hasLogin)}`;
+        if (isLoginRejection(reason)) pauseAfterFailedLogin(route, reason);
+        else obeyRetryAfter(route, reason, response);
+        reject(new Error(reason));
       })
       .end();
   });
 }
 
-function causeOf(status: number, hasLogin: boolean): string {
+function explainStatus(status: number, hasLogin: boolean): string {
   if (status >= 500) return "the proxy cannot reach the server";
+  if (status === 429) return "the proxy limits the rate of requests";
   if (status !== 401 && status !== 407) return "the proxy must allow CONNECT to this host and port";
   return hasLogin
     ? "the proxy rejected the user and password, or does not accept Basic authentication"

@@ -17,6 +17,10 @@ const loopback = ["localhost", "127.0.0.0/8", "::1"];
 /** Precedes the origin of a proxy that has failed. */
 export const proxyErrorText = "through the proxy ";
 
+/** Whether an error message says that a proxy needs another login. Tinyproxy responds with 401. */
+export const isLoginRejection = (message: string): boolean =>
+  /CONNECT \S+ returned 40[17] /.test(message);
+
 const noProxy: ProxyRules = { http: undefined, https: undefined, exceptions: "" };
 /** Overrides the default. */
 export const alwaysDirect: ProxyRules = { ...noProxy, exceptions: "*" };
@@ -95,6 +99,9 @@ export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): st
     return ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`;
   return ` (no proxy is used, because ${own} is not set${name ? `; ${name} does not apply` : ""})`;
 }
+
+export const hasIgnoredProxyNote = (message: string): boolean =>
+  /is ignored without --http-proxy|no proxy is used/.test(message);
 
 export const withoutLogin = (text: string): string => text.replace(/^(\w+:\/\/)?.*@/s, "$1***@");
 

@@ -3,9 +3,11 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type ConnectionOptions, createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
+import { obeyRetryAfter } from "./proxyBackoff.ts";
 import { lacksSystemIssuers, systemIssuerTexts } from "./systemIssuers.ts";
 import { TunnelStream, tunnelSocketOptions } from "./tunnelStream.ts";
 import { type TunnelRoute, tunnelProtocols } from "./tunnelUrl.ts";
+import { userAgentHeader } from "./userAgent.ts";
 
 let outerOptions: ConnectionOptions | undefined;
 
@@ -57,10 +59,18 @@ const upgradeAt =
   (url: URL, route: TunnelRoute): Upgrade =>
   (outer) =>
     new Promise((resolve, reject) => {
-      const options = { ...tunnelSocketOptions, createConnection: () => outer };
+      const options = {
+        ...tunnelSocketOptions,
+        headers: userAgentHeader,
+        createConnection: () => outer,
+      };
       const webSocket = new WebSocket(url, tunnelProtocols[route.port], options);
       webSocket.on("error", reject);
-      webSocket.on("unexpected-response", (_, response) => reject(new UpgradeError(response)));
+      webSocket.on("unexpected-response", (_, response) => {
+        const error = new UpgradeError(response);
+        obeyRetryAfter(route.url.href, error.message, response);
+        reject(error);
+      });
       webSocket.on("open", () => resolve(new TunnelStream(webSocket, outer, route.url.href)));
     });
 
@@ -76,6 +86,7 @@ function describe({ statusCode: status = 0, headers }: IncomingMessage): string 
     return `${text}, a login page or another web page instead of a WebSocket: the proxy must forward this URL to the member without a login`;
   if (status === 426)
     return `${text}: the proxy must use HTTP/1.1 and forward the Upgrade, Connection and Sec-WebSocket headers`;
+  if (status === 429) return `${text}: the proxy limits the rate of requests`;
   if (status >= 502 && status <= 530)
     return `${text}: the proxy cannot reach the member, which must run with --tunnel and receive plain HTTP on its peer port`;
   return `${text} instead of a WebSocket: the proxy must forward this URL to the member's peer port`;

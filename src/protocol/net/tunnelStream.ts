@@ -55,6 +55,11 @@ export class TunnelStream extends Duplex {
     });
   }
 
+  /** Records for `tunnelBelow` that the TLS socket runs on this stream. */
+  carry(socket: Socket): void {
+    tunnels.set(socket, this);
+  }
+
   #deliver(bytes: Buffer | null): void {
     if (!this.destroyed && !this.push(bytes)) this.#webSocket.pause();
   }
@@ -88,9 +93,7 @@ export class TunnelStream extends Duplex {
   }
 }
 
-/** The tunnel below an open TLS socket. No public API leads to it. */
-export function tunnelBelow(socket: Duplex): TunnelStream | undefined {
-  const { _handle } = socket as { _handle?: { _parentWrap?: { stream?: unknown } } | null };
-  const stream = _handle?._parentWrap?.stream;
-  return stream instanceof TunnelStream ? stream : undefined;
-}
+const tunnels = new WeakMap<Duplex, TunnelStream>();
+
+/** The tunnel that carries a TLS socket, once its handshake has ended. */
+export const tunnelBelow = (socket: Duplex): TunnelStream | undefined => tunnels.get(socket);

@@ -203,7 +203,7 @@ export class Listener {
   acceptTunnel(stream: TunnelStream, onSecure: () => void): void {
     this.#tunnels.set(stream, onSecure);
     if (this.#tunnelTls === undefined) stream.destroy();
-    else this.#tunnelTls.accept(stream);
+    else this.#tunnelTls.acceptTunnel(stream);
   }
 
   /**

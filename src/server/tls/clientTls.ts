@@ -1,8 +1,10 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
+import type { TunnelStream } from "../../protocol/net/tunnelStream.ts";
 import { commonNameOf, remoteFields } from "./remoteCertificate.ts";
 import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
+import { TunnelHandshakes } from "./tunnelHandshakes.ts";
 
 export interface ClientTlsServerOptions extends TlsAcceptorOptions {
   /** Time for the handshake, even if the client sends nothing. */
@@ -17,6 +19,7 @@ const protocols = ["h2", "http/1.1"];
 /** Turns accepted sockets into secure ones, or closes them. */
 export class ClientTlsServer {
   readonly #server: Server;
+  readonly #tunnels: TunnelHandshakes;
   readonly #open: (protocols: string[]) => Server;
   #http1Server: Server | undefined;
 
@@ -39,6 +42,14 @@ export class ClientTlsServer {
       });
     };
     this.#server = this.#open(protocols);
+    this.#tunnels = new TunnelHandshakes(this.#server, gate, {
+      ALPNProtocols: protocols,
+      handshakeTimeout: handshakeMsMax,
+    });
+  }
+
+  acceptTunnel(stream: TunnelStream): void {
+    this.#tunnels.accept(stream);
   }
 
   /**

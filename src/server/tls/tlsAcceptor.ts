@@ -7,7 +7,6 @@ import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-import { tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { incomingHint } from "../transport/setupHints.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import {
@@ -81,6 +80,12 @@ export class TlsAcceptor {
     };
   }
 
+  /** Reads the files that have changed, and returns a number that changes with `serverOptions`. */
+  refresh(): number {
+    this.#files.refresh();
+    return this.#files.generation;
+  }
+
   /**
    * Existing `secureConnection` listeners receive only accepted sockets. Later ones must check that
    * the socket is not destroyed, so they cannot be combined with `close`.
@@ -97,8 +102,7 @@ export class TlsAcceptor {
     server.prependListener("connection", (socket: Socket) => {
       // Node.js caches the address at its first use, and cannot get it from a closed socket.
       void socket.remoteAddress;
-      this.#files.refresh();
-      if (generation === this.#files.generation) return;
+      if (generation === this.refresh()) return;
       generation = this.#files.generation;
       server.setSecureContext(this.#files.settings);
     });
@@ -106,7 +110,6 @@ export class TlsAcceptor {
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
-      copyTunnelAddress(socket);
       const rules = isExempt?.(socket) ? undefined : this.#rules;
       const fault =
         rules && (certificateError(socket, this.#files, rules) ?? this.#connections?.admit(socket));
@@ -140,14 +143,6 @@ export class TlsAcceptor {
     this.warn(socket, error);
     socket.destroy();
   }
-}
-
-/** TLS inside a tunnel has no address of its own. Logs and limits use the proxy's. */
-function copyTunnelAddress(socket: TLSSocket): void {
-  const outer = tunnelBelow(socket)?.outer;
-  if (outer === undefined) return;
-  for (const name of ["remoteAddress", "remotePort", "localAddress", "localPort"] as const)
-    Object.defineProperty(socket, name, { value: outer[name] });
 }
 
 /** After a failed handshake only the TCP socket has the address, and no public API leads to it. */

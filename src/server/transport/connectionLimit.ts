@@ -4,10 +4,22 @@
 import type { Socket } from "node:net";
 import { remoteHostOf } from "../../base/addressOf.ts";
 
+/** A tunnel is silent from its upgrade until its TLS handshake begins, and then advancing. */
+type State = "idle" | "silent" | "advancing" | "busy" | "trusted";
+
 interface Entry {
-  readonly address: string | undefined;
-  state: "idle" | "busy" | "trusted";
+  readonly socket: Socket;
+  readonly address: string;
+  /** The caller that a proxy at `address` has named, or "". */
+  caller: string;
+  state: State;
 }
+
+/**
+ * A silent tunnel counts this many times. It is not always replaced first, because every caller is
+ * silent for one round trip, so stalled handshakes could then keep all new callers out.
+ */
+const silentWeight = 4;
 
 export class ConnectionLimit {
   readonly #connectionsMax: number;
@@ -25,7 +37,12 @@ export class ConnectionLimit {
   add(socket: Socket): void {
     const isFull = this.#open.size >= this.#connectionsMax;
     const replaced = isFull ? (this.#evictionCandidate() ?? socket) : undefined;
-    this.#open.set(socket, { address: remoteHostOf(socket), state: "idle" });
+    this.#open.set(socket, {
+      socket,
+      address: remoteHostOf(socket) ?? "",
+      caller: "",
+      state: "idle",
+    });
     socket.once("close", () => this.#open.delete(socket));
     if (replaced === undefined) return;
     this.#open.delete(replaced);
@@ -37,22 +54,49 @@ export class ConnectionLimit {
     this.#open.delete(socket);
   }
 
-  /** A busy connection is replaced after the idle ones of its address, and a trusted one never. */
-  mark(socket: Socket, state: "busy" | "trusted"): void {
+  /** A busy connection is replaced after the others of its address, and a trusted one never. */
+  mark(socket: Socket, state: State, caller?: string): void {
     const entry = this.#open.get(socket);
-    if (entry !== undefined) entry.state = state;
+    if (entry === undefined) return;
+    entry.state = state;
+    entry.caller = caller ?? entry.caller;
   }
 
-  /** The oldest connection of the address that has most, so that one host displaces only its own. */
+  /**
+   * Selects the address with most connections, so that a host displaces only its own, whichever
+   * callers it names. The same rule then applies among those callers.
+   */
   #evictionCandidate(): Socket | undefined {
-    const byAddress = new Map<string | undefined, Socket[]>();
-    let most: Socket[] = [];
-    for (const [socket, { address, state }] of this.#open) {
-      if (state === "trusted") continue;
-      const sockets = byAddress.get(address) ?? [];
-      byAddress.set(address, sockets);
-      if (sockets.push(socket) > most.length) most = sockets;
-    }
-    return most.find((socket) => this.#open.get(socket)?.state === "idle") ?? most[0];
+    const untrusted = [...this.#open.values()].filter(({ state }) => state !== "trusted");
+    const ofHost = findLargestGroup(untrusted, ({ address }) => address);
+
+    const findLargest = (wanted: State): readonly Entry[] => {
+      const entries = ofHost.filter(({ state }) => state === wanted);
+      return findLargestGroup(entries, ({ caller }) => caller);
+    };
+    const silent = findLargest("silent");
+    const idle = findLargest("idle");
+    const advancing = findLargest("advancing");
+
+    const others = idle.length >= advancing.length ? idle : advancing;
+    const [oldest] = silentWeight * silent.length >= others.length ? silent : others;
+    return (oldest ?? ofHost[0])?.socket;
   }
+}
+
+/** The group keeps the order of the entries. */
+function findLargestGroup(
+  entries: readonly Entry[],
+  keyOf: (entry: Entry) => string,
+): readonly Entry[] {
+  const groups = new Map<string, Entry[]>();
+  let largest: Entry[] = [];
+  for (const entry of entries) {
+    const key = keyOf(entry);
+    const group = groups.get(key) ?? [];
+    groups.set(key, group);
+    group.push(entry);
+    if (group.length > largest.length) largest = group;
+  }
+  return largest;
 }

@@ -7,8 +7,10 @@ import type { MemberId } from "../../base/brand.ts";
 import { isAggregateError } from "../../base/builtins.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../protocol/net/httpRequest.ts";
+import { obeyRetryAfter } from "../../protocol/net/proxyBackoff.ts";
 import { usesTls } from "../../protocol/net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
+import { userAgentHeader } from "../../protocol/net/userAgent.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkResponse,
@@ -94,7 +96,10 @@ export class PeerDialler {
     this.#attempt = new AbortController();
     const { signal } = this.#attempt;
     const socket = new WebSocket(url, {
-      headers: handshakeHeaders(self, peer, this.#options.connectionKind),
+      headers: {
+        ...userAgentHeader,
+        ...handshakeHeaders(self, peer, this.#options.connectionKind),
+      },
       handshakeTimeout: timeoutMs,
       maxPayload: this.#limits.frameBytesMax,
       perMessageDeflate: false,
@@ -122,6 +127,7 @@ export class PeerDialler {
     });
     socket.on("unexpected-response", (_request, response) => {
       reason = rejectionOf(response);
+      obeyRetryAfter(url.href, reason, response);
       isExpected = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
       reportRejection(response, self, { peer, peerStatus });

@@ -12,13 +12,14 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { remoteHostOf } from "../../base/addressOf.ts";
+import { addressOf, remoteHostOf } from "../../base/addressOf.ts";
 import { levelRejection } from "../../base/features.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
 import { type TunnelStream, tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { TunnelHandshakes } from "../tls/tunnelHandshakes.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
 import { levelIn, membersPath, protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Rejected } from "./rejectionLog.ts";
@@ -85,8 +86,10 @@ export async function listenForPeers(
   const { tls, host, path, port: wantedPort, reusePort = false, tunnels } = options;
   // The remote end of a Unix socket has no address to compare with its certificate.
   const tcpTls = path === undefined ? tls : undefined;
-  const handshakes = new HandshakeLimits(options);
-  const server = serverOf(tls, link.enroll !== undefined, async (request, response) => {
+  const limit = options.limit ?? new ConnectionLimit(peerConnectionsMax);
+  const handshakes = new HandshakeLimits(limit, options.timers ?? systemTimers);
+  const ALPNProtocols = link.enroll === undefined ? ["http/1.1"] : ["http/1.1", joinProtocol];
+  const server = serverOf(tls, ALPNProtocols, async (request, response) => {
     handshakes.onRequest(request);
     removePathPrefix(request);
     if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
@@ -105,7 +108,10 @@ export async function listenForPeers(
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });
   if (tls !== undefined && tunnels !== undefined) {
+    const peerTunnels = new TunnelHandshakes(server, tls.gate, { ALPNProtocols });
     acceptTunnels(server, {
+      limit,
+      toPeerPort: (stream) => peerTunnels.accept(stream),
       toClientPort: (stream) =>
         tunnels.acceptTunnel(stream, () => handshakes.onClient(stream.outer)),
       isAuthenticated: (outer) => handshakes.isOver(outer),
@@ -135,10 +141,12 @@ class HandshakeLimits {
   readonly #limit: ConnectionLimit;
   readonly #timers: Timers;
   readonly #deadlines = new WeakMap<Socket, { cancel: () => void; hasRequest: boolean }>();
+  /** The open sockets that have a deadline. */
+  readonly #pending = new Set<Socket>();
 
-  constructor({ limit, timers }: PeerListenerOptions) {
-    this.#limit = limit ?? new ConnectionLimit(peerConnectionsMax);
-    this.#timers = timers ?? systemTimers;
+  constructor(limit: ConnectionLimit, timers: Timers) {
+    this.#limit = limit;
+    this.#timers = timers;
   }
 
   // Node's `headersTimeout` is checked only periodically, and starts after the TLS handshake.
@@ -146,12 +154,16 @@ class HandshakeLimits {
     const cancel = this.#timers.after(helloMsMax, () => socket.destroy());
     const deadline = { cancel, hasRequest: false };
     this.#deadlines.set(socket, deadline);
-    socket.once("close", () => deadline.cancel());
+    this.#pending.add(socket);
+    socket.once("close", () => {
+      deadline.cancel();
+      this.#pending.delete(socket);
+    });
     this.#limit.add(socket);
   }
 
   onRequest(request: IncomingMessage): void {
-    const socket = acceptedSocket(request.socket);
+    const socket = this.#findAccepted(request.socket);
     const deadline = this.#deadlines.get(socket);
     if (deadline === undefined || deadline.hasRequest) return;
     deadline.hasRequest = true;
@@ -163,7 +175,7 @@ class HandshakeLimits {
   }
 
   onAccepted(request: IncomingMessage): void {
-    const socket = acceptedSocket(request.socket);
+    const socket = this.#findAccepted(request.socket);
     this.#end(socket);
     this.#limit.mark(socket, "trusted");
   }
@@ -181,12 +193,22 @@ class HandshakeLimits {
   #end(socket: Socket): void {
     this.#deadlines.get(socket)?.cancel();
     this.#deadlines.delete(socket);
+    this.#pending.delete(socket);
+  }
+
+  /**
+   * Finds the socket below a TLS socket. Node's private field is preferred to the address, because
+   * only it tells simultaneous callers on a Unix socket apart.
+   */
+  #findAccepted(socket: Socket & { readonly _parent?: Socket | null }): Socket {
+    if (!("encrypted" in socket)) return socket;
+
+    const hasSameEnds = (other: Socket): boolean =>
+      addressOf(other) === addressOf(socket) && other.localAddress === socket.localAddress;
+    const known = tunnelBelow(socket)?.outer ?? socket._parent;
+    return known ?? [...this.#pending].find(hasSameEnds) ?? socket;
   }
 }
-
-/** The TCP socket below a TLS socket. No public API leads to it. */
-const acceptedSocket = (socket: Socket & { readonly _parent?: Socket | null }): Socket =>
-  socket._parent ?? tunnelBelow(socket)?.outer ?? socket;
 
 /** A proxy that serves this member under a path need not remove that path. */
 function removePathPrefix(request: IncomingMessage): void {
@@ -242,17 +264,11 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
 
 function serverOf(
   tls: PeerListenerOptions["tls"],
-  acceptsJoiners: boolean,
+  ALPNProtocols: string[],
   onRequest: RequestListener,
 ): Server {
   if (tls === undefined) return createServer(onRequest);
-  const server = createTlsServer(
-    {
-      ...tls.gate.serverOptions,
-      ...(acceptsJoiners && { ALPNProtocols: ["http/1.1", joinProtocol] }),
-    },
-    onRequest,
-  );
+  const server = createTlsServer({ ...tls.gate.serverOptions, ALPNProtocols }, onRequest);
   tls.gate.guard(server, explainRejection, admitJoiner);
   return server;
 }

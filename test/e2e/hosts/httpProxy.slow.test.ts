@@ -46,7 +46,10 @@ test("members, commands and the typed client work through a proxy", { skip }, as
   const brief = [...joining, "--join-timeout=1s"];
   await fails(seen(two.quorlet(brief, env)), /timed out \(HTTPS_PROXY is ignored without --http-/);
   const wrong = flag.replace("user:", "other:");
-  await fails(seen(two.quorlet([...brief, wrong])), /proxy rejected the user and password/);
+  await fails(
+    seen(two.quorlet([...joining, wrong])),
+    /cannot join: .*proxy rejected the user and password/,
+  );
   const second = await ready(seen(two.quorlet([...joining, "--http-proxy=env"], env)));
 
   // A restart and the commands on a member's host use the stored flag.
@@ -60,6 +63,11 @@ test("members, commands and the typed client work through a proxy", { skip }, as
   await succeeds(seen(one.quorlet(["credentials", "root", "--out", directory])));
   const access = ["--credentials", directory];
   await fails(command(["get", "key", ...access, "--command-timeout=1s"], env), /HTTPS_PROXY is/);
+  const asEtcdctl = ["ctl", "get", "key", `--endpoints=https://${lab.address(1)}:2379`];
+  await fails(
+    command([...asEtcdctl, "--command-timeout=1s"], env),
+    /HTTPS_PROXY is ignored.*\nError: context deadline exceeded$/m,
+  );
   await succeeds(command(["credentials", "renew", directory, flag]));
   await succeeds(command(["credentials", "list", ...access, flag]));
   const doctor = command(["doctor", ...access, "-w=json"], { ETCDCTL_HTTP_PROXY: proxy.url });

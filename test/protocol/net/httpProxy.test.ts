@@ -1,18 +1,26 @@
 // The rules of --http-proxy, and what connections report when a proxy or the network fails.
 import assert from "node:assert/strict";
+import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connectionRemedy } from "../../../src/cli/doctor/connectionRemedy.ts";
-import { dial } from "../../../src/protocol/net/dial.ts";
+import { type DialOptions, dial } from "../../../src/protocol/net/dial.ts";
+import {
+  loginPauseMsMax,
+  loginPauseMsMin,
+  retryAfterMsMax,
+} from "../../../src/protocol/net/proxyBackoff.ts";
 import {
   ignoredProxyNote,
   parseProxyOption,
   proxyFor,
 } from "../../../src/protocol/net/proxyRules.ts";
+import { tunnelTo } from "../../../src/protocol/net/tunnelUrl.ts";
 import { joinHint } from "../../../src/server/transport/setupHints.ts";
 import { send } from "../../../src/setup/request.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const rulesOf = (text: string, env = {}) =>
   parseProxyOption(text, "--http-proxy", env) ?? assert.fail("no rules");
@@ -131,4 +139,138 @@ test("a timeout names the step that stalled", async (t) => {
   assert.match(connectionRemedy(join) ?? "", /keep the member.*MTU/);
   assert.match(proxied.stderr, /through the proxy .*: the CONNECT request timed out/);
   assert.doesNotMatch(proxied.stderr, /s3cret/);
+});
+
+const member = new URL("https://a.test");
+const responseWith = (...lines: readonly string[]): string =>
+  `HTTP/1.1 ${lines.join("\r\n")}\r\n\r\n`;
+
+/** Each route is unique, so that it has no pause from an earlier server on the same port. */
+const viaProxy = (address: string): DialOptions => ({
+  proxy: rulesOf(`u:${randomUUID()}@${address}`),
+});
+const viaTunnel = (address: string): DialOptions => ({
+  tunnel: tunnelTo("peer", `tunnel+http://${address}/${randomUUID()}`),
+});
+
+function acceptRequest(request: string): string {
+  if (request.startsWith("CONNECT")) return responseWith("200 OK");
+
+  const key = /^sec-websocket-key: (\S+)/im.exec(request)?.[1];
+  const hash = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`);
+  return responseWith(
+    "101 Switching Protocols",
+    "Connection: Upgrade",
+    "Upgrade: websocket",
+    "Sec-WebSocket-Protocol: quorlet-peer",
+    `Sec-WebSocket-Accept: ${hash.digest("base64")}`,
+  );
+}
+
+test("every failed dial closes its socket", async (t) => {
+  type Fault = (socket: Socket, request: string, abort: () => void) => void;
+  const faults: Readonly<Record<string, Fault>> = {
+    "status 502": (socket) => socket.write(responseWith("502 Bad Gateway")),
+    "status 404": (socket) => socket.write(responseWith("404 Not Found")),
+    "status 407": (socket) => socket.write(responseWith("407 Login")),
+    "another protocol": (socket) => socket.write("SSH-2.0\r\n"),
+    "no response": (_socket, _request, abort) => abort(),
+    "no TLS response": (socket, request, abort) => {
+      socket.once("data", abort).write(acceptRequest(request));
+    },
+    "an invalid TLS response": (socket, request) => {
+      socket.once("data", () => socket.write("\x82\x07not TLS", "latin1"));
+      socket.write(acceptRequest(request));
+    },
+  };
+
+  for (const via of [viaProxy, viaTunnel, undefined]) {
+    for (const [name, fault] of Object.entries(faults)) {
+      const attempt = new AbortController();
+      const sockets: Socket[] = [];
+      const address = await listen(t, (socket, request) => {
+        sockets.push(socket);
+        fault(socket, request, () => attempt.abort());
+      });
+
+      const options = { ...via?.(address), signal: attempt.signal };
+      await assert.rejects(dial(new URL(`https://${address}`), options));
+      await retryTransient(
+        () => assert.ok(sockets.length > 0 && sockets.every(({ destroyed }) => destroyed)),
+        `the socket closes after ${name} (${via?.name ?? "direct"})`,
+      );
+    }
+  }
+});
+
+test("a route pauses after a failed login or Retry-After, and after no other failure", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
+  const dated = [
+    "Date: Sat, 01 Jan 2000 00:00:00 GMT",
+    "Retry-After: Sat, 01 Jan 2000 00:00:07 GMT",
+  ];
+  const loginPausesMs = [1, 2, 4, 8].map((factor) => factor * loginPauseMsMin);
+  const rows = [
+    [viaProxy, ["407 Login"], [...loginPausesMs, loginPauseMsMax]],
+    [viaProxy, ["503 Busy", "Retry-After: 2"], [2_000, 2_000]],
+    [viaProxy, ["503 Busy"], [0]],
+    [viaTunnel, ["429 Busy", "Retry-After: 86400"], [retryAfterMsMax]],
+    [viaTunnel, ["503 Busy", ...dated], [7_000]],
+    [viaTunnel, ["503 Busy", "Retry-After: soon"], [0]],
+    [viaTunnel, ["502 Bad Gateway"], [0]],
+  ] as const;
+
+  for (const [via, lines, pausesMs] of rows) {
+    const requests: string[] = [];
+    const address = await listen(t, (socket, request) => {
+      requests.push(request);
+      socket.end(responseWith(...lines));
+    });
+    const options = via(address);
+    const { message } = await errorOf(dial(member, options));
+    assert.match(requests.pop() ?? "", /^user-agent: quorlet\r$/im);
+    const countRequestsAfter = async (ms: number): Promise<number> => {
+      nowMs += ms;
+      await assert.rejects(dial(member, options), { message });
+      return requests.splice(0).length;
+    };
+
+    for (const pauseMs of pausesMs) {
+      if (pauseMs > 0) assert.equal(await countRequestsAfter(pauseMs - 1), 0, message);
+      assert.equal(await countRequestsAfter(1), 1, message);
+    }
+  }
+});
+
+test("a login that is rejected for one target is still used for another", async (t) => {
+  const address = await listen(t, (socket, request) => {
+    socket.write(responseWith(request.includes("a.test") ? "407 Login" : "200 OK"));
+  });
+  const options = viaProxy(address);
+
+  await assert.rejects(dial(member, options), /407/);
+  (await dial(new URL("http://b.test"), options)).destroy();
+});
+
+test("a command sends a rejected password once for each endpoint, and then fails", async (t) => {
+  let logins = 0;
+  const address = await listen(t, (socket) => {
+    logins++;
+    socket.end(responseWith("407 Login"));
+  });
+
+  for (const words of ["get a", "watch a", "lock a", "endpoint health", "doctor"]) {
+    logins = 0;
+    const flags = ["--endpoints=a.test:1,b.test:1", `--http-proxy=u:${randomUUID()}@${address}`];
+    const { stdout, stderr } = await ownCtl({
+      tool: "quorlet",
+      args: [...words.split(" "), ...flags],
+    });
+
+    const output = (stdout + stderr).replace(/\s+/g, " ");
+    assert.match(output, /rejected the user and password/, words);
+    assert.doesNotMatch(output, /no response from/, words);
+    assert.equal(logins, 2, words);
+  }
 });

@@ -6,6 +6,7 @@ import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { after, type TestContext, test } from "node:test";
+import { TLSSocket } from "node:tls";
 import { WebSocket } from "ws";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
@@ -27,6 +28,7 @@ import {
 import { outgoingHint } from "../../../src/server/transport/setupHints.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
 import {
+  acceptTunnels,
   anonymousBytesMax,
   anonymousMessagesMax,
 } from "../../../src/server/transport/tunnelAcceptor.ts";
@@ -108,8 +110,9 @@ async function serve(t: TestContext, onRequest: RequestListener): Promise<string
 async function openAnonymous(
   address: string,
   protocol: string = tunnelProtocols.peer,
+  headers: Record<string, string> = {},
 ): Promise<WebSocket> {
-  const socket = new WebSocket(`ws://${address}/`, protocol);
+  const socket = new WebSocket(`ws://${address}/`, protocol, { headers });
   await once(socket, "open");
   return socket.on("error", () => {});
 }
@@ -227,6 +230,7 @@ test("an error names what the proxy responded with", async (t) => {
     [401, {}, /401, a login page/],
     [404, {}, /404 instead of a WebSocket/],
     [426, {}, /426: the proxy must use HTTP\/1.1/],
+    [429, {}, /429: the proxy limits the rate/],
     [502, {}, /502: the proxy cannot reach the member/],
   ] as const;
   for (const [status, headers, message] of rows) {
@@ -329,4 +333,131 @@ test("anonymous callers at one address displace neither a link nor a new connect
   assert.deepEqual([...(await received)], [7]);
   assert.equal(first.bulkConnection(two), lane);
   for (const socket of [newest, later]) socket.terminate();
+});
+
+/** Resolves when the member has read all that was sent, and fails if it closes the tunnel. */
+function roundTrip(socket: WebSocket): Promise<unknown> {
+  assert.equal(socket.readyState, WebSocket.OPEN);
+  return new Promise((resolve, reject) => {
+    socket.once("pong", resolve).once("close", () => reject(new Error("the tunnel was closed")));
+    socket.ping();
+  });
+}
+
+const crowds = [
+  { title: "silent callers displace no caller at another address", other: () => "192.0.2.2" },
+  {
+    title: "stalled handshakes displace no silent caller at another address",
+    other: () => "192.0.2.2",
+    sender: "crowd",
+  },
+  {
+    title: "silent callers displace no handshake from their own address",
+    other: () => "192.0.2.1",
+    sender: "client",
+  },
+  {
+    title: "silent callers at many addresses displace no handshake",
+    other: (i: number) => `198.51.100.${i}`,
+    sender: "client",
+  },
+];
+
+for (const { title, other, sender } of crowds) {
+  test(title, async (t) => {
+    const timers = { ...systemTimers, after: () => () => {} };
+    let closedCount = 0;
+    const limit = new ConnectionLimit(8, () => closedCount++);
+    const address = await listen(t, idle, { limit, timers });
+    const open = async (forwardedFor: string, sends: boolean): Promise<WebSocket> => {
+      const headers = { "x-forwarded-for": forwardedFor };
+      const socket = await openAnonymous(address, tunnelProtocols.peer, headers);
+      t.after(() => socket.terminate());
+      if (sends) socket.send(Buffer.of(0x16));
+      await roundTrip(socket);
+      return socket;
+    };
+
+    const client = await open("192.0.2.1", sender === "client");
+    for (let i = 0; i < 17; i++) await open(`192.0.2.1, ${other(i)}`, sender === "crowd");
+
+    await roundTrip(client);
+    assert.equal(closedCount, 10);
+  });
+}
+
+test("a health check gets an empty 200, and a handshake without Upgrade gets 426", async (t) => {
+  const address = await listen(t, { accept: idle.accept });
+  for (const [method, path] of [
+    ["GET", "/"],
+    ["HEAD", "/health"],
+    ["OPTIONS", "/quorlet"],
+  ] as const) {
+    const response = await fetch(`http://${address}${path}`, { method });
+    assert.deepEqual([response.status, await response.text()], [200, ""]);
+    assert.deepEqual(
+      [...response.headers.keys()],
+      ["cache-control", "connection", "content-length"],
+    );
+  }
+
+  for (const request of [{ headers: { "sec-websocket-key": "a" } }, { method: "POST" }]) {
+    const { status, headers } = await fetch(`http://${address}/`, request);
+    assert.deepEqual([status, headers.get("upgrade")], [426, "websocket"]);
+  }
+});
+
+test("bytes that arrive after authentication do not overtake those that wait for a turn", async (t) => {
+  const received: number[] = [];
+  const port = (stream: Duplex) => stream.on("data", (bytes) => received.push(...bytes));
+  const server = createTcpServer().listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  let isAuthenticated = false;
+  acceptTunnels(server, { toPeerPort: port, isAuthenticated: () => isAuthenticated });
+  await once(server, "listening");
+  const accepted = once(server, "connection");
+  const caller = await openAnonymous(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+  t.after(() => caller.terminate());
+  const [outer] = await accepted;
+
+  // The frames are injected, so that both arrive in one turn.
+  const receive = (byte: number) => outer.emit("data", Buffer.of(0x82, 0x81, 0, 0, 0, 0, byte));
+  receive(1);
+  isAuthenticated = true;
+  receive(2);
+
+  await retryTransient(() => assert.equal(received.length, 2), "both bytes arrive");
+  assert.deepEqual(received, [1, 2]);
+});
+
+test("simultaneous handshakes each end their own deadline, without private fields of TLS", async (t) => {
+  const missing = { configurable: true, get: () => null, set: () => {} };
+  Object.defineProperty(TLSSocket.prototype, "_parent", missing);
+  t.after(() =>
+    Object.defineProperty(TLSSocket.prototype, "_parent", { value: null, writable: true }),
+  );
+  const deadlines = new Set<() => void>();
+  const after = (_: number, run: () => void): (() => void) => {
+    deadlines.add(run);
+    return () => deadlines.delete(run);
+  };
+  const echo: PeerAcceptor = { accept: (_, stream) => stream.pipe(stream).write("accepted") };
+  const address = await listen(t, echo, { timers: { ...systemTimers, after } });
+
+  // The second round of tunnels reuses the servers of the first.
+  for (const scheme of ["tunnel+http", "tunnel+http", "https"]) {
+    const open = (): Promise<Socket> => dialTunnel(`${scheme}://${address}`);
+    const [first, member, last] = await Promise.all([open(), open(), open()]);
+    t.after(() => member.destroy());
+    member.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: raw\r\n\r\n");
+    await once(member, "data");
+    assert.equal(deadlines.size, 2);
+
+    for (const expire of deadlines) expire();
+    await Promise.all(
+      [first, last].map((one) => new Promise((done) => one.resume().on("close", done))),
+    );
+    member.write("open");
+    assert.equal(`${await once(member, "data")}`, "open");
+  }
 });
