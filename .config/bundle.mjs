@@ -134,6 +134,9 @@ const replaceModule = (filter, contents) => ({
   },
 });
 
+const loaderImport = 'import { readFlagsTag, runScript } from "../.build/src/base/loader/cachedScript.js";';
+const profileImport = 'import { readFlagProfile } from "../.build/src/base/v8Flags.js";';
+
 /** With `require`, "msgpackr/pack" would also load native code for strings. This entry point has none. */
 const msgpackrWithoutAddon = {
   name: "msgpackr-without-addon",
@@ -292,11 +295,8 @@ async function bundleMember() {
   const entry = ".build/workers/member.js";
   const file = await bundleScript("member", entry);
   await writeSourceIndex(join(folder, file));
-  const contents = `
-    import { runScript } from "./cachedScript.mjs";
-    import { awaitDefaultFlags } from "../.build/src/base/v8Flags.js";
-    awaitDefaultFlags();
-    runScript(__dirname + "/${file}", process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
+  const contents = `${loaderImport} ${profileImport}
+    runScript(__dirname + "/${file}", readFlagsTag(), readFlagProfile());`;
   await bundle({
     entryPoints: [entry],
     outExtension: { ".js": ".cjs" },
@@ -313,15 +313,13 @@ async function bundleMember() {
 async function bundleCommand() {
   const ctl = await bundleScript("ctl", ".build/src/cli/process.js");
   const server = await bundleScript("server", ".build/src/cli/serve/server.js", [importedByServer]);
-  const head = `
-    import { runScript } from "./cachedScript.mjs";
-    const flagsTag = () => process.getBuiltinModule("node:v8").cachedDataVersionTag();`;
-  const ctlLoader = `${head}
+  const ctlLoader = `${loaderImport}
     import { isLongRunning } from "../.build/src/cli/longRunning.js";
     export const runInProcess = (line) =>
-      runScript(import.meta.dirname + "/${ctl}", isLongRunning(line) ? flagsTag() : 0).runInProcess(line);`;
-  const serverLoader = `${head}
-    export const runServer = (line) => runScript(import.meta.dirname + "/${server}", flagsTag()).runServer(line);`;
+      runScript(import.meta.dirname + "/${ctl}", isLongRunning(line) ? readFlagsTag() : 0).runInProcess(line);`;
+  const serverLoader = `${loaderImport} ${profileImport}
+    export const runServer = (line) =>
+      runScript(import.meta.dirname + "/${server}", readFlagsTag(), readFlagProfile()).runServer(line);`;
   const plugins = [
     replaceModule(/[/\\]cli[/\\]process\.js$/, ctlLoader),
     replaceModule(/[/\\]cli[/\\]serve[/\\]server\.js$/, serverLoader),

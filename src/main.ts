@@ -20,6 +20,8 @@ async function main(): Promise<void> {
     const { runInProcess } = await import("./cli/process.ts");
     await runInProcess(line);
   } else {
+    const { tuneServer } = await import("./cli/serve/tuning.ts");
+    tuneServer();
     const { runServer } = await import("./cli/serve/server.ts");
     await runServer(process.argv.slice(2));
   }

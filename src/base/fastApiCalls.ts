@@ -2,7 +2,7 @@
 // The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
 // It has no measurable cost.
 
-export const hasFastApiDefect = Number.parseInt(process.versions.node, 10) >= 25;
+const hasFastApiDefect = Number.parseInt(process.versions.node, 10) >= 25;
 
 /**
  * V8 14 aborts if a garbage collection during a fast API call, such as that of `Buffer.byteLength`,

@@ -2,7 +2,6 @@
 
 import { StartError } from "../base/startError.ts";
 import { openFilesMax } from "../base/system.ts";
-import { startFirstThreads } from "../base/v8Flags.ts";
 import { Client } from "../client/client.ts";
 import { retryTransient } from "../client/connection/retry.ts";
 import { majorityOf } from "../raft/quorum.ts";
@@ -17,10 +16,11 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   const { dataDir, storeEngine, walDir } = options;
   const usesSockets = options.transport === "ws";
   checkOpenFiles(supervisors.length, openFilesMax(), usesSockets);
-  const engine = await startFirstThreads(supervisors, async () => {
-    await group.until(() => supervisors.every(({ state }) => state === "bound"));
-    return dataDir === undefined ? undefined : chooseEngine(dataDir, storeEngine, supervisors[0]);
-  });
+  for (const supervisor of supervisors) supervisor.spawn();
+  await group.until(() => supervisors.every(({ state }) => state === "bound"));
+
+  const engine =
+    dataDir === undefined ? undefined : await chooseEngine(dataDir, storeEngine, supervisors[0]);
   const location = await openDataLocation(seed, dataDir, {
     engine,
     ...(walDir && { logDirectoryOf: (id) => memberDirectory(walDir, id) }),

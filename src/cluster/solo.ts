@@ -3,7 +3,6 @@
 import type { Log } from "../base/ports.ts";
 import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
-import { startFirstThreads } from "../base/v8Flags.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type {
   ClientListeners,
@@ -153,10 +152,11 @@ export class SoloMember {
   async start(): Promise<void> {
     try {
       checkOpenFiles(1);
-      const engine = await startFirstThreads([this.#supervisor], async () => {
-        await this.#untilStarted(() => this.state === "bound");
-        return chooseEngine(this.#options.dataDir, this.#options.storeEngine, this.#supervisor);
-      });
+      this.#supervisor.spawn();
+      await this.#untilStarted(() => this.state === "bound");
+
+      const { dataDir, storeEngine } = this.#options;
+      const engine = await chooseEngine(dataDir, storeEngine, this.#supervisor);
       await this.#claim(engine);
       this.#started = true;
       await this.#boot();

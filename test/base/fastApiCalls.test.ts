@@ -1,5 +1,5 @@
-// Members and long-running commands have the V8 flag without which Node 25 and 26 can abort. A server has V8's
-// default flags only while its threads load.
+// Members and long-running commands have the V8 flag without which Node 25 and 26 can abort, and a
+// server sets its flags only once.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -65,11 +65,41 @@ test("a server sets its flags before its member opens the data, and its main thr
   );
   await server.line({ pattern: /^ready /, timeoutMs: 60_000 }).finally(() => server.stop());
   const findings = await findingsOf(server);
-  assert.deepEqual(findings, ["chooseEngine default", `start ${serving}`, `exit ${serving}`]);
+  assert.deepEqual(findings, [`chooseEngine ${serving}`, `start ${serving}`, `exit ${serving}`]);
 });
 
 test("dev sets its flags before the first of its members starts", async () => {
   const flags = ["--memory", "--members=2", "--client-ports=0,0"];
   const findings = await findingsOf(start("dev", ...flags, "--", process.execPath, "--version"));
   assert.deepEqual(findings, [`start ${serving}`, `start ${serving}`, `exit ${serving}`]);
+});
+
+test("each flag is set once, and a small memory limit selects a small young generation", async () => {
+  const dev = ["dev", "--memory", "--members=1", "--client-ports=0", "--", process.execPath, "-v"];
+  for (const [args, memoryMib, semiSpaceMib] of [
+    [dev, 256, 1],
+    [["bench", "put", "--help"], 256, 1],
+    [["--version"], 512, 4],
+  ] as const) {
+    const recorder = join(tempDir(), "recorder.cjs");
+    writeFileSync(
+      recorder,
+      `require("node:os").totalmem = () => ${memoryMib} * 2 ** 20;
+      require("node:v8").setFlagsFromString = (flag) =>
+        require("node:fs").writeSync(1, "\\nprobe: " + flag + "\\n");`,
+    );
+    const env = { NODE_DISABLE_COMPILE_CACHE: "1" };
+    const child = new Child({
+      command: process.execPath,
+      args: ["--require", recorder, serverEntry, ...args],
+      env,
+    });
+
+    const flags = await findingsOf(child);
+    assert.deepEqual(flags, [...new Set(flags)]);
+    assert.deepEqual(
+      flags.filter((flag) => flag.includes("semi-space")),
+      [`--min-semi-space-size=${semiSpaceMib}`],
+    );
+  }
 });

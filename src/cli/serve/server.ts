@@ -6,7 +6,6 @@ import { errorMessage } from "../../base/builtins.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
-import { tuneServer } from "../../base/v8Flags.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
@@ -17,7 +16,6 @@ import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { majorityOf } from "../../raft/quorum.ts";
-import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
@@ -333,7 +331,6 @@ export async function runServer(line: readonly string[]): Promise<void> {
   const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  tuneServer(memoryBudgetOf(1).bytes);
   const isDev = args[0] === "dev";
   try {
     if (requestsVersion(args)) printVersions();

@@ -23,7 +23,13 @@ test("servers accept the packaged bytecode, whatever their memory limit", async 
       .filter((name) => name.endsWith(".cache"))
       .map((name) => name.replace(/-.*-/, " "))
       .toSorted();
-  const packaged = ["ctl 0.cache", "member packaged.cache", "server packaged.cache"];
+  const packaged = [
+    "ctl 0.cache",
+    "member small.cache",
+    "member standard.cache",
+    "server small.cache",
+    "server standard.cache",
+  ];
   assert.deepEqual(caches(), packaged);
 
   // A script whose bytecode is rejected saves another file.
