@@ -61,7 +61,7 @@ export const ratioOf = (cell: Cell, peer: Side): Ratio | undefined =>
 
 /** The same for the peak memory. */
 export const memoryRatioOf = (cell: Cell, peer: Side): Ratio | undefined =>
-  unpairedRatio(...operands(cell, peer, peaksOf));
+  unpairedRatio(...memoryOperands(cell, peer));
 
 type Operands = readonly [dividends: readonly number[], divisors: readonly number[]];
 
@@ -76,7 +76,9 @@ const operands = (
 ): Operands =>
   own === undefined || hasFailed(own) || hasFailed(peer) ? [[], []] : [of(own), of(peer)];
 
-function speedOperands(cell: Cell, peer: Side): Operands {
+export const memoryOperands = (cell: Cell, peer: Side): Operands => operands(cell, peer, peaksOf);
+
+export function speedOperands(cell: Cell, peer: Side): Operands {
   const [own, other] = operands(cell, peer, (side) => figuresOf(cell, side));
   return cell.isFixedRate ? [other, own] : [own, other];
 }
@@ -134,12 +136,12 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
 }
 
 /** A loss counts only if every round has it, because one slow round among so many is to be expected. */
-function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
+export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
     const [speed, memory] = [ratioOf(cell, peer), memoryRatioOf(cell, peer)];
     const speeds = pairedRatios(...speedOperands(cell, peer));
-    const peaks = pairedRatios(...operands(cell, peer, peaksOf));
+    const peaks = pairedRatios(...memoryOperands(cell, peer));
     if (speed && lossMax !== undefined && speeds.every((ratio) => ratio < 1 - lossMax / 100))
       losses.push(`${(100 * (1 - speed.estimate)).toFixed(0)}% slower than ${peer.name}`);
     if (memory && peaks.every((ratio) => ratio > 1 + (memoryGrowthMax ?? Infinity) / 100))

@@ -61,12 +61,12 @@ export function addConditions(program: Command, commandLine: string): void {
     count("--rounds <n>", "runs per cell and server", 2),
     duration(
       "--time-limit <time>",
-      "repeat disturbed rounds, and add rounds if in doubt, only within this total time; by default 8m per server for the whole table",
+      "repeat disturbed rounds, and add rounds if in doubt, only within this total time; by default 8m per server for the whole table, plus the time to confirm differences on new clusters",
       0,
     ),
     count(
       "--loss-max <percent>",
-      "exit with code 1 if every round of a cell is slower than a commit or build by more than this",
+      "exit with code 1 if every round of a cell, on three clusters, is slower than a commit or build by more than this",
       undefined,
       0,
       99,
@@ -146,7 +146,16 @@ async function run(given: Options, commandLine: string): Promise<void> {
   const schedule = new Schedule(performance.now(), limitMs, loads, conditions);
   using _ = onInterruptedExit(() => finish(true));
   try {
-    const measurement = { options, servers, loads, tolerances, schedule, onResult, onCell };
+    const measurement = {
+      options,
+      servers,
+      loads,
+      tolerances,
+      schedule,
+      hasTimeLimit: timeLimit !== undefined,
+      onResult,
+      onCell,
+    };
     await runSteps(
       conditions.map((condition) => ({
         title: condition.name,
@@ -202,5 +211,6 @@ function listsText(): string {
     "\nConditions, with the flags that create them in other commands:",
     ...conditions.map(({ name, flags }) => line(name, flags)),
     "\nAll loads under all conditions take about sixteen minutes with one peer.",
+    "Confirming differences on new clusters can take as long again, or longer.",
   ].join("\n");
 }

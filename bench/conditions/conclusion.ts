@@ -1,6 +1,7 @@
 // The verdict of `bench conditions` against each peer.
 import { type CaseRatio, conclusionOf, singleRunsDoubt } from "../report/conclusion.ts";
 import { type Cell, hasFailed, marksOf, memoryRatioOf, ratioOf } from "./cells.ts";
+import { type Figure, findDifference, hasUnconfirmedDifference } from "./confirmation.ts";
 
 export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): readonly string[] {
   const [first = "", ...peers] = cells[0]?.sides.map(({ name }) => name) ?? [];
@@ -9,13 +10,22 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       const [own, peer] = [cell.sides[0], cell.sides[at + 1]];
       return own && peer ? { cell, own, peer, name: `${cell.load} with ${cell.condition}` } : [];
     });
-    const ratios = (of: typeof ratioOf): readonly CaseRatio[] =>
+    const ratios = (figure: Figure): readonly CaseRatio[] =>
       pairs.flatMap(({ cell, peer, name }) => {
-        const ratio = of(cell, peer);
-        // The marks concern the speed.
-        const isInconclusive = of === ratioOf && marksOf(cell, peer).length > 0;
-        return ratio ? { ...ratio, name, ratio: ratio.estimate, isInconclusive } : [];
+        const ratio = figure === "speed" ? ratioOf(cell, peer) : memoryRatioOf(cell, peer);
+        if (ratio === undefined) return [];
+
+        const finding = findDifference(cell, peer, figure);
+        const isMarked = figure === "speed" && marksOf(cell, peer).length > 0;
+        return {
+          name,
+          ratio: ratio.estimate,
+          isNoise: finding === "none",
+          isInconclusive: isMarked || finding === "unconfirmed",
+        };
       });
+
+    const isUnconfirmed = pairs.some(({ cell, peer }) => hasUnconfirmedDifference(cell, [peer]));
     const marked = pairs.filter(({ cell, peer }) => marksOf(cell, peer).length > 0).length;
     const missing = new Set(
       pairs.flatMap(({ cell, own, peer }) =>
@@ -26,8 +36,8 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       first,
       second,
       measures: [
-        { name: "speed", better: "higher", ratios: ratios(ratioOf) },
-        { name: "peak memory", better: "lower", ratios: ratios(memoryRatioOf) },
+        { name: "speed", better: "higher", ratios: ratios("speed") },
+        { name: "peak memory", better: "lower", ratios: ratios("memory") },
       ],
       failures: pairs.flatMap(({ own, peer, name }) =>
         [own, peer].filter(hasFailed).map((side) => ({ side: side.name, name })),
@@ -35,6 +45,7 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       doubts: [
         isPartial && "the command ended early",
         missing.size > 0 && `${[...missing].join(", ")} could not be applied on this machine`,
+        isUnconfirmed && "no time was left to confirm differences on new clusters",
         marked > 0 && `see the marks of ${marked} of ${cells.length} cells`,
         pairs.every(({ own }) => own.runs.length === 1) && singleRunsDoubt,
       ],

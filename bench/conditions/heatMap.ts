@@ -26,7 +26,7 @@ export function heatMaps(cells: readonly Cell[], isPartial = false): readonly He
     }));
     const title = (figure: string): string =>
       `${isPartial ? "PARTIAL: " : ""}${figure} of ${own?.name} divided by that of ${name}`;
-    const symbol = `▼: ${own?.name} is more than 5% worse.`;
+    const symbol = `▼: ${own?.name} measured more than 5% worse; the verdict says whether that is clear.`;
     return [
       {
         title: title("Speed"),

@@ -9,8 +9,14 @@ import type { BenchResult } from "../result.ts";
 import { Session, untilIdle } from "../session.ts";
 import type { Target } from "../targets/target.ts";
 import { type Cell, hasFailed, type Side, type Tolerances } from "./cells.ts";
+import { confirmingSets } from "./confirmation.ts";
 import { type Condition, type Load, optionsOf } from "./plan.ts";
-import { measureRounds, type Schedule } from "./rounds.ts";
+import {
+  type MeasuredCell,
+  measureRounds,
+  type Schedule,
+  selectForConfirmation,
+} from "./rounds.ts";
 import { Unavailable } from "./unavailable.ts";
 
 export interface Server extends Pick<Side, "name" | "isBaseline"> {
@@ -24,6 +30,8 @@ export interface Measurement {
   readonly loads: readonly Load[];
   readonly tolerances: Tolerances;
   readonly schedule: Schedule;
+  /** Whether the user has limited the time, which then includes the rounds on new clusters. */
+  readonly hasTimeLimit: boolean;
   onResult(result: BenchResult): void;
   onCell(cell: Cell): void;
 }
@@ -46,6 +54,7 @@ export async function measureCondition(
 ): Promise<void> {
   const { options, servers, loads, tolerances, schedule, onResult, onCell } = measurement;
   await using runner = new Runner(condition, measurement);
+  const measured: MeasuredCell[] = [];
   for (const load of loads) {
     const cell: Cell = {
       condition: condition.name,
@@ -66,9 +75,35 @@ export async function measureCondition(
       for (const run of cell.sides.flatMap(({ runs }) => runs)) onResult(run);
     }
     onCell(cell);
+    measured.push({ cell, load });
     // Memory is comparable only between clusters that have served the same loads.
     if (cell.sides.some(hasFailed)) await runner.closeClusters();
   }
+
+  await confirmDifferences(runner, measured, measurement);
+}
+
+async function confirmDifferences(
+  runner: Runner,
+  measured: readonly MeasuredCell[],
+  { tolerances, schedule, hasTimeLimit, onResult }: Measurement,
+): Promise<void> {
+  const startMs = performance.now();
+  for (let set = 1; set < confirmingSets; set++) {
+    await runner.beginSet(set);
+    const hasTime = !hasTimeLimit || performance.now() < schedule.deadlineMs;
+
+    for (const { cell, load } of selectForConfirmation(measured, tolerances, hasTime)) {
+      const round = cell.sides[0]?.runs.length ?? 0;
+      if (!load.needsNewCluster) await runner.prepare(cell, load);
+      await runner.round(cell, load, round);
+
+      for (const run of cell.sides.flatMap(({ runs }) => runs.slice(round))) onResult(run);
+      if (cell.sides.some(hasFailed)) await runner.closeClusters();
+    }
+  }
+
+  if (!hasTimeLimit) schedule.postpone(performance.now() - startMs);
 }
 
 class Runner implements AsyncDisposable {
@@ -78,11 +113,18 @@ class Runner implements AsyncDisposable {
   /** The warm clusters, which the loads share. */
   readonly #targets = new Map<Server, Target>();
   readonly #unavailable = new Map<Server, string>();
+  #set = 0;
 
   constructor(condition: Condition, measurement: Measurement) {
     this.#condition = condition;
     this.#measurement = measurement;
     this.#session = new Session(measurement.options);
+  }
+
+  /** The following rounds get new clusters. */
+  async beginSet(set: number): Promise<void> {
+    await this.closeClusters();
+    this.#set = set;
   }
 
   /** Does the slow steps for all servers first, so that none is idle for long between its rounds. */
@@ -105,10 +147,18 @@ class Runner implements AsyncDisposable {
    * or the first and the last would wait long enough to collect garbage during the others' runs.
    */
   async round(cell: Cell, load: Load, round: number): Promise<void> {
-    await this.#forEach(cell, round % 2 === 1 && cell.sides.length === 2, async (server, side) => {
-      const result = await this.#run(server, load, round, side.runs.length === 0);
+    const swaps = this.#set === 0 && round % 2 === 1 && cell.sides.length === 2;
+    await this.#forEach(cell, swaps, async (server, side) => {
+      const set = load.needsNewCluster ? round : this.#set;
+      const isFirst = side.runs.every((run) => run.set !== set);
+      const result = await this.#run(server, load, round, isFirst);
       interrupted.throwIfAborted();
-      side.runs[round] = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
+      side.runs[round] = {
+        ...result,
+        set,
+        name: side.name,
+        row: `${cell.load}, ${cell.condition}`,
+      };
     });
   }
 
@@ -119,6 +169,9 @@ class Runner implements AsyncDisposable {
     step: (server: Server, side: Side) => Promise<unknown>,
   ): Promise<void> {
     const order = [...this.#measurement.servers.entries()];
+    // No server is the first to start, warm up and run in every set.
+    if (this.#set % 2 === 1) order.reverse();
+
     for (const [at, server] of isReversed ? order.toReversed() : order) {
       const side = cell.sides[at];
       // Without Quorlet's figures, those of the peers are of no use.

@@ -1,5 +1,13 @@
 // Decides which rounds of a cell are measured, within the time limit of the whole command.
-import { type Cell, hasFailed, isInDoubt, roundToReplace, type Tolerances } from "./cells.ts";
+import {
+  type Cell,
+  hasFailed,
+  isInDoubt,
+  lossesOf,
+  roundToReplace,
+  type Tolerances,
+} from "./cells.ts";
+import { confirmingSets, groupRoundsBySet, hasUnconfirmedDifference } from "./confirmation.ts";
 import type { Condition, Load } from "./plan.ts";
 
 /** Of each cell, so that one noisy cell does not use the time that earlier ones left. */
@@ -27,6 +35,15 @@ export class Schedule {
   next(condition: Condition, load: Load): number {
     this.#deadlineMs += this.#sharesOf(condition, load) * this.#shareMs;
     return this.#deadlineMs;
+  }
+
+  /** The time by which the latest cell should end. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  postpone(ms: number): void {
+    this.#deadlineMs += ms;
   }
 
   /** Preparing clusters takes longer than the runs, especially with little CPU or an uncached store. */
@@ -65,4 +82,31 @@ export async function measureRounds(cell: Cell, plan: RoundPlan): Promise<void> 
     else if (!isInDoubt(cell, tolerances)) return;
     await measure(disturbed ?? rounds++);
   }
+}
+
+export interface MeasuredCell {
+  readonly cell: Cell;
+  readonly load: Load;
+}
+
+/**
+ * Selects the cells of a condition that get a round on new clusters. A loss that would fail the
+ * command gets one even if no time is left.
+ */
+export function selectForConfirmation(
+  measured: readonly MeasuredCell[],
+  tolerances: Tolerances,
+  hasTime: boolean,
+): readonly MeasuredCell[] {
+  const needsRound = ({ cell }: MeasuredCell): boolean => {
+    if (groupRoundsBySet(cell).length >= confirmingSets) return false;
+    return lossesOf(cell, tolerances).length > 0 || (hasTime && hasUnconfirmedDifference(cell));
+  };
+
+  // The memory of a shared cluster includes what the earlier loads left, so they run again too.
+  const last = measured.findLastIndex(needsRound);
+  return measured.filter((one, at) => {
+    const precedes = at < last && !one.load.needsNewCluster && !one.cell.sides.some(hasFailed);
+    return precedes || needsRound(one);
+  });
 }

@@ -9,9 +9,10 @@ import {
   type Side,
   violationsOf,
 } from "../../bench/conditions/cells.ts";
+import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";
 import { heatMaps, heatMapsHtml } from "../../bench/conditions/heatMap.ts";
 import { conditions, loads } from "../../bench/conditions/plan.ts";
-import { measureRounds, Schedule } from "../../bench/conditions/rounds.ts";
+import { measureRounds, Schedule, selectForConfirmation } from "../../bench/conditions/rounds.ts";
 import { briefTables, conditionTables } from "../../bench/conditions/table.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { textTable } from "../../bench/report/table.ts";
@@ -210,4 +211,49 @@ test("a condition is rejected where it would have no effect on one side", () => 
         () => targetsOf({ members: 1, connection: { access: {} }, [name]: value, ...other }),
         /^Error: --(sync|cpu|memory|uncached|read)\S* cannot be used with/,
       );
+});
+
+/** Quorlet has one of these peaks on each of its clusters, and the peer always has 100 MiB. */
+function onClusters(...peaks: readonly number[]): Cell {
+  const build = (name: string, values: readonly number[]): Side => ({
+    ...side(name, []),
+    runs: values.flatMap((peakMemoryMiB, set) => Array(2).fill(resultOf({ peakMemoryMiB, set }))),
+  });
+  return cell(
+    "gets",
+    build("quorlet", peaks),
+    build(
+      "old",
+      peaks.map(() => 100),
+    ),
+  );
+}
+
+test("a difference is clear only after new clusters have confirmed it", () => {
+  const verdict = (...peaks: readonly number[]): string =>
+    conclusionOfCells([onClusters(...peaks)], false).join();
+
+  assert.match(verdict(200), /inconclusive.*confirm differences on new clusters/);
+  assert.match(verdict(120, 120), /inconclusive/);
+  assert.match(verdict(120, 120, 101), /no clear difference/);
+  assert.match(verdict(120, 80), /no clear difference/);
+  assert.match(verdict(120, 125, 118), /lost in peak memory/);
+  assert.match(verdict(50, 50), /won in peak memory/);
+});
+
+test("an open difference and the loads before it run again, and a failing one even without time", () => {
+  const select = (suspect: Cell, hasTime: boolean): string => {
+    const measured = loads.map((load, at) => ({
+      load,
+      cell: at === 2 ? suspect : onClusters(100),
+    }));
+    const selected = selectForConfirmation(measured, { memoryGrowthMax: 15 }, hasTime);
+    return selected.map(({ load }) => load.name).join();
+  };
+
+  assert.equal(select(onClusters(112), true), "gets,small-puts");
+  assert.equal(select(onClusters(112), false), "");
+  assert.equal(select(onClusters(200, 200), false), "gets,small-puts");
+  assert.equal(select(onClusters(120, 100), true), "");
+  assert.equal(select(onClusters(120, 120, 120), true), "");
 });
