@@ -16,9 +16,24 @@ export interface MessageStream {
   send(message: Uint8Array): void;
 }
 
+/** A call that the server has certainly not processed, because it was closing the connection. */
+export interface UnprocessedCall {
+  readonly path: string;
+  readonly message: Uint8Array;
+  readonly onReply: OnReply;
+  readonly mark: string | undefined;
+}
+
+/** The reason with which streams and unprocessed calls end in a graceful shutdown. */
+export const gracefulCloseReason = "the server sent GOAWAY with code 0";
+
 export interface Caller {
   /** True once nothing can be called any more. */
   readonly isGone: boolean;
+  /** Whether a call has waited because the server allows no more concurrent streams. */
+  readonly reachedStreamLimit?: boolean;
+  /** If it is set, it receives such calls, which would otherwise fail. */
+  onUnprocessed?: ((call: UnprocessedCall) => void) | undefined;
   /**
    * Queues a call; it leaves at the next flush, or automatically within a reply's callback.
    * @param mark asks the member to record the call's stages. Only gRPC connections send it.

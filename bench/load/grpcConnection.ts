@@ -20,7 +20,13 @@ import {
 import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 import { type DialOptions, dial } from "../../src/protocol/net/dial.ts";
-import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
+import {
+  type Caller,
+  gracefulCloseReason,
+  type MessageStream,
+  type OnReply,
+  type StreamEvents,
+} from "./caller.ts";
 import { currentTls, type FollowedTls } from "./currentTls.ts";
 import { RequestHeaders } from "./requestHeaders.ts";
 import { isClosed, type Scope, ScopeCounter } from "./scope.ts";
@@ -46,7 +52,12 @@ const receiveWindowBytes = 64 << 20;
 const defaultDialTimeoutMs = 10_000;
 
 interface Stream {
-  readonly id: number;
+  /** It is 0 until the stream has started. */
+  id: number;
+  readonly path: string;
+  readonly mark: string | undefined;
+  /** The data to send when it starts. A unary call keeps it, in case it must be repeated. */
+  request: Buffer | undefined;
   /** Undefined for a unary call. */
   readonly onData: ((chunk: Buffer) => void) | undefined;
   readonly onReply: OnReply;
@@ -63,16 +74,21 @@ interface Stream {
 }
 
 export class GrpcConnection implements Caller {
+  reachedStreamLimit = false;
+  onUnprocessed: Caller["onUnprocessed"];
   readonly #socket: Socket;
   readonly #headers: RequestHeaders;
   readonly #scope: Scope | undefined;
   readonly #streams = new Map<number, Stream>();
+  /** The streams beyond the server's limit, in order; at most one for each request in flight. */
+  readonly #waiting = new Set<Stream>();
   /** Data that flow control holds back; at most one message for each request in flight. */
   readonly #blocked = new Map<Stream, Buffer[]>();
   readonly #content = { from: 0, to: 0 };
   #out = Buffer.allocUnsafe(1 << 16);
   #outBytes = 0;
   #nextId = 1;
+  #streamsMax = Infinity;
   #sendWindowBytes = initialWindowBytes;
   #streamWindowBytes = initialWindowBytes;
   #receivedBytes = 0;
@@ -93,6 +109,8 @@ export class GrpcConnection implements Caller {
       }
       this.#sendBlocked();
       this.flush();
+      // After a GOAWAY, the server may wait for the client to close the connection.
+      if (this.isGone && this.#streams.size === 0) socket.end();
     });
     socket.on("error", (error: NodeJS.ErrnoException) =>
       this.#fail(error.message || `${error.code}`),
@@ -155,6 +173,7 @@ export class GrpcConnection implements Caller {
     return {
       send: (message) => stream && this.#send(stream, message),
       cancel: () => {
+        if (stream && this.#waiting.has(stream)) this.#end(stream, "cancelled");
         if (stream === undefined || !this.#streams.has(stream.id)) return;
         this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
         this.#end(stream, "cancelled");
@@ -163,8 +182,10 @@ export class GrpcConnection implements Caller {
   }
 
   flush(): void {
+    if (this.#waiting.size > 0) this.#startWaiting();
     if (this.#outBytes === 0) return;
-    this.#socket.write(Buffer.from(this.#out.subarray(0, this.#outBytes)));
+    if (this.#socket.writable)
+      this.#socket.write(Buffer.from(this.#out.subarray(0, this.#outBytes)));
     this.#outBytes = 0;
   }
 
@@ -227,10 +248,12 @@ export class GrpcConnection implements Caller {
       this.#countInFlight(-1);
       return undefined;
     }
-    const id = this.#nextId;
-    this.#nextId += 2;
-    const stream = {
-      id,
+
+    const stream: Stream = {
+      id: 0,
+      path,
+      mark,
+      request: undefined,
       onData,
       onReply,
       hasOneRequest: !onData,
@@ -239,10 +262,32 @@ export class GrpcConnection implements Caller {
       receivedBytes: 0,
       age: -1,
     };
-    this.#streams.set(id, stream);
-    const headers = mark === undefined ? this.#headers.of(path) : this.#headers.marked(path, mark);
-    this.#frame(FrameType.headers, Flag.endHeaders, id, headers);
+    if (this.#streams.size < this.#streamsMax && this.#waiting.size === 0) {
+      this.#start(stream);
+    } else {
+      this.#waiting.add(stream);
+      this.reachedStreamLimit = true;
+    }
     return stream;
+  }
+
+  #start(stream: Stream): void {
+    stream.id = this.#nextId;
+    this.#nextId += 2;
+    this.#streams.set(stream.id, stream);
+
+    const { path, mark, request } = stream;
+    const headers = mark === undefined ? this.#headers.of(path) : this.#headers.marked(path, mark);
+    this.#frame(FrameType.headers, Flag.endHeaders, stream.id, headers);
+    if (request !== undefined) this.#sendData(stream, request);
+  }
+
+  #startWaiting(): void {
+    for (const stream of this.#waiting) {
+      if (this.isGone || this.#streams.size >= this.#streamsMax) return;
+      this.#waiting.delete(stream);
+      this.#start(stream);
+    }
   }
 
   #countInFlight(change: number): void {
@@ -254,6 +299,12 @@ export class GrpcConnection implements Caller {
     data.writeUIntBE(message.length, 0, grpcPrefixBytes);
     data.set(message, grpcPrefixBytes);
     stream.age = 0;
+    if (stream.id === 0) {
+      stream.request = stream.request ? Buffer.concat([stream.request, data]) : data;
+      return;
+    }
+
+    if (!stream.onData) stream.request = data;
     const queue = this.#blocked.get(stream);
     if (queue) queue.push(data);
     else this.#sendData(stream, data);
@@ -333,31 +384,55 @@ export class GrpcConnection implements Caller {
     return percentDecode(field?.value || "the stream ended without a response");
   }
 
-  #end(stream: Stream, error: string | undefined): void {
-    this.#streams.delete(stream.id);
+  #remove(stream: Stream): void {
+    if (stream.id === 0) this.#waiting.delete(stream);
+    else this.#streams.delete(stream.id);
     this.#blocked.delete(stream);
     if (!stream.onData) this.#countInFlight(-1);
+  }
+
+  #end(stream: Stream, error: string | undefined): void {
+    this.#remove(stream);
     if (error !== undefined) stream.onReply(undefined, error);
     else stream.onReply(joined(stream.parts).subarray(grpcPrefixBytes), "");
   }
 
   /** In a graceful shutdown, the server still responds to the requests that it has accepted. */
   #onGoaway(lastStreamId: number, code: number): void {
-    const reason = `the server sent GOAWAY with code ${code}`;
-    this.#closeReason ??= reason;
-    if (code !== 0) this.#fail(reason);
-    // Streams never complete, and would delay the shutdown.
-    for (const stream of this.#streams.values()) {
-      if (stream.id <= lastStreamId && !stream.onData) continue;
-      this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
-      this.#end(stream, reason);
+    if (code !== 0) {
+      this.#fail(`the server sent GOAWAY with code ${code}`);
+      return;
     }
+
+    this.#closeReason ??= gracefulCloseReason;
+    for (const stream of this.#streams.values()) {
+      if (stream.id > lastStreamId) {
+        this.#returnUnprocessed(stream);
+      } else if (stream.onData) {
+        // Streams never complete, and would delay the shutdown.
+        this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
+        this.#end(stream, gracefulCloseReason);
+      }
+    }
+    for (const stream of this.#waiting) this.#returnUnprocessed(stream);
+  }
+
+  #returnUnprocessed(stream: Stream): void {
+    const { path, request, onData, onReply, mark } = stream;
+    if (onData || request === undefined || this.onUnprocessed === undefined) {
+      this.#end(stream, gracefulCloseReason);
+      return;
+    }
+
+    this.#remove(stream);
+    this.onUnprocessed({ path, message: request.subarray(grpcPrefixBytes), onReply, mark });
   }
 
   #applySettings(payload: Buffer): void {
     for (let at = 0; at + 6 <= payload.length; at += 6) {
       const [name, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
       if (name === Setting.headerTableSize) this.#headers.limit(value);
+      if (name === Setting.maxConcurrentStreams) this.#streamsMax = value;
       if (name === Setting.initialWindowSize) this.#streamWindowBytes = value;
     }
     this.#frame(FrameType.settings, Flag.ack, 0, Buffer.alloc(0));
@@ -371,6 +446,12 @@ export class GrpcConnection implements Caller {
       for (const stream of this.#streams.values())
         if (stream.age >= 0 && ++stream.age > checks)
           this.#fail(`no response within ${timeoutMs} ms`);
+
+      // Watches and lease renewals can occupy all streams for the whole run.
+      const [next] = this.#waiting;
+      if (next && ++next.age > checks) {
+        this.#fail(`all ${this.#streamsMax} streams of a connection are in use; increase --conns`);
+      }
     }, timeoutMs / checks);
     this.#socket.on("close", () => clearInterval(timer));
   }
@@ -379,6 +460,7 @@ export class GrpcConnection implements Caller {
     this.#closeReason ??= reason;
     this.#socket.destroy();
     for (const stream of this.#streams.values()) this.#end(stream, reason);
+    for (const stream of this.#waiting) this.#end(stream, reason);
   }
 }
 

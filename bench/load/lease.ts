@@ -6,12 +6,14 @@ import {
   encodeLeaseIdRequest,
 } from "../../src/protocol/proto/leaseCodec.ts";
 import { Malformed } from "../../src/protocol/proto/reader.ts";
-import type { Caller, MessageStream, OnReply } from "./caller.ts";
+import { type Caller, gracefulCloseReason, type MessageStream, type OnReply } from "./caller.ts";
 import { callOnce, paths, verificationFailed, writer } from "./requests.ts";
 import { reserveLeases, type Scope } from "./scope.ts";
 
 /** For leases that must outlive the run. Cleanup revokes them. */
 const longTtlSec = 7 * 86_400;
+/** A keep-alive fails if this many connections in a row close before its response. */
+const repeatsMax = 100;
 
 export async function grantLease(
   caller: Caller,
@@ -40,9 +42,12 @@ export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
   const request = Buffer.from(encodeLeaseIdRequest(writer, { id }));
   let waiting: OnReply | undefined;
   let stream: MessageStream | undefined;
+  let repeats = 0;
+
   const respond: OnReply = (reply, reason) => {
     const onReply = waiting;
     waiting = undefined;
+    repeats = 0;
     onReply?.(reply, reason);
   };
   const open = (): MessageStream =>
@@ -54,7 +59,13 @@ export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
       },
       onEnd: (reason) => {
         stream = undefined;
-        respond(undefined, reason || "the keep-alive stream ended");
+        // A renewal is idempotent, so it can move to the next connection.
+        if (waiting && reason === gracefulCloseReason && !caller.isGone && ++repeats < repeatsMax) {
+          stream = open();
+          stream.send(request);
+        } else {
+          respond(undefined, reason || "the keep-alive stream ended");
+        }
       },
     });
   stream = open();

@@ -1,9 +1,16 @@
 // A connection to one member that uses another member while that one is unavailable. It returns to
 // its own member, because a rolling restart would otherwise leave all connections on one member.
-// Requests are never repeated.
+// A request is repeated only if the server has declared that it did not process it.
 import { setTimeout as delay } from "node:timers/promises";
 import { errorMessage } from "../../src/base/builtins.ts";
-import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
+import {
+  type Caller,
+  gracefulCloseReason,
+  type MessageStream,
+  type OnReply,
+  type StreamEvents,
+  type UnprocessedCall,
+} from "./caller.ts";
 
 /** Opens a connection, and logs in again if `isFirst` is false: a restart may invalidate tokens. */
 export type Connect = (endpoint: string, isFirst: boolean) => Promise<Caller>;
@@ -11,6 +18,8 @@ export type Connect = (endpoint: string, isFirst: boolean) => Promise<Caller>;
 /** Also limits the rate at which a client fails while no member is available. */
 export const reconnectPauseMs = 100;
 const returnEveryMs = 1_000;
+/** A call fails if one connection after another has left it unprocessed for this long. */
+const repeatMsMax = 10_000;
 
 export class ReconnectingCaller implements Caller {
   isGone = false;
@@ -18,6 +27,9 @@ export class ReconnectingCaller implements Caller {
   readonly #connect: Connect;
   /** By endpoint. A replaced one stays open for its requests and streams. */
   readonly #connections = new Map<string, Caller>();
+  /** When each repeated call was first left unprocessed. */
+  readonly #repeatedSinceMs = new WeakMap<OnReply, number>();
+  #hadReachedStreamLimit = false;
   #current: Caller | undefined;
   /** Resolves to the new connection, or to the reason that there is none. */
   #attempt: Promise<Caller | string> | undefined;
@@ -36,6 +48,11 @@ export class ReconnectingCaller implements Caller {
     const outcome = await caller.#connectToAny(endpoints, true);
     if (typeof outcome === "string") throw new Error(outcome);
     return caller;
+  }
+
+  get reachedStreamLimit(): boolean {
+    const connections = [...this.#connections.values()];
+    return this.#hadReachedStreamLimit || connections.some((one) => one.reachedStreamLimit);
   }
 
   call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void {
@@ -74,6 +91,21 @@ export class ReconnectingCaller implements Caller {
   close(): void {
     this.isGone = true;
     for (const connection of this.#connections.values()) connection.close();
+  }
+
+  #repeat({ path, message, onReply, mark }: UnprocessedCall): void {
+    const sinceMs = this.#repeatedSinceMs.get(onReply) ?? performance.now();
+    if (performance.now() - sinceMs > repeatMsMax) {
+      onReply(undefined, gracefulCloseReason);
+      return;
+    }
+
+    // A client has one callback for all its calls, so this call needs its own as a key.
+    const ownReply: OnReply = this.#repeatedSinceMs.has(onReply)
+      ? onReply
+      : (reply, reason) => onReply(reply, reason);
+    this.#repeatedSinceMs.set(ownReply, sinceMs);
+    this.call(path, message, ownReply, mark);
   }
 
   #flushing(stream: MessageStream): MessageStream {
@@ -132,6 +164,8 @@ export class ReconnectingCaller implements Caller {
     const live = () => [this.#connections.get(endpoint)].find((one) => one?.isGone === false);
     if (!this.isGone && !live()) {
       const connection = await this.#connect(endpoint, isFirst);
+      connection.onUnprocessed = (call) => this.#repeat(call);
+      this.#hadReachedStreamLimit = this.reachedStreamLimit;
       if (this.isGone || live()) connection.close();
       else this.#connections.set(endpoint, connection);
     }
