@@ -1,7 +1,9 @@
 // bench capacity: searches for the highest open-loop rate that meets a latency target.
+
+import { sizeClients } from "./clients.ts";
 import { interruptedReason } from "./failures.ts";
 import { interrupted } from "./interrupt.ts";
-import { type BenchOptions, clientsMax } from "./options.ts";
+import type { BenchOptions } from "./options.ts";
 import {
   achievedShareMin,
   type BenchResult,
@@ -37,11 +39,7 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
     const [error] = Object.keys(estimate.errors);
     if (error !== undefined) throw new Error(`${target.name}: error while warming up: ${error}`);
     await searchRate(estimate.perSec / 4, steps, async (rate) => {
-      // By Little's law, this many clients cannot be the limit while the target is met.
-      const clients = Math.min(
-        clientsMax,
-        Math.max(options.clients, Math.ceil((2 * rate * p99) / 1000)),
-      );
+      const clients = sizeClients(rate, p99, options.clients);
       const result = await run({ rate, clients });
       const step = { rate, targetMs: p99, outcome: outcomeOf(result, rate, options) };
       onResult({ ...result, row: workload?.name ?? "", section: "capacity", step });
@@ -86,12 +84,11 @@ export function outcomeOf(
     ),
   };
   const isSlow = latencyViolations(result, { ...limits, ...(workload && { workload }) }).length > 0;
-  if (hasErrors && !isSlow) return "errors";
-  // A run ends one response time after its last request. Only the fastest response is deducted,
-  // because a backlog also stays within a generous latency target until a short run ends.
-  const fastestSec = (result.buckets[0]?.[0] ?? 0) / 1000;
-  const keptUp = perSec * (1 + fastestSec / result.elapsedSec) >= achievedShareMin * rate;
+  if (hasErrors && (!isSlow || result.done === 0)) return "errors";
+  // A backlog stays within a generous latency target until a short run ends.
+  const keptUp = perSec >= achievedShareMin * rate;
   if (!isSlow && keptUp) return "met";
+  if (load.reachedStreamLimit) return "stream limit";
   if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2)
     return "generator limit";
   return "too slow";

@@ -1,6 +1,7 @@
 // The commands of `quorlet bench`.
 
 import { Argument, Command, Option } from "commander";
+import { maxOf } from "../src/base/collections/extremes.ts";
 import { keepFreedMemory } from "../src/base/memory/allocator.ts";
 import { parseDuration } from "../src/base/time/duration.ts";
 import { tuneThreads } from "../src/base/v8Flags.ts";
@@ -11,6 +12,7 @@ import { addCatchUp } from "./catchUp/command.ts";
 import { readResults, sidesOfFiles } from "./compare.ts";
 import { benchCompletions } from "./completion.ts";
 import { addConditions } from "./conditions/command.ts";
+import { drawFiles } from "./draw.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
 import { experimentsOf } from "./experiment/experiment.ts";
 import { prepareForProfiling } from "./explain/threadProfiler.ts";
@@ -54,7 +56,6 @@ import { answerLines, answerOf } from "./report/answer.ts";
 import { explanationTables } from "./report/explanationTables.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable, failIfViolated, reportResults, showsAnswerOnly } from "./report/output.ts";
-import { ratioPicture } from "./report/picture.ts";
 import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
@@ -63,7 +64,8 @@ import { canRunAtOnce, roundsPerSet, simultaneousMs } from "./rounds.ts";
 import { addKeys } from "./scale/keys.ts";
 import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
-import { peerPairsOf, separateBySettings } from "./sides.ts";
+import { mixedRatesWarning, mixesRateDefinitions } from "./settings.ts";
+import { peerPairsOf } from "./sides.ts";
 import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
 import {
   existingClusterFlags,
@@ -178,12 +180,8 @@ export function benchCommand(commandLine: string): Command {
     (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
       const isDefault = (name: string): boolean => command.getOptionValueSource(name) !== "cli";
       const options = withDefaults(given);
-      // Each rate of a list gets the same time.
-      const hasRates = given.loadVariants?.[0]?.rate !== undefined && isDefault("total");
       const loads = eachLoad(options)
-        .map((load) =>
-          hasRates && load.rate > 0 ? { ...load, total: (load.rate * warmRunMs) / 1000 } : load,
-        )
+        .map((load) => fitToListOfRates(load, given, isDefault))
         .map((load) => withWarmUp(fitDefaults(kind, load, isDefault), command));
       await measurePoints(kind, options, loads, onResult);
     };
@@ -236,7 +234,7 @@ export function benchCommand(commandLine: string): Command {
   add(
     "run",
     "run a workload and report latency per operation",
-    [workload, ...describeWarmUp(withLists(timedFlags({ duration: "30s" })))],
+    [workload, ...describeDefaults(withLists(timedFlags({ duration: "30s" })))],
     runLoad("run"),
   );
   add(
@@ -245,7 +243,7 @@ export function benchCommand(commandLine: string): Command {
     [
       workload,
       count("--steps <n>", "maximum number of rates to try", 15),
-      ...describeWarmUp(
+      ...describeDefaults(
         withLists(
           timedFlags(
             { duration: "5s", p99: "10ms" },
@@ -265,7 +263,7 @@ export function benchCommand(commandLine: string): Command {
 
   program.commandsGroup("Other request types:");
   for (const [kind, text] of Object.entries(requestCommands) as [RequestKind, string][]) {
-    const command = add(kind, text, describeWarmUp(withLists(allFlags(kind))), runLoad(kind));
+    const command = add(kind, text, describeDefaults(withLists(allFlags(kind))), runLoad(kind));
     if (mainRequests.includes(kind)) command.helpGroup(mainGroup);
     addEtcdSyntax(command);
     actsOn(command, requestEffects[kind], [
@@ -403,6 +401,22 @@ function planAddedRounds(command: Command): void {
   }
 }
 
+/** By default, each rate of a list gets the same time, and as many clients as it needs. */
+function fitToListOfRates(
+  load: BenchOptions,
+  { loadVariants = [] }: BenchOptions,
+  isDefault: (name: string) => boolean,
+): BenchOptions {
+  const rates = loadVariants.flatMap(({ rate }) => rate ?? []);
+  if (rates.length === 0) return load;
+
+  return {
+    ...load,
+    ...(isDefault("total") && load.rate > 0 && { total: (load.rate * warmRunMs) / 1000 }),
+    ...(isDefault("clients") && { clientsForRate: load.rate || maxOf(rates) }),
+  };
+}
+
 /** Selects the warm-up until the speed is steady, unless a flag gives its length. */
 function withWarmUp<Options extends BenchOptions>(options: Options, command: Command): Options {
   const isGiven = (name: string): boolean => command.getOptionValueSource(name) === "cli";
@@ -422,11 +436,14 @@ function withWarmUp<Options extends BenchOptions>(options: Options, command: Com
   return { ...options, ...warmUp, warmup: 0, ...(isTimed && { duration: runMs, totalMin }) };
 }
 
-/** Makes the help show the defaults of `withWarmUp`. */
-function describeWarmUp(flags: readonly Option[]): readonly Option[] {
+/** Makes the help show the defaults of `withWarmUp` and `fitToListOfRates`. */
+function describeDefaults(flags: readonly Option[]): readonly Option[] {
   for (const flag of only(flags, "warmup")) flag.default(flag.defaultValue, "until steady");
   for (const flag of only(flags, "warmup-time"))
     flag.description += `; by default until the speed is steady, at most ${warmUpMsMax / 1000}s`;
+  for (const flag of only(flags, "rate")) {
+    flag.description += "; without --clients, each rate of a list gets as many as it needs";
+  }
   for (const flag of only(flags, "total"))
     flag.description += `; without this, a rate or a warm-up flag, a new cluster is measured for at least ${warmRunMs / 1000}s`;
   return flags;
@@ -499,6 +516,7 @@ function addCompare(program: Command): void {
       const answer = answerLines(answerOf(results, options));
       const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
       const text = showsAnswerOnly(options) ? answer : [...details, "", ...answer];
+      if (json && mixesRateDefinitions(results)) console.error(wrap(mixedRatesWarning).join("\n"));
       console.log((json ? rows.map(jsonOf) : text).join("\n"));
       if (report !== undefined) writeOutput(report, htmlReport(results, options));
       if (p99 || minRate || lossMax) failIfViolated(results, options);
@@ -522,15 +540,5 @@ function addResultCommands(program: Command, commandLine: string): void {
     .description("create an HTML report or a chart from result files")
     .option("--report <file.html>", "write an HTML report")
     .option("--picture <file.svg>", "write the chart of the curve or the comparison")
-    .action(
-      (files: readonly string[], { report, picture }: { report?: string; picture?: string }) => {
-        if (report === undefined && picture === undefined)
-          throw new Error("draw requires --report FILE.html or --picture FILE.svg");
-        const results = separateBySettings(files.flatMap(readResults));
-        if (report !== undefined) checkWritable("--report", report);
-        if (picture !== undefined) checkWritable("--picture", picture);
-        if (report !== undefined) writeOutput(report, htmlReport(results));
-        if (picture !== undefined) writeOutput(picture, ratioPicture(results));
-      },
-    );
+    .action(drawFiles);
 }

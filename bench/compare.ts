@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { namingFile } from "../src/base/fileError.ts";
 import { decodeText } from "../src/base/text/text.ts";
-import type { BenchResult } from "./result.ts";
+import { type BenchResult, hasSizedClients } from "./result.ts";
 import { differencesOf } from "./settings.ts";
 import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./sides.ts";
 
@@ -13,7 +13,15 @@ import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./s
  * Servers with the same name are named after their files.
  */
 export function sidesOfFiles(first: string, second: string, warn?: (text: string) => void): Side {
-  const files = [first, second].map((file) => sidesOf(separateBySettings(readResults(file))));
+  const contents = [first, second].map((file) => readResults(file));
+  const sizedRows = new Set(
+    contents
+      .flat()
+      .filter(hasSizedClients)
+      .map(({ row }) => row),
+  );
+  const files = contents.map((runs) => sidesOf(separateBySettings(matchRows(runs, sizedRows))));
+
   const isLayers = files.flat(2).every(({ section }) => section === "layers");
   const [a = [], b = []] = files.map((sides) =>
     sides.filter((side) => isLayers || serverOf(side) === serverOf(sides[0] ?? [])),
@@ -58,6 +66,14 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   return pairs.flatMap(([after, before]) => [...named(after, two), ...named(before, one)]);
 }
 
+/** Rows with sized clients do not name them, but up to 0.11.0 the same command had 100. */
+function matchRows(runs: Side, sizedRows: ReadonlySet<string>): Side {
+  return runs.map((run) => {
+    const row = run.row.replace(/ × 100$/, "");
+    return sizedRows.has(row) ? { ...run, row } : run;
+  });
+}
+
 /** An indented object or array, as jq prints it, or else a line. */
 const valuePattern = /^\uFEFF?[{[]\r?\n(?:[ \t].*\r?\n)+[}\]]|^.+/gm;
 
@@ -65,19 +81,24 @@ const valuePattern = /^\uFEFF?[{[]\r?\n(?:[ \t].*\r?\n)+[}\]]|^.+/gm;
  * Ignores lines of plain text, such as npm's banner or the messages that `2>&1` adds.
  * @throws with file and line if other JSON, or a part of it, is not a result.
  */
-export function readResults(file: string): readonly BenchResult[] {
+export function readRecords<Item>(
+  file: string,
+  isItem: (value: unknown) => value is Item,
+): readonly Item[] {
   const bytes = namingFile("read", file, () => readFileSync(file));
   const text = decodeText(bytes, "latin1");
   const results = [...text.matchAll(valuePattern)].flatMap(({ 0: json, index }) => {
     if (!/^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json)) return [];
     const values = [parsed(json)].flat();
-    if (values.every(isResult)) return values;
+    if (values.every(isItem)) return values;
     const line = text.slice(0, index).split("\n").length;
     throw new Error(`${file}:${line} is not a result written by --json`);
   });
   if (results.length > 0) return results;
   throw new Error(`${file} contains no result written by --json or --out`);
 }
+
+export const readResults = (file: string): readonly BenchResult[] => readRecords(file, isResult);
 
 function parsed(line: string): unknown {
   try {
@@ -87,7 +108,7 @@ function parsed(line: string): unknown {
   }
 }
 
-function isResult(value: unknown): value is BenchResult {
+export function isResult(value: unknown): value is BenchResult {
   if (typeof value !== "object" || value === null) return false;
   const { name, row, perSec, latencyMs, buckets, warnings }: Partial<BenchResult> = value;
   const named = typeof name === "string" && typeof row === "string";

@@ -1,11 +1,10 @@
-// Arranges results as points, and as curves if they differ in a setting that takes a list.
-import { maxOf } from "../src/base/collections/extremes.ts";
-import { verdictOf } from "./failures.ts";
-import { listFlags, type Setting, settings, variantText } from "./lists.ts";
-import type { Variant } from "./options.ts";
+import { failedShareOf, verdictOf } from "./failures.ts";
+import { clusterSettings, type Setting, settings, variantText } from "./lists.ts";
+import type { BenchOptions, Variant } from "./options.ts";
 import { mediansOf, type RowMedians } from "./pairs.ts";
-import { type BenchResult, memoryFigureOf } from "./result.ts";
+import { type BenchResult, hasSizedClients, memoryFigureOf } from "./result.ts";
 import { groupsOf, peerPairsOf, rowsOf, type Side, serverOf, sidesOf } from "./sides.ts";
+import { isExistingCluster } from "./targets/setup.ts";
 
 /** The rounds of one cluster under one load. */
 export interface Point extends RowMedians {
@@ -13,6 +12,8 @@ export interface Point extends RowMedians {
   readonly runs: Side;
   /** Whether a run failed or has a warning. */
   readonly isDoubtful: boolean;
+  /** Whether requests failed. Those that overload kept from being sent do not count. */
+  readonly hasFailed: boolean;
   readonly isPeer: boolean;
   readonly values: Variant;
 }
@@ -34,9 +35,6 @@ export interface Line {
   readonly points: readonly Point[];
 }
 
-/** A rate of at least this share of a line's highest counts as saturation. */
-const saturatedShare = 0.9;
-
 /** The parts of a row's name that give a setting. */
 const rowParts: Partial<Record<Setting, RegExp>> = {
   clients: / × \d+/,
@@ -55,14 +53,21 @@ export function pointsOf(results: Side): readonly Point[] {
       row: runs[0]?.row ?? "",
       runs,
       isDoubtful: runs.some((run) => run.warnings.length > 0 || run.isPartial || verdictOf(run)),
+      hasFailed: runs.some((run) => failedShareOf(run) > 0),
       isPeer: runs.some((run) => peers.has(run)),
-      values: valuesOf(runs[0]?.options ?? {}),
+      values: runs[0] ? readSettings(runs[0]) : {},
     }));
 }
 
-function valuesOf(options: BenchResult["options"]): Variant {
-  const recorded = settings.map((name) => [name, Reflect.get(options, name)]);
-  return { rtt: 0, ...Object.fromEntries(recorded.filter(([, value]) => value !== undefined)) };
+/** The options also have the defaults for a new cluster if the run used an existing one. */
+function readSettings({ options, setup }: BenchResult): Variant {
+  const { endpoints = [] }: Partial<BenchOptions> = options;
+  const isExisting = setup ? isExistingCluster(setup) : endpoints.length > 0;
+  const known = settings.filter((name) => !isExisting || !clusterSettings.includes(name));
+
+  const recorded = known.map((name) => [name, Reflect.get(options, name)]);
+  const values = Object.fromEntries(recorded.filter(([, value]) => value !== undefined));
+  return isExisting ? values : { rtt: 0, ...values };
 }
 
 export const textOf = ({ values }: Point, names: readonly Setting[]): string =>
@@ -71,19 +76,23 @@ export const textOf = ({ values }: Point, names: readonly Setting[]): string =>
 /** Undefined unless the results have one load, and a server with several values of a numeric setting. */
 export function curveOf(results: Side): Curve | undefined {
   if (results.some(({ section }) => section !== undefined)) return undefined;
+
   const points = pointsOf(results);
   const servers = groupsOf(points, ({ runs }) => serverOf(runs));
-  const varied = settings.filter((name) =>
+  const chosen = settings.filter((name) => name !== "clients" || !results.some(hasSizedClients));
+  const varied = chosen.filter((name) =>
     servers.some(
       (ofServer) => new Set(ofServer.flatMap(({ values }) => values[name] ?? [])).size > 1,
     ),
   );
+
   const [axis] = varied;
   const loadOf = ({ row }: Point): string =>
     varied.reduce((text, name) => text.replace(rowParts[name] ?? "", ""), row);
   const [load, ...otherLoads] = new Set(points.map(loadOf));
   if (!axis || axis === "transport" || load === undefined || otherLoads.length > 0)
     return undefined;
+
   const detailOf = (point: Point): string => {
     const named = point.runs[0]?.varied?.text.split(", ") ?? [];
     const parts = new Set([...varied.map((name) => textOf(point, [name])), ...named]);
@@ -103,32 +112,3 @@ export function curveOf(results: Side): Curve | undefined {
 /** A rate of 0 has no limit, so it is the highest. */
 export const positionOf = ({ values }: Point, axis: Setting): number =>
   axis === "rate" ? values.rate || Number.MAX_VALUE : Number(values[axis] ?? 0);
-
-/** Where each line is saturated. Empty unless the axis is an amount of load. */
-export function saturationText({ axis, lines }: Curve): string {
-  if (!["rate", "clients", "batch"].includes(axis)) return "";
-  const own = lines.filter(({ points }) => !points[0]?.isPeer && points.length > 1);
-  const kneeOf = ({ points }: Line): string => {
-    const highest = maxOf(points.map(({ perSec = 0 }) => perSec));
-    const highestLoad = maxOf(points.map((point) => positionOf(point, axis)));
-    const knee = points.find((point) => {
-      const share = (point.perSec ?? 0) / highest;
-      // Between two similar loads, a small gain can be all that was offered.
-      return share >= saturatedShare && share ** 2 > positionOf(point, axis) / highestLoad;
-    });
-    return knee ? textOf(knee, [axis]) : "";
-  };
-  const groups = groupsOf(own, kneeOf);
-  const scopeOf = (group: readonly Line[]): string =>
-    groups.length > 1 ? ` (${group.map(({ detail, server }) => detail || server).join("; ")})` : "";
-  const knees = groups.flatMap((group) => {
-    const knee = group.slice(0, 1).map(kneeOf).join();
-    return knee ? knee + scopeOf(group) : [];
-  });
-  const rising = groups.find(([line]) => line && kneeOf(line) === "");
-  const sentences = [
-    knees.length > 0 && `Beyond ${knees.join(" and ")}, more load only added latency.`,
-    rising && `The rate still rose at the highest ${listFlags[axis].title}${scopeOf(rising)}.`,
-  ];
-  return sentences.filter(Boolean).join(" ");
-}

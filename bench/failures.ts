@@ -40,6 +40,8 @@ export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
 
 export function failuresOf(run: Run): readonly string[] {
   const { stopped, elapsedSec, timeline, startedAt } = run;
+  if (stopped !== undefined && elapsedSec === 0) return [stopped];
+
   const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
   const clock = (ms: number): string =>
     startedAt ? ` (${new Date(Date.parse(startedAt) + ms).toISOString().slice(11, 19)} UTC)` : "";

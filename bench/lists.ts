@@ -8,23 +8,41 @@ export type Setting = keyof Variant;
 interface ListFlag {
   /** Of an axis. */
   readonly title: string;
+  /** A list for the help. */
+  readonly example: string;
   text(value: number | string): string;
 }
 
 /** In the order in which a chart prefers them as its horizontal axis. */
 export const listFlags: Readonly<Record<Setting, ListFlag>> = {
-  rate: { title: "offered rate", text: (value) => (value ? `${value}/s` : "no rate limit") },
-  clients: { title: "number of clients", text: (value) => counted(Number(value), "client") },
-  batch: { title: "batch size", text: (value) => `batch ${value}` },
-  valSize: { title: "value size in bytes", text: (value) => `${value} B` },
-  rtt: { title: "round trip in ms", text: (value) => `${value} ms between members` },
-  members: { title: "number of members", text: (value) => counted(Number(value), "member") },
-  transport: { title: "transport", text: String },
+  rate: {
+    title: "offered rate",
+    example: "500,2000",
+    text: (value) => (value ? `${value}/s` : "no rate limit"),
+  },
+  clients: {
+    title: "number of clients",
+    example: "1,10,100",
+    text: (value) => counted(Number(value), "client"),
+  },
+  batch: { title: "batch size", example: "1,10,100", text: (value) => `batch ${value}` },
+  valSize: { title: "value size in bytes", example: "256,4096", text: (value) => `${value} B` },
+  rtt: {
+    title: "round trip in ms",
+    example: "0,20ms,80ms",
+    text: (value) => `${value} ms between members`,
+  },
+  members: {
+    title: "number of members",
+    example: "1,3,5",
+    text: (value) => counted(Number(value), "member"),
+  },
+  transport: { title: "transport", example: "port,ws", text: String },
 };
 
 export const settings = Object.keys(listFlags) as readonly Setting[];
 /** The others change only the load. */
-const clusterSettings: readonly Setting[] = ["members", "transport", "rtt"];
+export const clusterSettings: readonly Setting[] = ["members", "transport", "rtt"];
 const pointsMax = 1_000;
 
 export const variantText = (variant: Variant): string =>
@@ -39,7 +57,8 @@ export function withLists(
 ): readonly Option[] {
   for (const flag of only(flags, names)) {
     const parse = flag.parseArg?.bind(flag);
-    flag.description += "; accepts a list";
+    const { example } = listFlags[flag.attributeName() as Setting];
+    flag.description += `, or a list to compare, such as ${example}`;
     flag.argParser((text) => {
       const parts = text.split(",");
       if (parts.slice(1).some((part) => /^0\d\d$/.test(part)))
@@ -54,8 +73,10 @@ export function withLists(
 
 /** Replaces each list by its first value, and records the combinations as `variants` and `loadVariants`. */
 export function takeLists(command: Command): void {
-  const none: readonly Variant[] = [{}];
-  const combinations = { variants: none, loadVariants: none };
+  const combinations: Record<"variants" | "loadVariants", readonly Variant[]> = {
+    variants: [{}],
+    loadVariants: [{}],
+  };
   for (const name of new Set([...clusterSettings, ...settings.toReversed()])) {
     const values: unknown = command.getOptionValue(name);
     if (!Array.isArray(values)) continue;

@@ -4,7 +4,7 @@ import { failuresOf } from "./failures.ts";
 import { coarseBuckets, latencyMs, restore, store, sumOf } from "./load/histogram.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { BenchOptions } from "./options.ts";
-import type { BenchResult } from "./result.ts";
+import { type BenchResult, ratedSeconds } from "./result.ts";
 import { differencesOf } from "./settings.ts";
 import { operationsOf, sumOfErrors } from "./summary.ts";
 
@@ -46,6 +46,10 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   for (const result of results) timeline.add(result.timeline, startOf(result) - startMs);
   const stopped = results.find((result) => result.stopped)?.stopped;
   const shares = { rate, total: total("total"), generators: total("generators") };
+  const excludesFinalWait = results.every((result) => result.excludesFinalWait);
+  const ratedEnds = results.map((result) => startOf(result) + 1000 * ratedSeconds(result));
+  const ratedMs = excludesFinalWait ? maxOf(ratedEnds) - startMs : elapsedMs;
+
   const merged = {
     ...first,
     // These describe the requests of one generator.
@@ -60,7 +64,8 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     done: latencies.count,
     errors: sumOfErrors(results.flatMap(({ errors }) => Object.entries(errors))),
     elapsedSec: elapsedMs / 1000,
-    perSec: (1000 * latencies.count) / elapsedMs,
+    perSec: (1000 * latencies.count) / ratedMs,
+    excludesFinalWait,
     latencyMs: latencyMs(latencies),
     histogram: store(latencies),
     buckets: coarseBuckets(latencies),

@@ -118,6 +118,8 @@ export interface Thresholds {
 
 export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOptions, Thresholds {
   readonly clients: number;
+  /** The session raises `clients` to what this rate needs. */
+  readonly clientsForRate?: number;
   readonly conns: number;
   /** Operations, unless the corresponding duration in milliseconds is set. */
   readonly total: number;
@@ -188,7 +190,7 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
     duration("--warmup-time <time>", "length of the warm-up", 0).conflicts("warmup"),
     count(
       "--rate <n>",
-      "operations per second; 0 for no limit",
+      "operations per second (0 for no limit)",
       kind === "watch-latency" ? 100 : 0,
       0,
     ),
@@ -252,7 +254,13 @@ export function conditionFlags(): readonly Option[] {
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
     duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
     new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
-    count("--memory-limit <MiB>", "memory of each member, with its page cache", undefined, 64, 1e7),
+    count(
+      "--memory-limit <MiB>",
+      "memory of each member, including its page cache",
+      undefined,
+      64,
+      1e7,
+    ),
     new Option("--uncached", "evict the stores from the page cache once a second"),
     count("--read-iops <n>", "disk reads per second of each member", undefined, 2, 1e9),
     count("--read-mbps <n>", "megabytes that each member can read per second", undefined, 1, 1e6),
@@ -279,7 +287,12 @@ export function thresholdFlags(): readonly Option[] {
   return inGroup("Thresholds (exit code 1 if one is not met):", [
     duration("--p99 <time>", "maximum 99th percentile latency, such as 10ms"),
     count("--min-rate <n>", "minimum operations per second", undefined),
-    count("--loss-max <percent>", "maximum increase in CPU per operation", undefined, 0),
+    count(
+      "--loss-max <percent>",
+      "maximum increase in CPU per operation over the other side of the comparison",
+      undefined,
+      0,
+    ),
     duration(
       "--time-limit <time>",
       "with --loss-max and without --rounds: add rounds for at most this long",
@@ -302,7 +315,7 @@ export function applyFlags(): readonly Option[] {
     count("--total <n>", "operations to measure; with --workload, 100000 by default", 1_000_000),
     ...only(loadFlags("put"), "duration"),
     duration("--warmup-time <time>", "length of a warm-up before each run", 0),
-    count("--batch <n>", "operations per log entry; latencies are those of an entry", 100),
+    count("--batch <n>", "operations per log entry (latencies are those of an entry)", 100),
     count("--key-size <bytes>", "key size", 8, 8),
     count("--val-size <bytes>", "value size", 32, 0),
     count("--key-space <n>", "number of existing keys", 10_000),

@@ -3,6 +3,7 @@ import { verdictOf } from "./failures.ts";
 import { pairedRatio, pairedRoundsMin, type Ratio, spreadOf, unpairedRatio } from "./ratio.ts";
 import { type BenchResult, type MemoryFigure, memoryFigureOf, ranAtOnce } from "./result.ts";
 import { type Difference, differencesOf } from "./settings.ts";
+import { isExistingCluster } from "./targets/setup.ts";
 
 export interface RowComparison {
   readonly row: string;
@@ -10,11 +11,14 @@ export interface RowComparison {
   /** Of the first run of either side that has one. */
   readonly verdict: ReturnType<typeof verdictOf>;
   readonly hasWarnings: boolean;
+  /** Whether all rounds of a side ran on one cluster that the benchmark started. */
+  readonly hasOneCluster: boolean;
   readonly differences: readonly Difference[];
   readonly first: RowMedians;
   readonly second: RowMedians;
   /** First in proportion to second; undefined where one side lacks the figure. */
   readonly perSec: Ratio | undefined;
+  readonly p50: Ratio | undefined;
   readonly p99: Ratio | undefined;
   readonly cpu: Ratio | undefined;
   readonly memory: Ratio | undefined;
@@ -38,10 +42,10 @@ type Figure = (result: BenchResult) => number | undefined;
 /** Fewer bytes per operation are background work during a load that only reads. */
 const writtenBytesMin = 16;
 
-const figures = {
+export const figures = {
   perSec: (result: BenchResult) => result.perSec,
-  p50: (result: BenchResult) => result.latencyMs.p50,
-  p99: (result: BenchResult) => result.latencyMs.p99,
+  p50: (result: BenchResult) => (result.done > 0 ? result.latencyMs.p50 : undefined),
+  p99: (result: BenchResult) => (result.done > 0 ? result.latencyMs.p99 : undefined),
   cpuUs: (result: BenchResult) => result.server?.cpuUs,
   writtenBytes: ({ verb, server }: BenchResult) =>
     verb === "range" || (server?.writtenBytes ?? 0) < writtenBytesMin
@@ -78,6 +82,7 @@ function comparison(
       .map((run) => verdictOf(run) ?? (run.isPartial ? "PARTIAL" : undefined))
       .find(Boolean),
     hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
+    hasOneCluster: sharesCluster(first) || sharesCluster(second),
     // This takes longer than all the rest, and thresholds do not need it.
     get differences() {
       return differencesOf(first, second);
@@ -85,11 +90,20 @@ function comparison(
     first: mediansOf(first, memory),
     second: mediansOf(second, memory),
     perSec: ratio(figures.perSec),
+    p50: ratio(figures.p50),
     p99: ratio(figures.p99),
     cpu: ratio(figures.cpuUs),
     memory: ratio(({ server }) => server?.[memory]),
     written: ratio(figures.writtenBytes),
   };
+}
+
+function sharesCluster(runs: readonly BenchResult[]): boolean {
+  const isStarted = runs.every(
+    ({ setup, conns }) => setup && !isExistingCluster(setup) && conns > 0,
+  );
+  const clusters = new Set(runs.map(({ machine, set }) => `${machine.date} ${set}`));
+  return isStarted && clusters.size === 1;
 }
 
 /** Undefined if a run lacks the figure. */

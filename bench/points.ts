@@ -1,4 +1,6 @@
 // Measures the points of `run` and of the commands for one type of request.
+
+import { hasLists } from "./failedPoints.ts";
 import { variantText } from "./lists.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { runPoints } from "./report/progress.ts";
@@ -29,7 +31,7 @@ export async function measurePoints(
     const warmUpMs = options.autoWarmup ? typical.warmUpMs : (options.warmupTime ?? 0);
     const measure = async (first: number, report: OnResult): Promise<void> => {
       await using session = new Session(options, first);
-      await session.alternateLoads(verb, group, report);
+      await session.alternateLoads(verb, group, report, hasLists(given));
     };
     return {
       title: (group.length === 1 && variantText(given.loadVariants?.[at] ?? {})) || verb,

@@ -49,6 +49,8 @@ export interface BenchResult {
   readonly errors: Readonly<Record<string, number>>;
   readonly elapsedSec: number;
   readonly perSec: number;
+  /** Without it, `perSec` is `done` divided by `elapsedSec`, as in all files up to 0.11.0. */
+  readonly excludesFinalWait?: boolean;
   readonly latencyMs: LatencyMs;
   /** Lower bound in ms and count; empty where only percentiles are known. */
   readonly buckets: readonly (readonly [number, number])[];
@@ -88,6 +90,32 @@ export interface WarmUpInterval
 /** Whether the other side of the comparison ran at the same time. */
 export const ranAtOnce = ({ options }: BenchResult): boolean => "isSimultaneous" in options;
 
+/** The time in which a run completes its operations at its rate. */
+export function ratedSeconds({ done, perSec, elapsedSec }: BenchResult): number {
+  return perSec > 0 ? done / perSec : elapsedSec;
+}
+
+/** Whether the rate excludes more than 1% of the run's time. */
+export function hasFinalWait(run: BenchResult): boolean {
+  return run.excludesFinalWait === true && ratedSeconds(run) < 0.99 * run.elapsedSec;
+}
+
+/** The `perSec` of a server that keeps up with a fixed rate. It is 0 for a closed loop. */
+export function offeredRate({ verb, options }: Pick<BenchResult, "verb" | "options">): number {
+  const { rate = 0, watchers = 1 }: Partial<BenchOptions> = options;
+  return verb.startsWith("watch") ? rate * watchers : rate;
+}
+
+/** A fixed rate counts as reached from this share on. */
+export const rateShareMin = 0.95;
+
+export function reachedFixedRate(run: BenchResult): boolean {
+  return offeredRate(run) > 0 && run.perSec >= rateShareMin * offeredRate(run);
+}
+
+/** Whether the benchmark chose the number of clients, which is then not a setting of the run. */
+export const hasSizedClients = ({ options }: BenchResult): boolean => "clientsForRate" in options;
+
 export type OnResult = (result: BenchResult) => void;
 
 export interface OperationResult {
@@ -100,7 +128,13 @@ export interface OperationResult {
 export interface CapacityStep {
   readonly rate: number;
   readonly targetMs: number;
-  readonly outcome: "met" | "too slow" | "errors" | "generator limit" | "interrupted";
+  readonly outcome:
+    | "met"
+    | "too slow"
+    | "errors"
+    | "generator limit"
+    | "stream limit"
+    | "interrupted";
 }
 
 export interface ServerFigures {
@@ -135,6 +169,8 @@ interface LoadFigures {
   /** Open loop: the delay in sending a request for which a client was idle. */
   readonly lateMsMax?: number;
   readonly lateP99Ms?: number;
+  /** Whether requests waited because the server allows a connection no more HTTP/2 streams. */
+  readonly reachedStreamLimit?: boolean;
 }
 
 export const generatorBusyMax = 0.85;
@@ -142,7 +178,7 @@ export const generatorBusyMax = 0.85;
 export const operationsPerClientMin = 20;
 /** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
 export const capacityResolution = 1.05;
-/** The share of the offered rate that a capacity step must achieve. The rest allows for the last responses. */
+/** The share of the offered rate that a capacity step must achieve. */
 export const achievedShareMin = 0.98;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
@@ -162,7 +198,7 @@ export function rowName(verb: LoadKind, options: BenchOptions): string {
     ...(verb.startsWith("watch") ? [`${watchers} watchers`] : []),
     ...(valSize === 256 ? [] : [`${valSize} B`]),
     ...(rate > 0 ? [`${rate}/s`] : []),
-    `× ${clients}`,
+    ...(options.clientsForRate === undefined ? [`× ${clients}`] : []),
   ].join(" ");
 }
 

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Piscina } from "piscina";
 import type { Observation } from "./explain/observation.ts";
+import { PreparationError } from "./failedPoints.ts";
 import { exitTasks, interrupted } from "./interrupt.ts";
 import { runLoad } from "./load/generator.ts";
 import { GrpcConnection } from "./load/grpcConnection.ts";
@@ -116,8 +117,14 @@ export async function runDuring<Outcome>(
   const generators = generatorsOf(plan);
   const [gate, progress] = [newStartGate(), newProgress(generators)];
   const phase = {
-    ...{ verb, gate, progress, hasEvent: true, ratePerSec: options.rate },
-    ...{ total: Infinity, durationMs: Infinity, totalMin: generators },
+    verb,
+    gate,
+    progress,
+    hasEvent: true,
+    ratePerSec: options.rate,
+    total: Infinity,
+    durationMs: Infinity,
+    totalMin: generators,
     access: { timeoutMs: eventTimeoutMs, ...(await target.access()) },
     seed: options.sequential ? undefined : options.seed,
     related: { support: kernelThreads(), waiting: [] },
@@ -170,7 +177,8 @@ async function prepare(
   const reason =
     results.find(({ stopped }) => stopped)?.stopped ??
     results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
-  if (reason !== undefined) throw new Error(`${plan.target.name}: error while ${title}: ${reason}`);
+  if (reason !== undefined)
+    throw new PreparationError(plan.target.name, `error while ${title}: ${reason}`);
   return results;
 }
 
@@ -235,6 +243,10 @@ async function runPhase(
   const { total, seed, ratePerSec, access } = phase;
   const generators = generatorsOf(plan);
   const { progress = newProgress(generators) } = phase;
+
+  // Commands with the same --start-at do not know of each other, so each takes a random phase.
+  const isAlone = phase.startAtMs === undefined;
+  const firstPhase = isAlone ? 0 : Math.random();
   const tasks = Array.from({ length: generators }, (_, i): LoadTask => {
     const start = (count: number, at = i) => Math.floor((count * at) / generators);
     const share = (count: number) =>
@@ -257,6 +269,7 @@ async function runPhase(
       total: share(total),
       totalMin: share(phase.totalMin ?? 0),
       ratePerSec: ratePerSec / generators,
+      phase: isAlone && generators === 1 ? undefined : (firstPhase + i) / generators,
       seed: seed === undefined ? undefined : seed + i,
       firstKey: start(total < Infinity ? total : keySpace),
     };

@@ -2,15 +2,23 @@
 // changes in the machine's speed affect all.
 import { setTimeout as delay } from "node:timers/promises";
 import { plus, times } from "../src/cli/commands/check/footprint.ts";
+import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { Observation } from "./explain/observation.ts";
+import { buildFailedResult, PreparationError } from "./failedPoints.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import type { PlannedWrites } from "./plannedWrites.ts";
-import { keysOf, needsKeys, plannedWrites, warmUpWrites, writesOfRuns } from "./plannedWrites.ts";
-import type { BenchResult, OnResult, WarmUp } from "./result.ts";
+import {
+  keysOf,
+  needsKeys,
+  type PlannedWrites,
+  plannedWrites,
+  warmUpWrites,
+  writesOfRuns,
+} from "./plannedWrites.ts";
+import { type BenchResult, type OnResult, rowName, type WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
@@ -22,6 +30,8 @@ import { wasDisturbed } from "./warnings.ts";
 const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };
 /** No interval of the warm-up starts later than this before --start-at. */
 const startLeadMs = 3_000;
+/** This many operations measure the latency by which the clients of a rate are sized. */
+const probeOperations = 20;
 
 interface RunRequest extends Pick<RunPlan, "verb" | "options" | "target" | "round"> {
   readonly isFilled?: true;
@@ -35,8 +45,9 @@ export class Session implements AsyncDisposable {
   readonly #pool: LoadPool | undefined;
   /** The key space that each target holds. */
   readonly #filled = new WeakMap<Target, string>();
-  /** In the order of the targets. */
-  #warmUps: readonly WarmUp[] | undefined;
+  /** The targets that get no further runs. */
+  readonly #failed = new Set<Target>();
+  #warmUps: ReadonlyMap<Target, WarmUp | undefined> | undefined;
   #repeatsLeft: number;
   readonly #firstRound: number;
   /** Whether the targets start, warm up and run in reverse order, so that no side is always the first. */
@@ -70,31 +81,125 @@ export class Session implements AsyncDisposable {
     return this.alternateLoads(verb, [options], onResult);
   }
 
-  /** Measures each load on each target in every round. */
+  /**
+   * Measures each load on each target in every round.
+   * @param arePoints whether a failed preparation is reported as a result, instead of being thrown.
+   */
   async alternateLoads(
     verb: LoadKind,
-    loads: readonly BenchOptions[],
+    given: readonly BenchOptions[],
     onResult: OnResult,
+    arePoints = false,
   ): Promise<void> {
     const targets = await this.targets();
+    if (given.length > 1) await this.#prepareLoads(verb, given);
+    const loads = arePoints ? await this.#preparePoints(verb, given, onResult) : given;
+
     const sides = loads.flatMap((options) => targets.map((target) => ({ options, target })));
-    const turns = turnsOf(sides, loads[0] ?? { rounds: 0 });
-    if (loads.length > 1) await this.#prepareLoads(verb, loads);
-    for (const [at, turn] of turns.entries()) {
+    let lastTarget: Target | undefined;
+    for (const planned of turnsOf(sides, loads[0] ?? { rounds: 0 })) {
+      const turn = planned.filter(([, { target }]) => !this.#failed.has(target));
       const running = turn.map(async ([round, { options, target }]) => {
-        // A side that runs twice in a row would otherwise be charged for the end of its previous run.
-        const ranLast = turn.length === 1 && turns[at - 1]?.[0]?.[1].target === target;
+        // A side that runs twice in a row would otherwise be charged for the end of its last run.
+        const ranLast = turn.length === 1 && lastTarget === target;
         if (sides.length > 1 && ranLast) await untilIdle(target.pids);
-        const isWarm = round > 0 && options.warmupTime !== undefined;
+        lastTarget = target;
+
         const others = turn.length > 1 ? [] : targets;
-        const plan = { verb, target, others, round: this.#firstRound + round };
-        const warm = { ...options, warmupTime: 0 };
-        let result = await this.run({ ...plan, options: isWarm ? warm : options });
-        while (this.repeats(result)) result = await this.run({ ...plan, options: warm });
-        return options.timeLimit ? { ...result, set: this.#firstRound / options.rounds } : result;
+        const request = { verb, options, target, others, round: this.#firstRound + round };
+        try {
+          return await this.#runRound(request);
+        } catch (error) {
+          if (!arePoints || !(error instanceof PreparationError)) throw error;
+          return this.#abandon(request, error);
+        }
       });
       for (const result of ofOneTurn(await Promise.all(running))) onResult(result);
     }
+  }
+
+  async #runRound(request: RunRequest): Promise<BenchResult> {
+    const { options, target, round } = request;
+    const isWarm = round > this.#firstRound && options.warmupTime !== undefined;
+    const warm = { ...request, options: { ...options, warmupTime: 0 } };
+
+    let result = await this.run(isWarm ? warm : request);
+    while (this.repeats(result)) result = await this.run(warm);
+
+    if (result.stopped !== undefined) this.#failed.add(target);
+    return options.timeLimit ? { ...result, set: this.#firstRound / options.rounds } : result;
+  }
+
+  /** Warms up and sizes the clients. If a target fails, the others begin again without it. */
+  async #preparePoints(
+    verb: LoadKind,
+    loads: readonly BenchOptions[],
+    onResult: OnResult,
+  ): Promise<readonly BenchOptions[]> {
+    const [options] = loads;
+    while (options !== undefined && this.#workingTargets().length > 0) {
+      try {
+        if (options.autoWarmup) this.#warmUps ??= await this.#warmUp(verb, options);
+        if (options.clientsForRate === undefined) return loads;
+
+        const probedMs = await this.#probeLatency(verb, options);
+        const latencyMs = Math.max(probedMs, options.p99 ?? 0, loadedLatencyMsMin);
+        return loads.map((load) => ({
+          ...load,
+          clients: sizeClients(load.clientsForRate ?? 0, latencyMs, load.clients),
+        }));
+      } catch (error) {
+        if (!(error instanceof PreparationError)) throw error;
+        const target = this.#workingTargets().find(({ name }) => name === error.cluster);
+        if (target === undefined) throw error;
+
+        onResult(this.#abandon({ verb, options, target, round: this.#firstRound }, error));
+        // The others may not have had their turn to write their keys.
+        for (const other of this.#targets) this.#filled.delete(other);
+      }
+    }
+    return [];
+  }
+
+  /** @returns the latency of the slowest target, so that all get the same clients. */
+  async #probeLatency(verb: LoadKind, load: BenchOptions): Promise<number> {
+    const total = Math.min(probeOperations, load.total);
+    const options = {
+      ...load,
+      total,
+      clients: total,
+      rate: 0,
+      duration: undefined,
+      warmup: 0,
+      warmupTime: undefined,
+      explain: false,
+    };
+
+    let slowestMs = 0;
+    for (const target of this.#workingTargets()) {
+      const plan = await this.#admit({ verb, options, target, round: 0 });
+      const { latencyMs } = await runInterval(plan, undefined);
+      slowestMs = Math.max(slowestMs, latencyMs.p90);
+    }
+    return slowestMs;
+  }
+
+  #abandon(request: RunRequest, { reason }: PreparationError): BenchResult {
+    const { verb, target, round } = request;
+    this.#failed.add(target);
+
+    const { name, setup, varied, variant } = target;
+    const row = rowName(verb, request.options);
+    // The connection has the user's password.
+    const { connection: _, ...options } = { ...request.options, ...variant };
+    return buildFailedResult(
+      { name, row, verb, round, setup, options, ...(varied && { varied }) },
+      reason,
+    );
+  }
+
+  #workingTargets(): readonly Target[] {
+    return this.#targets.filter((target) => !this.#failed.has(target));
   }
 
   /** Checks the limits for the sum of the runs, and warms up with a load that their order does not select. */
@@ -127,15 +232,19 @@ export class Session implements AsyncDisposable {
   async #run(request: RunRequest): Promise<BenchResult> {
     if (!request.options.autoWarmup) return await this.#measure(request);
     this.#warmUps ??= await this.#warmUp(request.verb, request.options);
-    const warmUp = this.#warmUps[this.#targets.indexOf(request.target)];
+    const warmUp = this.#warmUps.get(request.target);
     const result = await this.#measure(request);
     const isUnsteady = warmUp?.outcome === "time limit" && request.round === 0;
     const warnings = isUnsteady ? ["the speed was not steady after the warm-up"] : [];
     return { ...result, warmUp, warnings: [...result.warnings, ...warnings] };
   }
 
-  async #warmUp(verb: LoadKind, options: BenchOptions): Promise<readonly WarmUp[]> {
-    const targets = await this.targets();
+  async #warmUp(
+    verb: LoadKind,
+    options: BenchOptions,
+  ): Promise<ReadonlyMap<Target, WarmUp | undefined>> {
+    await this.targets();
+    const targets = this.#workingTargets();
     const scope = targets[0]?.scope ?? { prefix: "" };
     const free = (await Promise.all(targets.flatMap((target) => target.free?.() ?? []))).map(
       (all) => (this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all),
@@ -171,7 +280,7 @@ export class Session implements AsyncDisposable {
       isTimeUp: () => leftMs <= 0 || Date.now() > (options.startAt ?? Infinity) - startLeadMs,
     });
     if (rate !== options.rate) await untilIdle(targets.flatMap(({ pids }) => pids));
-    return warmUps;
+    return new Map(targets.map((target, at) => [target, warmUps[at]]));
   }
 
   /** Checks the limits. The caller must run the plan, because its keys count as written. */

@@ -1,7 +1,7 @@
 // Finds the settings in which the two sides of a comparison differ.
 import { createHash } from "node:crypto";
 import { type BenchOptions, flagOf } from "./options.ts";
-import { type BenchResult, ranAtOnce } from "./result.ts";
+import { type BenchResult, hasSizedClients, ranAtOnce } from "./result.ts";
 
 export interface Difference {
   readonly name: string;
@@ -25,8 +25,10 @@ export function differencesOf(
   const isVaried = (name: string): boolean =>
     first[0]?.varied?.text !== second[0]?.varied?.text &&
     [first, second].every(([run]) => run?.varied?.settings.includes(name));
+  const areSized = [...first, ...second].every(hasSizedClients);
+
   return Object.keys(ours[0] ?? {})
-    .filter((name) => !isVaried(name))
+    .filter((name) => !isVaried(name) && !(areSized && name === "--clients"))
     .map((name) => ({ name, first: valuesOf(ours, name), second: valuesOf(theirs, name) }))
     .filter(({ first, second }) => first !== second && first !== "" && second !== "");
 }
@@ -38,6 +40,7 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
     ...settingsOf(result, hasSetups),
     // The rate and the clients of a capacity search are its result.
     ...(step && { "--rate": undefined, "--clients": undefined, "--p99": `${step.targetMs}ms` }),
+    ...(hasSizedClients(result) && { "--clients": undefined }),
     // It can select another disk.
     "--data-dir": Reflect.get(result.options, "dataDir") ?? "unset",
     version: setup?.version,
@@ -108,3 +111,12 @@ function digest(parts: readonly unknown[]): string {
   const texts = parts.map((part) => JSON.stringify(part, Object.keys(part ?? {}).sort()));
   return createHash("sha256").update(texts.sort().join()).digest("hex").slice(0, 8);
 }
+
+/** Whether the rates of some runs include the wait for the last responses, and others do not. */
+export function mixesRateDefinitions(runs: readonly BenchResult[]): boolean {
+  const loads = runs.filter(({ section, conns, done }) => !section && conns > 0 && done > 0);
+  return new Set(loads.map(({ excludesFinalWait = false }) => excludesFinalWait)).size > 1;
+}
+
+export const mixedRatesWarning =
+  "Warning: the definitions of the rate differ. That of releases up to 0.11.0 and of external clients includes the wait for the last responses.";

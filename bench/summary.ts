@@ -67,7 +67,8 @@ export function summarize(
     clients: options.clients,
     conns: options.conns,
     errors: sumOfErrors(results.flatMap(({ errors }) => [...errors])),
-    perSec: done / elapsedSec,
+    perSec: combineRates(results, options.rate > 0),
+    excludesFinalWait: true,
     latencyMs: latencyMs(latencies),
     operations: operationsOf(results.flatMap(({ operations }) => [...operations])),
     histogram: store(latencies),
@@ -95,6 +96,7 @@ export function summarize(
       loopDelayP99Ms: max(({ usage }) => usage.loopDelayP99Ms),
       lateMsMax: sendDelay.max,
       lateP99Ms: sendDelay.p99,
+      ...(results.some((one) => one.reachedStreamLimit) && { reachedStreamLimit: true }),
     },
     foreignCores: isKnown ? foreignCores : undefined,
     stealCores,
@@ -102,6 +104,19 @@ export function summarize(
     machine: machineFacts(),
   };
   return { ...result, warnings: warningsOf(result, options) };
+}
+
+/** In a closed loop, a generator that ends early leaves its share of the server to the others. */
+function combineRates(results: readonly LoadResult[], isOpenLoop: boolean): number {
+  let sum = 0;
+  let done = 0;
+  let longestSec = 0;
+  for (const { perSec, latencies } of results) {
+    sum += perSec;
+    done += latencies.count;
+    if (perSec > 0) longestSec = Math.max(longestSec, latencies.count / perSec);
+  }
+  return isOpenLoop || longestSec === 0 ? sum : done / longestSec;
 }
 
 const union = (a: UsageWindow, b: UsageWindow): UsageWindow => ({

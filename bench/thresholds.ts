@@ -17,7 +17,9 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
   const failed = results.filter(({ errors, step }) =>
     Object.keys(errors).some((reason) => !step || reason.startsWith(verificationFailed)),
   );
-  const found = failed.map(({ name, row }) => `${name}: ${row}: operations failed`);
+  const found = failed.map(
+    ({ name, row, stopped }) => `${name}: ${row}: ${stopped ?? "operations failed"}`,
+  );
   const loads = results.filter(({ section }) => section !== "cost");
   const checkRate = (what: string, rate: number): void => {
     if (rate < minRate)
@@ -51,7 +53,15 @@ export const inconclusivePasses = (
 ): readonly string[] =>
   lossesOf(results, limits).flatMap(({ fails, isOpen, text }) => (isOpen && !fails ? text : []));
 
-function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits) {
+interface Loss {
+  readonly fails: boolean;
+  /** Whether the interval includes the limit. */
+  readonly isOpen?: boolean;
+  readonly text: string;
+}
+
+/** Compares the CPU time of each row with --loss-max. */
+function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits): readonly Loss[] {
   const limit = 1 + lossMax / 100;
   const percent = (ratio: number): string => (100 * (ratio - 1)).toFixed(1);
   const pairs = peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"));
@@ -59,7 +69,9 @@ function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits) {
     .flatMap((pair) => comparisons(...pair))
     .map(({ row, cpu, second, pairs }) => {
       if (!cpu) return { fails: true, text: `${row}: the CPU time of one side is unknown` };
-      const [{ estimate, interval }, isOpen] = [cpu, !decides(cpu, limit)];
+
+      const { estimate, interval } = cpu;
+      const isOpen = !decides(cpu, limit);
       const doubt = isOpen ? `inconclusive after ${counted(pairs, "round")}: ` : "";
       const range = interval ? ` (${interval.map(percent).join(" to ")} %)` : "";
       const change = `${percent(estimate).replace("-", "")} % ${estimate < 1 ? "less" : "more"}`;
@@ -80,7 +92,7 @@ export function latencyViolations(
   const p99Of = (name: string) =>
     result.operations?.find((one) => one.name === name)?.latencyMs.p99;
   return [
-    ...check(result.row, result.latencyMs.p99, p99),
+    ...check(result.row, result.done > 0 ? result.latencyMs.p99 : undefined, p99),
     ...(workload?.operations ?? []).flatMap(({ name, p99Ms }) => check(name, p99Of(name), p99Ms)),
   ];
 }

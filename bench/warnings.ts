@@ -6,13 +6,17 @@ import { failuresOf } from "./failures.ts";
 import { cpuMsOf, sampleUsage } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
 import { wrap } from "./report/table.ts";
-import { type BenchResult, generatorBusyMax, operationsPerClientMin } from "./result.ts";
+import {
+  type BenchResult,
+  generatorBusyMax,
+  operationsPerClientMin,
+  rateShareMin,
+} from "./result.ts";
 
 const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
 const waitingShareMax = 0.2;
-const rateShareMin = 0.95;
 const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
 
@@ -41,7 +45,7 @@ export async function warnIfBusy(): Promise<boolean> {
     busyCores = Math.min(busyCores, foreignMs / (atMs - before.atMs));
     if (busyCores <= foreignShareMax * cores) return false;
   }
-  const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores. Press Ctrl-C, and repeat the command when it is idle.`;
+  const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores, so runs will take longer and may fail. Press Ctrl-C, and repeat the command when the machine is idle.`;
   console.error(wrap(text).join("\n"));
   return true;
 }
@@ -91,6 +95,10 @@ export function warningsOf(
     [
       load.busy > generatorBusyMax,
       `a generator was ${percent(load.busy)} busy: it limited the result${isAdjustable ? "; increase --generators" : ""}`,
+    ],
+    [
+      load.reachedStreamLimit === true,
+      `requests waited at the server's limit of streams per connection${isAdjustable ? "; increase --conns" : ""}`,
     ],
     [
       isExisting && waiting > waitingShareMax,

@@ -1,23 +1,19 @@
 // bench failover: how long a client is without service after a fault.
 
 import { Argument, type Command } from "commander";
-import { maxOf } from "../../src/base/collections/extremes.ts";
 import { type Program, programsOf } from "../harness/programs.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
-import { spreadOf, unpairedRatio } from "../ratio.ts";
-import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
-import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
 import { runSteps, showProgress } from "../report/progress.ts";
 import { clustersTable } from "../report/summaryTables.ts";
-import { digits, htmlTable, integerText, type Table, wrap } from "../report/table.ts";
+import { wrap } from "../report/table.ts";
 import { type Setup, startedSetup } from "../targets/setup.ts";
 import { warnIfBusy } from "../warnings.ts";
-import { type Availability, normalLatencyMsMax } from "./availability.ts";
-import { Experiment, probeEveryMs } from "./experiment.ts";
+import { Experiment } from "./experiment.ts";
 import { type Fault, faults } from "./faults.ts";
+import { buildFailoverReport, seconds, type Trial } from "./report.ts";
 import { buildSlowDisk } from "./slowDisk.ts";
 
 interface Options extends OutputOptions {
@@ -25,16 +21,6 @@ interface Options extends OutputOptions {
   readonly repetitions?: number;
   readonly window?: number;
 }
-
-interface Trial extends Availability {
-  readonly name: string;
-  readonly fault: string;
-  readonly observedMs: number;
-  readonly lostWrites: number;
-}
-
-/** The probes cannot distinguish shorter times. */
-const resolutionMs = 3 * probeEveryMs;
 
 export function addFailover(program: Command, commandLine: string): void {
   const list = [...faults].map(([name, { description }]) => `  ${name.padEnd(20)}${description}`);
@@ -64,31 +50,19 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   const failures: (readonly string[])[] = [];
   const servers = programs.map(({ name }) => name);
   const finish = (): void => {
-    const lost = trials.filter(({ lostWrites }) => lostWrites > 0);
-    const rows = [
-      ...lost.map((one) => [`${one.name}: ${one.fault}`, `FAILED: ${one.lostWrites} writes lost`]),
-      ...failures,
-    ];
-    const failed = { title: "Failed or incomplete", head: ["run", "failure"], isText: true, rows };
-    const first = rows.length > 0 ? [failed] : [];
-    const clusters = clustersTable(programs.map((program) => [program.name, setupOf(program)]));
-    const [outage, recovery] = tablesOf(trials, servers, selected);
-    const tables = [...first, clusters, outage, recovery];
-    const conclusions = conclusionOfTrials(trials, servers, [
-      failures.length > 0 && "some trials did not complete",
-      wasBusy && "the machine was busy",
-    ]);
-    const html = htmlPage({
-      title: `${servers.join(" compared with ")}: failover`,
+    const report = buildFailoverReport(trials, {
+      servers,
+      faultNames: selected.map(([name]) => name),
+      clusters: [clustersTable(programs.map((program) => [program.name, setupOf(program)]))],
+      failures,
+      wasBusy,
       machine: output.machine,
       commands: [commandLine],
-      conclusions,
-      failures: first,
-      lead: [outage, recovery].map(htmlTable),
-      body: [htmlTable(clusters)],
     });
-    const printed = output.isAnswerOnly ? [...first, outage] : tables;
-    output.finish({ records: trials, tables, conclusions, html }, printed);
+    output.finish(
+      { ...report, records: trials },
+      output.isAnswerOnly ? report.briefTables : report.tables,
+    );
   };
   const partialReport = onInterruptedExit(() => {
     failures.push(["all", "PARTIAL: the command ended before it had completed every trial"]);
@@ -163,88 +137,4 @@ async function runTrial(
 function setupOf({ kind, name }: Program): Setup {
   const version = kind === "etcd" ? name : `Quorlet ${ownVersion()}`;
   return startedSetup(version, { members: 3 }, "processes");
-}
-
-export function conclusionOfTrials(
-  trials: readonly Trial[],
-  [first = "", second]: readonly string[],
-  doubts: readonly (string | false)[],
-): readonly string[] {
-  if (second === undefined) return [];
-  const ratios = (figure: "outageMs" | "recoveryMs"): readonly CaseRatio[] =>
-    [...new Set(trials.map(({ fault }) => fault))].flatMap((name) => {
-      const sides = [first, second].map((side) =>
-        trials.filter((one) => one.fault === name && one.name === side),
-      );
-      const [own = [], other = []] = sides.map((side) =>
-        side.map((one) => Math.max(resolutionMs, one[figure] ?? one.observedMs)),
-      );
-      const ratio = unpairedRatio(own, other);
-      if (ratio === undefined) return [];
-      const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
-      // Single trials have no interval, and can be off by one probe. An unfinished one cannot win.
-      const isNoise = ratio.interval
-        ? ratio.isNoise
-        : Math.abs(maxOf(own) - maxOf(other)) <= 2 * probeEveryMs;
-      const isUnfinished = sides[ratio.estimate < 1 ? 0 : 1]?.some((one) => one[figure] === null);
-      return { ...ratio, name, ratio: ratio.estimate, isNoise: isUnfinished || isNoise, text };
-    });
-  const measures = [
-    { name: "outage", better: "lower", ratios: ratios("outageMs") },
-    { name: "recovery time", better: "lower", ratios: ratios("recoveryMs") },
-  ] as const;
-  const failures = trials.flatMap(({ name, fault, lostWrites }) =>
-    lostWrites > 0 ? { side: name, name: `${fault} by losing writes` } : [],
-  );
-  return [conclusionOf({ first, second, measures, failures, doubts })];
-}
-
-function tablesOf(
-  trials: readonly Trial[],
-  servers: readonly string[],
-  selected: readonly (readonly [name: string, Fault])[],
-): readonly [outage: Table, recovery: Table] {
-  const table = (
-    title: string,
-    note: string,
-    cell: (trials: readonly Trial[]) => string,
-  ): Table => ({
-    title,
-    note,
-    head: ["fault", "trials", ...servers],
-    rows: selected.map(([fault, { description }]) => {
-      const sides = servers.map((name) =>
-        trials.filter((one) => one.fault === fault && one.name === name),
-      );
-      const cells = sides.map((side) => (side.length === 0 ? "not measured" : cell(side)));
-      return [description, `${sides[0]?.length}`, ...cells];
-    }),
-  });
-  const recovery = (side: readonly Trial[]): string => {
-    const { recoveryMs, finalLatencyMs = null } = side.at(-1) ?? {};
-    const text = seconds(side, "recoveryMs");
-    if (finalLatencyMs === null) return recoveryMs === null ? text : `${text} (fails fast)`;
-    return recoveryMs === null ? `${text} (${integerText(finalLatencyMs)} ms)` : text;
-  };
-  return [
-    table(
-      "Outage, median / worst",
-      `The longest time without an acknowledged put. A client sends one to a follower every ${probeEveryMs} ms.`,
-      (side) => seconds(side, "outageMs"),
-    ),
-    table(
-      "Recovery, median / worst",
-      `The time until every put completes within ${normalLatencyMsMax} ms again. In parentheses: the final mean latency.`,
-      recovery,
-    ),
-  ];
-}
-
-function seconds(trials: readonly Trial[], figure: "outageMs" | "recoveryMs"): string {
-  const windowSec = Math.round(maxOf(trials.map(({ observedMs }) => observedMs)) / 1000);
-  const unfinished = figure === "outageMs" ? `ongoing at ${windowSec} s` : `none in ${windowSec} s`;
-  const { median = 0, max = 0 } = spreadOf(trials.map((trial) => trial[figure] ?? Infinity)) ?? {};
-  return (trials.length > 1 ? [median, max] : [max])
-    .map((ms) => (ms < Infinity ? `${digits(ms / 1000)} s` : unfinished))
-    .join(" / ");
 }

@@ -16,6 +16,7 @@ import type { Caller, OnReply } from "./caller.ts";
 import { type Latencies, newLatencies, recordMs } from "./histogram.ts";
 import type { LoadResult, LoadTask, LoadUsage } from "./loadTask.ts";
 import { OperationSampler } from "./operationSampler.ts";
+import { RateMeter } from "./rateMeter.ts";
 import { KeyPicker } from "./scenarios/keys.ts";
 import { kvScenario } from "./scenarios/kv.ts";
 import { leaseScenario } from "./scenarios/leaseKeepAlive.ts";
@@ -33,9 +34,31 @@ const overrunMsMax = 2_000;
 /** How often a waiting generator checks for an interrupt. */
 const pollMs = 20;
 
+/** Tests replace the clock by which operations are scheduled and timed. */
+export interface LoadClock {
+  /** The Unix time at which `now` was 0. */
+  readonly originMs: number;
+  now(): number;
+  /** @returns a function that stops the timer. */
+  every(ms: number, callback: () => void): () => void;
+}
+
+const systemClock: LoadClock = {
+  originMs: performance.timeOrigin,
+  now: () => performance.now(),
+  every(ms, callback) {
+    const timer = setInterval(callback, ms);
+    return () => clearInterval(timer);
+  },
+};
+
 /** Runs the task. Clients are assigned to the callers round-robin. */
-export function runLoad(task: LoadTask, callers: readonly Caller[]): Promise<LoadResult> {
-  return new Generator(task, callers).run();
+export function runLoad(
+  task: LoadTask,
+  callers: readonly Caller[],
+  clock = systemClock,
+): Promise<LoadResult> {
+  return new Generator(task, callers, clock).run();
 }
 
 export function scenarioOf(parts: ScenarioParts): Scenario {
@@ -44,6 +67,15 @@ export function scenarioOf(parts: ScenarioParts): Scenario {
   if (verb === "stm") return stmScenario(parts);
   if (verb === "lease-keepalive") return leaseScenario(parts);
   return verb.startsWith("watch") ? watchScenario(parts) : kvScenario(parts);
+}
+
+/** Generators become ready at different times, so their phases refer to the system's clock. */
+function timeUntilPhase({ ratePerSec, phase }: LoadTask, unixMs: number): number {
+  if (ratePerSec === 0 || phase === undefined) return 0;
+
+  const intervalMs = 1000 / ratePerSec;
+  const passedMs = unixMs % intervalMs;
+  return ((1 + phase) * intervalMs - passedMs) % intervalMs;
 }
 
 interface Client {
@@ -57,6 +89,7 @@ interface Client {
 class Generator implements Recorder {
   readonly #task: LoadTask;
   readonly #callers: readonly Caller[];
+  readonly #clock: LoadClock;
   readonly #scenario: Scenario;
   readonly #latencies = newLatencies();
   readonly #sendDelays = newLatencies();
@@ -67,7 +100,9 @@ class Generator implements Recorder {
   readonly #idle: Client[] = [];
   readonly #total: number;
   readonly #sampler: OperationSampler | undefined;
+  readonly #rate: RateMeter;
   #startedMs = 0;
+  #firstDueMs = 0;
   #deadlineMs = 0;
   #startedCount = 0;
   #activeCount: number;
@@ -76,10 +111,11 @@ class Generator implements Recorder {
   #stopped: string | undefined;
   #onEnd: (() => void) | undefined;
 
-  constructor(task: LoadTask, callers: readonly Caller[]) {
+  constructor(task: LoadTask, callers: readonly Caller[], clock: LoadClock) {
+    this.#clock = clock;
     const { seed, scenario, ratePerSec, durationMs, recording } = task;
     const progress = (): number =>
-      Math.max(this.#startedCount / task.total, (performance.now() - this.#startedMs) / durationMs);
+      Math.max(this.#startedCount / task.total, (this.#clock.now() - this.#startedMs) / durationMs);
     this.#sampler = recording ? new OperationSampler({ ...task, recording, progress }) : undefined;
     this.#task = task;
     this.#callers = callers;
@@ -90,6 +126,8 @@ class Generator implements Recorder {
     // The first operation is due at the start, and the last at the end.
     const scheduled = ratePerSec > 0 ? Math.floor((ratePerSec * durationMs) / 1000) + 1 : Infinity;
     this.#total = Math.min(task.total, scheduled);
+    this.#rate = new RateMeter({ ratePerSec, durationMs, total: this.#total });
+
     const [first] = callers;
     if (first === undefined) throw new Error("the generator needs a connection");
     this.#clients = Array.from({ length: task.clients }, (_, i) =>
@@ -112,18 +150,23 @@ class Generator implements Recorder {
     if (gate !== undefined) await passGate(gate);
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
+
     const before = sampleUsage(pids, related, device);
     const usage = new UsageMonitor(this.#task.hasEvent ? 1 : 10);
     const startedAtMs = Date.now();
-    this.#startedMs = performance.now();
+    this.#startedMs = this.#clock.now();
     this.#lastSuccessMs = this.#startedMs;
-    this.#deadlineMs = this.#startedMs + durationMs + (ratePerSec > 0 ? overrunMsMax : 0);
-    const timer = setInterval(() => this.#onTimer(), ratePerSec > 0 ? 1 : pollMs);
+    this.#firstDueMs =
+      this.#startedMs + timeUntilPhase(this.#task, this.#clock.originMs + this.#startedMs);
+    this.#deadlineMs = this.#firstDueMs + durationMs + (ratePerSec > 0 ? overrunMsMax : 0);
+
+    const stopTimer = this.#clock.every(ratePerSec > 0 ? 1 : pollMs, () => this.#onTimer());
     await new Promise<void>((resolve) => {
       this.#onEnd = resolve;
       for (const client of this.#clients) this.#next(client, this.#startedMs);
       this.#flush();
     });
+
     const unsent = this.#total - this.#startedCount;
     if (unsent > 0 && unsent < Infinity && !this.#task.isWarmUp) this.fail(unsentReason, unsent);
     if (this.#stopped === undefined)
@@ -131,8 +174,10 @@ class Generator implements Recorder {
         this.#onEnd = resolve;
         Promise.resolve(this.#scenario.finish?.()).then(resolve, reject);
       });
-    clearInterval(timer);
-    const elapsedMs = performance.now() - this.#startedMs;
+    stopTimer();
+
+    const elapsedMs = this.#clock.now() - this.#startedMs;
+    const hasPlannedEnd = this.#stopped === undefined && !this.#task.hasEvent;
     return {
       latencies: this.#latencies,
       operations: this.#operations,
@@ -141,6 +186,8 @@ class Generator implements Recorder {
       stopped: this.#stopped,
       errors: this.#errors,
       elapsedMs,
+      perSec: hasPlannedEnd ? this.#rate.end() : (1000 * this.#latencies.count) / elapsedMs,
+      reachedStreamLimit: this.#callers.some((caller) => caller.reachedStreamLimit),
       usage: usage.end(),
       window: { before, after: sampleUsage(pids, related, device) },
       sendDelays: this.#sendDelays,
@@ -151,6 +198,7 @@ class Generator implements Recorder {
   record(latencyMs: number, nowMs: number): void {
     if (this.#stopped !== undefined) return;
     this.#timeline.record(nowMs - this.#startedMs, recordMs(this.#latencies, latencyMs));
+    this.#rate.onCompletion(nowMs - this.#firstDueMs, latencyMs);
     this.#task.progress[this.#task.generator] = this.#latencies.count;
   }
 
@@ -164,14 +212,14 @@ class Generator implements Recorder {
   fail(reason: string, count = 1): void {
     // Ctrl-C also ends the servers that the benchmark started.
     if (this.#hasStopped()) return;
-    this.#timeline.fail(performance.now() - this.#startedMs, count);
+    this.#timeline.fail(this.#clock.now() - this.#startedMs, count);
     const kind = this.#errors.has(reason) || this.#errors.size < errorKindsMax ? reason : "other";
     this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
   }
 
   #client(number: number, caller: Caller): Client {
     const onReply: OnReply = (reply, reason) => {
-      const nowMs = performance.now();
+      const nowMs = this.#clock.now();
       if (reply === undefined) this.#onFailure(reason, nowMs);
       else {
         this.#lastSuccessMs = nowMs;
@@ -213,6 +261,9 @@ class Generator implements Recorder {
       // With idle clients, a delay is the generator's fault and not the server's.
       if (this.#idle.length > 0) recordMs(this.#sendDelays, nowMs - dueMs);
       this.#startedCount++;
+      // The first operation starts before the other clients have become idle.
+      const idleClients = this.#startedCount === 1 ? this.#task.clients - 1 : this.#idle.length;
+      this.#rate.onSend(nowMs - this.#firstDueMs, idleClients);
       client.dueMs = dueMs;
       const { caller, onReply } =
         this.#sampler?.begin(client.caller, client.onReply, dueMs) ?? client;
@@ -228,12 +279,12 @@ class Generator implements Recorder {
   }
 
   #nextDueMs(): number {
-    return this.#startedMs + (this.#startedCount * 1000) / this.#task.ratePerSec;
+    return this.#firstDueMs + (this.#startedCount * 1000) / this.#task.ratePerSec;
   }
 
   #onTimer(): void {
     if (this.#hasStopped() || this.#task.ratePerSec === 0) return;
-    const nowMs = performance.now();
+    const nowMs = this.#clock.now();
     while (this.#isOver(nowMs) || this.#nextDueMs() <= nowMs) {
       // First in, first out, so that a low rate also uses every connection.
       const client = this.#idle.shift();

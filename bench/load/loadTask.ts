@@ -35,6 +35,8 @@ export interface LoadTask {
   readonly timeoutMs: number;
   /** Of this generator; 0: closed loop. */
   readonly ratePerSec: number;
+  /** When operations are due within their interval, from 0 to 1. Default: the first is due now. */
+  readonly phase?: number | undefined;
   /** Of the key order; undefined: all keys in order, from `firstKey`. */
   readonly seed: number | undefined;
   readonly firstKey: number;
@@ -61,6 +63,9 @@ export interface LoadResult {
   /** Failed operations by reason. */
   readonly errors: ReadonlyMap<string, number>;
   readonly elapsedMs: number;
+  /** Unlike `elapsedMs`, it excludes the wait for the last responses. */
+  readonly perSec: number;
+  readonly reachedStreamLimit?: boolean;
   readonly usage: LoadUsage;
   readonly window: UsageWindow;
   /** Open loop: how late requests were sent although a client was idle. */

@@ -7,12 +7,23 @@ import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
 import { periodsOf } from "../load/timeline.ts";
 import { comparisons } from "../pairs.ts";
 import { spreadOf } from "../ratio.ts";
-import type { BenchResult } from "../result.ts";
-import { onlyPairOf, rowsOf, type Side, sidesOf } from "../sides.ts";
+import { type BenchResult, offeredRate } from "../result.ts";
+import { onlyPairOf, rowsOf, type Side, serverOf, sidesOf } from "../sides.ts";
 import { needsOverview } from "./overview.ts";
 import { byRate, caveatOf } from "./summaryTables.ts";
-import type { Axis, Chart, Mark, Series } from "./svg.ts";
-import { barChart, linearAxis, lineChart, shortNumber, valuesOf } from "./svg.ts";
+import {
+  type Axis,
+  barChart,
+  type Chart,
+  type LegendEntry,
+  linearAxis,
+  lineChart,
+  type Mark,
+  type Series,
+  shortNumber,
+  valuesOf,
+} from "./svg.ts";
+import { digits } from "./table.ts";
 
 const timelinePointsMax = 200;
 const ticksMax = 7;
@@ -32,6 +43,14 @@ export function summaryCharts(results: Side): readonly Chart[] {
 const namesOf = (sides: readonly Side[]): readonly string[] =>
   sides.map(([run]) => run?.name ?? "");
 
+function buildLegend(sides: readonly Side[]): readonly LegendEntry[] {
+  return sides.map((side) => ({
+    name: side[0]?.name ?? "",
+    server: serverOf(side) ?? "",
+    detail: side[0]?.varied?.text ?? "",
+  }));
+}
+
 const latencyName = (results: Side): string =>
   results.every(({ verb }) => verb === "apply") ? "latency per entry" : "latency";
 
@@ -42,9 +61,22 @@ function markOf(x: number, { runs }: Point, figure: (run: BenchResult) => number
 }
 
 function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
-  const names = lines.map(({ server, detail }) => [server, detail].filter(Boolean).join(", "));
-  const seriesOf = (mark: (point: Point) => Mark): readonly Series[] =>
-    lines.map(({ points }, side) => ({ side, points: points.map(mark) }));
+  const legend = lines.map(({ server, detail }) => ({
+    name: [server, detail].filter(Boolean).join(", "),
+    server,
+    detail,
+  }));
+  const buildSeries = (mark: (point: Point) => readonly Mark[]): readonly Series[] =>
+    lines.map(({ points }, side) => ({
+      side,
+      points: points.filter(({ hasFailed }) => !hasFailed).flatMap(mark),
+      failures: points.filter(({ hasFailed }) => hasFailed).flatMap(mark),
+    }));
+  const note = (series: readonly Series[]): string => {
+    const hasFailures = series.some(({ failures = [] }) => failures.length > 0);
+    return `with the range of the rounds${hasFailures ? " (×: failed)" : ""}`;
+  };
+
   // The values are evenly spaced, which suits both 1, 3, 5 and 1, 10, 100.
   const all = lines.flatMap(({ points }) => points);
   const values = [...new Set(all.map((point) => positionOf(point, axis)))].sort((a, b) => a - b);
@@ -54,19 +86,28 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
       .filter((_, at) => at % Math.ceil(values.length / ticksMax) === 0)
       .map((value) => [value, value === Number.MAX_VALUE ? "no limit" : shortNumber(value)]),
   };
-  const rates = seriesOf((point) => markOf(positionOf(point, axis), point, ({ perSec }) => perSec));
-  const title = `${load}: operations per second by ${listFlags[axis].title}, with the range of the rounds`;
-  const y = linearAxis(valuesOf(rates, "y"));
-  return [
-    lineChart({ title, names, series: rates, x, y, hasMarkers: true }),
-    ...(["p50", "p99"] as const).map((percentile) => {
-      const series = seriesOf((point) =>
-        markOf(point.perSec ?? 0, point, (run) => run.latencyMs[percentile]),
-      );
-      const title = `${percentile} ${latencyName(all.flatMap(({ runs }) => runs))} by operations per second, with the range of the rounds`;
-      return lineChart({ title, names, series, x: y, hasMarkers: true });
-    }),
-  ];
+
+  const rates = buildSeries((point) => [
+    markOf(positionOf(point, axis), point, ({ perSec }) => perSec),
+  ]);
+  const rateAxis = linearAxis(valuesOf(rates, "y"));
+  const title = `${load}: operations per second by ${listFlags[axis].title}, ${note(rates)}`;
+  const charts = [lineChart({ title, legend, series: rates, x, y: rateAxis, hasMarkers: true })];
+
+  // At one fixed rate, all points would lie above each other on an axis of the rate.
+  const runs = all.flatMap((point) => point.runs);
+  const isByRate = axis === "rate" || runs.some((run) => offeredRate(run) === 0);
+  const xTitle = isByRate ? "operations per second" : listFlags[axis].title;
+  for (const percentile of ["p50", "p99"] as const) {
+    const series = buildSeries((point) => {
+      if (point[percentile] === undefined) return [];
+      const position = isByRate ? (point.perSec ?? 0) : positionOf(point, axis);
+      return [markOf(position, point, (run) => run.latencyMs[percentile])];
+    });
+    const title = `${percentile} ${latencyName(runs)} by ${xTitle}, ${note(series)}`;
+    charts.push(lineChart({ title, legend, series, x: isByRate ? rateAxis : x, hasMarkers: true }));
+  }
+  return charts;
 }
 
 /** A chart for each figure, with a bar for each point. */
@@ -84,7 +125,8 @@ function overviewCharts(results: Side): readonly Chart[] {
       const [, value, low = value, high = value] = markOf(0, point, figure);
       const label = hasRows ? `${point.name}: ${point.row}` : point.name;
       const colour = point.isDoubtful ? undefined : 0;
-      return { label, value, range: [low, high] as const, colour };
+      const text = digits(value || undefined) + (point.hasFailed ? " (failed)" : "");
+      return { label, value, text, range: [low, high] as const, colour };
     });
     return barChart(title + doubt, bars);
   });
@@ -104,10 +146,16 @@ function ratioCharts(results: Side): readonly Chart[] {
       if (value === undefined) return [];
       const caveat = caveatOf(row, figure);
       const colour = caveat ? undefined : Number(figure === "perSec" ? value < 1 : value > 1);
-      return { label: row.row + (caveat && ` (${caveat})`), value, range, colour };
+      return {
+        label: row.row + (caveat && ` (${caveat})`),
+        value,
+        text: `${digits(value)}×`,
+        range,
+        colour,
+      };
     });
     const title = `${heading} of ${namesOf(pair).join(" relative to ")} (blue: better, orange: worse)`;
-    return barChart(title, bars, true);
+    return barChart(title, bars, 1);
   });
 }
 
@@ -116,10 +164,19 @@ export function detailCharts(sides: readonly Side[]): readonly Chart[] {
   const typical = sides.map((runs) => {
     const median = runs.toSorted((a, b) => a.perSec - b.perSec)[runs.length >> 1];
     const run = runs.find(verdictOf) ?? median;
-    if (run === undefined || runs.length === 1) return runs;
-    return [{ ...run, name: `${run.name}, run ${run.round + 1}` }];
+    return run === undefined ? [] : [run];
   });
-  return [rateChart(typical), ...latencyOverTimeChart(typical), latencyChart(sides)];
+  const legend = buildLegend(sides).map((entry, at) => {
+    if (sides[at]?.length === 1) return entry;
+    const round = typical[at]?.[0]?.round ?? 0;
+    return { ...entry, name: `${entry.name}, run ${round + 1}` };
+  });
+
+  return [
+    rateChart(typical, legend),
+    ...latencyOverTimeChart(typical, legend),
+    latencyChart(sides),
+  ];
 }
 
 function latencyChart(sides: readonly Side[]): Chart {
@@ -137,19 +194,22 @@ function latencyChart(sides: readonly Side[]): Chart {
     return { side, points: points.filter(([x]) => x <= nines) };
   });
   const x = { position: (value: number) => value / nines, ticks: [...labels.entries()] };
-  return lineChart({ title: "Latency by percentile", names: namesOf(sides), series, x });
+  return lineChart({ title: "Latency by percentile", legend: buildLegend(sides), series, x });
 }
 
-function rateChart(sides: readonly Side[]): Chart {
+function rateChart(sides: readonly Side[], legend: readonly LegendEntry[]): Chart {
   const series = sides.flatMap((runs, side) => runs.map((run) => ({ side, points: ratesOf(run) })));
   const axis = timeAxis(sides);
   const title = `Throughput over time${axis.bands.length > 0 ? " (red: errors or no progress)" : ""}`;
   const y = linearAxis(valuesOf(series, "y"), "/s");
-  return lineChart({ title, names: namesOf(sides), series, ...axis, y });
+  return lineChart({ title, legend, series, ...axis, y });
 }
 
 /** Empty for results of releases before 0.4.0. */
-function latencyOverTimeChart(sides: readonly Side[]): readonly Chart[] {
+function latencyOverTimeChart(
+  sides: readonly Side[],
+  legend: readonly LegendEntry[],
+): readonly Chart[] {
   const series = sides.flatMap((runs, side) =>
     runs.flatMap(({ timeline: { latency }, latencyMs: { max }, elapsedSec }) => {
       const { everyMs = 0, histograms = [] } = latency ?? {};
@@ -162,15 +222,15 @@ function latencyOverTimeChart(sides: readonly Side[]): readonly Chart[] {
         }));
         return (["p99", "p50"] as const).map((percentile) => ({
           side,
-          isDashed: percentile === "p50",
+          isFaint: percentile === "p50",
           points: intervals.map((one): Mark => [one.atSec, one[percentile]]),
         }));
       });
     }),
   );
   if (series.length === 0) return [];
-  const title = "Latency over time (solid: p99, dashed: p50)";
-  return [lineChart({ title, names: namesOf(sides), series, ...timeAxis(sides) })];
+  const title = "Latency over time (strong: p99, faint: p50)";
+  return [lineChart({ title, legend, series, ...timeAxis(sides) })];
 }
 
 function timeAxis(sides: readonly Side[]): { x: Axis; bands: readonly Mark[] } {
@@ -190,15 +250,15 @@ function capacityChart(sides: readonly Side[]): Chart {
   const series: Series[] = sides.flatMap((steps, side) =>
     (["p99", "p50"] as const).map((percentile) => ({
       side,
-      isDashed: percentile === "p50",
+      isFaint: percentile === "p50",
       points: byRate(steps).map(({ perSec, latencyMs }): Mark => [perSec, latencyMs[percentile]]),
     })),
   );
   const x = linearAxis(valuesOf(series, "x"), "/s");
   const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
   series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
-  const title = `Latency against throughput (solid: p99, dashed: p50, horizontal line: ${targetMs} ms target)`;
-  return lineChart({ title, names: namesOf(sides), series, x, hasMarkers: true });
+  const title = `Latency against throughput (strong: p99, faint: p50, horizontal line: ${targetMs} ms target)`;
+  return lineChart({ title, legend: buildLegend(sides), series, x, hasMarkers: true });
 }
 
 /** Omits the last interval, which is incomplete. */

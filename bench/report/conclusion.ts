@@ -7,6 +7,10 @@ export interface Measure {
   readonly name: string;
   readonly better: "higher" | "lower";
   readonly ratios: readonly CaseRatio[];
+  /** Whether the comparison has further cases, to which this measure does not apply. */
+  readonly omitsCases?: boolean;
+  /** To keep the verdict short, only its losses are given with their ratios. */
+  readonly isSecondary?: boolean;
 }
 
 export interface CaseRatio {
@@ -42,26 +46,38 @@ const listed = (parts: readonly string[]): string => new Intl.ListFormat("en-GB"
 
 /** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
 export function conclusionOf({ first, second, measures, failures, doubts }: Comparison): string {
-  const [wins, losses, open, all] = (["win", "loss", "open", "all"] as const).map((kind) =>
-    listed(measures.flatMap((measure) => casesText(measure, kind))),
-  );
-  const failed = [...new Set(failures.map(({ side }) => side))].map((side) => {
+  const wins = listed(measures.flatMap((measure) => describeCases(measure, "win")));
+  const losses = listed(measures.flatMap(describeLosses));
+  const open = listed(measures.flatMap((measure) => describeCases(measure, "open")));
+  const all = listed(measures.flatMap(describeRange));
+
+  const claims: string[] = [];
+  if (wins) claims.push(`won in ${wins}`);
+  if (losses) claims.push(`lost in ${losses}`);
+
+  const sentences: string[] = [];
+  if (!all) {
+    sentences.push(`No figure of ${first} could be compared with ${second}.`);
+  } else if (claims.length > 0) {
+    sentences.push(`Against ${second}, ${first} ${claims.join(". It ")}.`);
+    if (open) sentences.push(`Inconclusive: ${open}.`);
+  } else if (open) {
+    sentences.push(`Against ${second}, ${first} measured ${all}, but that is inconclusive.`);
+  } else {
+    sentences.push(`Against ${second}, ${first} had no clear difference in ${all}.`);
+  }
+
+  const reasons = [...describeFailures(failures), ...doubts].filter(Boolean);
+  if (reasons.length > 0) sentences.push(`Caution: ${reasons.join("; ")}.`);
+  return sentences.join(" ");
+}
+
+function describeFailures(failures: Comparison["failures"]): readonly string[] {
+  return [...new Set(failures.map(({ side }) => side))].map((side) => {
     const names = [...new Set(failures.flatMap((one) => (one.side === side ? one.name : [])))];
-    return `${side} failed in ${names.length > namedCasesMax ? `${names.length} cases` : listed(names)}`;
+    const cases = names.length > namedCasesMax ? `${names.length} cases` : listed(names);
+    return `${side} failed in ${cases}`;
   });
-  const reasons = [...failed, ...doubts].filter(Boolean).join("; ");
-  const clear = [wins && `won in ${wins}`, losses && `lost in ${losses}`].filter(Boolean);
-  const unclear = open
-    ? `measured ${all}, but that is inconclusive`
-    : `had no clear difference in ${all}`;
-  const sentences = [
-    all
-      ? `Against ${second}, ${first} ${clear.join(". It ") || unclear}.`
-      : `No figure of ${first} could be compared with ${second}.`,
-    open && clear.length > 0 && `Inconclusive: ${open}.`,
-    reasons && `Caution: ${reasons}.`,
-  ];
-  return sentences.filter(Boolean).join(" ");
 }
 
 export const conclusionLines = (conclusions: readonly string[]): readonly string[] =>
@@ -76,21 +92,45 @@ function outcomeOf({ better }: Measure, one: CaseRatio): Outcome {
   return ratio > 1 === (better === "higher") ? "win" : "loss";
 }
 
-/** The ratios of the cases with one outcome. Only losses are named. */
-function casesText(measure: Measure, kind: Outcome | "all"): readonly string[] {
-  const { name, better, ratios } = measure;
-  const cases = ratios
-    .filter((one) => kind === "all" || outcomeOf(measure, one) === kind)
-    .sort((a, b) => a.ratio - b.ratio);
-  const texts = cases.map(({ ratio, text }) => text ?? `${digits(ratio)}×`);
-  const range = [...new Set([texts[0], texts.at(-1)])].join(" to ");
+/** @returns the cases with one outcome, the lowest ratio first. */
+function selectCases(measure: Measure, outcome: Outcome): readonly CaseRatio[] {
+  const cases = measure.ratios.filter((one) => outcomeOf(measure, one) === outcome);
+  return cases.sort((a, b) => a.ratio - b.ratio);
+}
+
+const caseText = ({ ratio, text }: CaseRatio): string => text ?? `${digits(ratio)}×`;
+
+function rangeText(cases: readonly CaseRatio[]): string {
+  const texts = cases.toSorted((a, b) => a.ratio - b.ratio).map(caseText);
+  return [...new Set([texts[0], texts.at(-1)])].join(" to ");
+}
+
+function describeRange({ name, ratios }: Measure): readonly string[] {
+  return ratios.length > 0 ? [`${name} (${rangeText(ratios)})`] : [];
+}
+
+function describeCases(measure: Measure, outcome: "win" | "open"): readonly string[] {
+  const { name, ratios, isSecondary } = measure;
+  const cases = selectCases(measure, outcome);
   if (cases.length === 0) return [];
-  if (ratios.length === 1 || kind === "all") return [`${name} (${range})`];
-  const count = `${cases.length} of ${ratios.length} cases`;
-  if (kind !== "loss") return [`${name} (${count}${cases[0]?.text ? "" : `, ${range}`})`];
-  const named = cases.map((one, at) => `${texts[at]} for ${one.name}`);
-  if (better === "lower") named.reverse();
-  return [
-    `${name} (${cases.length > namedCasesMax ? `${count}, at worst ${named[0]}` : named.join("; ")})`,
-  ];
+  if (ratios.length === 1 && !measure.omitsCases) return describeRange(measure);
+
+  const count = `${cases.length} of ${ratios.length}`;
+  if (isSecondary) return [`${name} (${count})`];
+
+  const range = cases[0]?.text ? "" : `, ${rangeText(cases)}`;
+  return [`${name} (${count} cases${range})`];
+}
+
+/** Names the worst cases. */
+function describeLosses(measure: Measure): readonly string[] {
+  const { name, better, ratios } = measure;
+  const cases = selectCases(measure, "loss");
+  if (cases.length === 0) return [];
+  if (ratios.length === 1 && !measure.omitsCases) return describeRange(measure);
+
+  const worstFirst = better === "higher" ? cases : cases.toReversed();
+  const texts = worstFirst.map((one) => `${caseText(one)} for ${one.name}`);
+  if (cases.length <= namedCasesMax) return [`${name} (${texts.join("; ")})`];
+  return [`${name} (${cases.length} of ${ratios.length} cases, at worst ${texts[0]})`];
 }

@@ -62,8 +62,12 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   });
 }
 
-const chartsHtml = (charts: readonly Chart[]): string =>
-  `<div class="charts${charts.length === 4 ? " four" : ""}">${charts.map(({ height, body }) => `<svg viewBox="0 0 ${chartWidth} ${height}" role="img">\n${body}\n</svg>`).join("")}</div>`;
+export function chartsHtml(charts: readonly Chart[]): string {
+  const pictures = charts.map(
+    ({ height, body }) => `<svg viewBox="0 0 ${chartWidth} ${height}" role="img">\n${body}\n</svg>`,
+  );
+  return `<div class="charts${charts.length === 4 ? " four" : ""}">${pictures.join("")}</div>`;
+}
 
 /** Whether the results meet their thresholds. The target of a capacity search is not one. */
 function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string {

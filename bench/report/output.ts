@@ -11,10 +11,12 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileErrorReason } from "../../src/base/fileError.ts";
+import { hasLists, type ListOptions, markUnfinished } from "../failedPoints.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { type MachineFacts, machineFacts } from "../measure/machine.ts";
 import type { BenchOptions, OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
+import { usesExisting } from "../targets/openTarget.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
 import { type Answer, answerLines, answerOf } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
@@ -143,9 +145,19 @@ export function failIfViolated(
   }
 }
 
+/** The failure of one point of a list leaves the finished points valid. */
+function markPartial(
+  results: readonly BenchResult[],
+  options: ListOptions,
+): readonly BenchResult[] {
+  const arePoints = hasLists(options) && results.every(({ section }) => section === undefined);
+  if (arePoints && !interrupted.aborted) return markUnfinished(results, options.rounds);
+  return results.map((result) => ({ ...result, isPartial: true }));
+}
+
 export async function reportResults(
   invocation: Invocation,
-  options: OutputOptions & Limits & { readonly only?: string },
+  options: OutputOptions & Limits & ListOptions & { readonly only?: string },
   run: (onResult: OnResult) => Promise<void>,
 ): Promise<void> {
   const { name, commandLine: command } = invocation;
@@ -156,7 +168,7 @@ export async function reportResults(
   const finish = (isPartial: boolean): void => {
     if (isFinished || results.length === 0) return;
     isFinished = true;
-    const records = isPartial ? results.map((result) => ({ ...result, isPartial })) : results;
+    const records = isPartial ? markPartial(results, options) : results;
     const explained = explanationTables(records);
     const tables = [...explained, ...summaryTables(records)];
     const report = {
@@ -180,7 +192,11 @@ export async function reportResults(
       results.push(result);
       output.print(result, isBrief || result.section ? briefLines(result) : detailLines(result));
       interrupted.throwIfAborted();
-      if (result.stopped) throw new Error(`FAIL: ${result.name}: ${result.row}: ${result.stopped}`);
+      if (result.stopped === undefined) return;
+
+      // The other points of a list have their own clusters, unless they share an existing one.
+      const continues = hasLists(options) && !usesExisting(options) && !result.section;
+      if (!continues) throw new Error(`FAIL: ${result.name}: ${result.row}: ${result.stopped}`);
     });
     finish(false);
   } finally {

@@ -11,7 +11,10 @@ export const needsOverview = (results: Side): boolean =>
   results.some(({ varied, section }) => varied || section === "layers") ||
   (pairsOf(results).length > 0 && onlyPairOf(results) === undefined);
 
-export const doubtOf = ({ isDoubtful }: Point): string => (isDoubtful ? " !" : "");
+export function doubtOf({ hasFailed, isDoubtful }: Point): string {
+  if (hasFailed) return " FAILED";
+  return isDoubtful ? " !" : "";
+}
 
 export function spreadText({ runs }: Point): string {
   const { min = 0, median = 0, max = 0 } = spreadOf(runs.map(({ perSec }) => perSec)) ?? {};
@@ -32,7 +35,7 @@ export function overviewTables(results: Side): readonly Table[] {
       "CPU time is that of all members.",
       isLayers &&
         "The first two layers have one member, and their latency is that of an entry with the puts of all clients.",
-      sides.some(({ isDoubtful }) => isDoubtful) && "! marks a failure or a warning.",
+      sides.some((side) => side.isDoubtful && !side.hasFailed) && "! marks a warning.",
     ];
     return {
       title: `${isLayers ? "Layers of " : ""}${sides[0]?.row}`,

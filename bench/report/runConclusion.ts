@@ -1,16 +1,30 @@
 // The verdicts on the runs or the capacity searches of clusters, one for each pair that is compared.
 import { failedCount } from "../failures.ts";
-import { comparisons } from "../pairs.ts";
-import { type BenchResult, capacityOf } from "../result.ts";
+import { comparisons, type RowComparison } from "../pairs.ts";
+import {
+  type BenchResult,
+  capacityOf,
+  hasFinalWait,
+  offeredRate,
+  reachedFixedRate,
+} from "../result.ts";
+import { mixesRateDefinitions } from "../settings.ts";
 import { pairsOf, type Side } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
-import { type Comparison, conclusionOf, singleRunsDoubt } from "./conclusion.ts";
+import {
+  type CaseRatio,
+  type Comparison,
+  conclusionOf,
+  type Measure,
+  singleRunsDoubt,
+} from "./conclusion.ts";
 import { capacityLimit, caveatOf, differencesOfPair, type RatioName } from "./summaryTables.ts";
 
 type Outcome = Omit<Comparison, "first" | "second">;
 
 const figures = [
   ["throughput", "higher", "perSec"],
+  ["p50 latency", "lower", "p50"],
   ["p99 latency", "lower", "p99"],
   ["CPU time", "lower", "cpu"],
   ["memory", "lower", "memory"],
@@ -33,12 +47,12 @@ export function conclusionOfRuns(results: Side): readonly string[] {
   );
 }
 
-/** @param only the figure to mention. Default: all. */
-export function conclusionOfPair(first: Side, second: Side, only?: RatioName): string {
+/** @param main the figure that the question is about. Default: all. */
+export function conclusionOfPair(first: Side, second: Side, main?: RatioName): string {
   const all = [...first, ...second];
   const { doubts, ...outcome } = first[0]?.step
     ? compareCapacities(first, second)
-    : compareRuns(first, second, only);
+    : compareRuns(first, second, main);
   const busy = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
   return conclusionOf({
@@ -50,36 +64,31 @@ export function conclusionOfPair(first: Side, second: Side, only?: RatioName): s
       busy > 0 && `the machine was busy in ${busy} of ${all.length} runs`,
       differences.some(({ name }) => name !== "harness") && "the settings differ",
       differences.some(({ name }) => name === "harness") && "the harnesses differ",
+      mixesRateDefinitions(all) && "the definitions of the rate differ",
       ...doubts,
     ],
   });
 }
 
-function compareRuns(first: Side, second: Side, only: RatioName | undefined): Outcome {
+function compareRuns(first: Side, second: Side, main: RatioName | undefined): Outcome {
   const all = [...first, ...second];
   const failed = all.filter((run) => failedCount(run) > 0);
   const rows = comparisons(first, second).filter(
     ({ row }) => !failed.some((run) => run.row === row),
   );
-  // The tables show no speed for the cost rows, whose rate is fixed.
-  const loads = rows.filter(({ row }) => all.some((run) => run.row === row && !run.section));
+
+  const measures = figures.map(([name, better, figure]): Measure => {
+    const ratios = rows.flatMap((row) => {
+      const runs = all.filter((run) => run.row === row.row);
+      return isRelevant(figure, runs) ? buildCase(row, figure, runs) : [];
+    });
+    const omitsCases = ratios.length < rows.length;
+    return { name, better, ratios, omitsCases, isSecondary: main !== undefined && figure !== main };
+  });
+
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;
   return {
-    measures: figures
-      .filter(([, , figure]) => figure === (only ?? figure))
-      .map(([name, better, figure]) => ({
-        name,
-        better,
-        ratios: (figure === "perSec" || figure === "p99" ? loads : rows).flatMap((row) => {
-          const { estimate: ratio, interval, isNoise = false } = row[figure] ?? {};
-          // The interval includes the effect of a disturbance, and the verdict mentions the warnings.
-          const isInconclusive =
-            caveatOf({ ...row, hasWarnings: row.hasWarnings && !interval }, figure) !== "";
-          return ratio === undefined
-            ? []
-            : { name: row.row, ratio, interval, isNoise, isInconclusive };
-        }),
-      })),
+    measures,
     failures: failed.map(({ name, row }) => ({ side: name, name: row })),
     doubts: [
       warned > 0 && `see the warnings of ${warned} of ${all.length} runs`,
@@ -88,6 +97,34 @@ function compareRuns(first: Side, second: Side, only: RatioName | undefined): Ou
         "--quick omits the first requests after a start and the cost at low load",
     ],
   };
+}
+
+/** Two servers that keep up with a fixed rate can differ only in latency. */
+export function isRelevant(figure: RatioName, runs: Side): boolean {
+  // The tables show no speed for the cost rows.
+  const isLoad = runs.some(({ section }) => section === undefined);
+  switch (figure) {
+    case "perSec":
+      return isLoad && !runs.every(reachedFixedRate);
+    case "p50":
+      return isLoad && runs.every((run) => offeredRate(run) > 0);
+    case "p99":
+      return isLoad;
+    default:
+      return true;
+  }
+}
+
+function buildCase(row: RowComparison, figure: RatioName, runs: Side): readonly CaseRatio[] {
+  const ratio = row[figure];
+  if (ratio === undefined) return [];
+
+  const { estimate, interval, isNoise } = ratio;
+  // The interval includes the effect of a disturbance, and the verdict mentions the warnings.
+  const caveat = caveatOf({ ...row, hasWarnings: row.hasWarnings && !interval }, figure);
+  const isRedefined = figure === "perSec" && mixesRateDefinitions(runs) && runs.some(hasFinalWait);
+  const isInconclusive = caveat !== "" || isRedefined;
+  return [{ name: row.row, ratio: estimate, interval, isNoise, isInconclusive }];
 }
 
 function compareCapacities(first: Side, second: Side): Outcome {

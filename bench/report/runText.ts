@@ -4,7 +4,7 @@ import { maxOf } from "../../src/base/collections/extremes.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
-import type { BenchResult } from "../result.ts";
+import { type BenchResult, hasFinalWait, hasSizedClients } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { wasDisturbed } from "../warnings.ts";
@@ -75,13 +75,20 @@ export function detailLines(result: BenchResult): readonly string[] {
   const conns = Math.min(result.conns, result.clients);
   const { p50, p90, p99, p999, max } = latencyMs;
   const { head, rows } = operationsTable(result);
+  const clients = hasSizedClients(result) ? ` with ${counted(result.clients, "client")}` : "";
+  const connections = conns > 0 ? ` on ${counted(conns, "connection")}` : "";
+  const heading = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
+  if (elapsedSec === 0) return heading;
+
+  const finalWait = hasFinalWait(result) ? ", which includes the final wait" : "";
   return [
-    ...wrap(`${name}: ${row}${conns > 0 ? ` on ${counted(conns, "connection")}` : ""}`),
-    ...failureLines(result),
+    ...heading,
     ...(verdictOf(result) ? timeAxis(result) : []),
     ...indented([
-      `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
-      `latency${result.verb === "apply" ? " per entry" : ""} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
+      `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s${finalWait})`,
+      done === 0
+        ? ""
+        : `latency${result.verb === "apply" ? " per entry" : ""} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
       costLine(result),
       memoryLine(result),
       writtenLine(result),

@@ -2,13 +2,14 @@
 
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
-import { comparisons, type RowComparison, type RowMedians } from "../pairs.ts";
+import { comparisons, figures, type RowComparison, type RowMedians } from "../pairs.ts";
 import {
   type BenchResult,
   capacityOf,
   capacityResolution,
   type MemoryFigure,
   memoryFigureOf,
+  ratedSeconds,
 } from "../result.ts";
 import { type Difference, differencesOf } from "../settings.ts";
 import { onlyPairOf, type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
@@ -52,8 +53,9 @@ export function failureTables(results: readonly BenchResult[]): readonly Table[]
   return withRows([{ title, head: ["run", "failure"], isText: true, rows }]);
 }
 
-export const errorLines = ({ errors }: BenchResult): readonly string[] =>
-  Object.entries(errors).map(([reason, count]) => `${count} × ${reason}`);
+/** A run that never began has only the reason that `failuresOf` gives. */
+export const errorLines = ({ errors, elapsedSec }: BenchResult): readonly string[] =>
+  elapsedSec === 0 ? [] : Object.entries(errors).map(([reason, count]) => `${count} × ${reason}`);
 
 /** The cost rows have their own clusters, which the title of their table describes. */
 export function setupTables(results: readonly BenchResult[]): readonly Table[] {
@@ -164,7 +166,7 @@ function warmUpTable(results: readonly BenchResult[]): Table {
 
 const namedRunsMax = 3;
 
-export function warningTables(results: readonly BenchResult[]): readonly Table[] {
+export function collectWarnings(results: readonly BenchResult[]): ReturnType<typeof groupWarnings> {
   const reported = new Set(reportedRuns(results));
   // A disturbance can be the reason why a step of a capacity search failed.
   const warningsFor = (result: BenchResult): readonly string[] =>
@@ -172,7 +174,11 @@ export function warningTables(results: readonly BenchResult[]): readonly Table[]
   const warnings = results.flatMap((result) =>
     warningsFor(result).map((text) => ({ run: runName(result, results), text })),
   );
-  const rows = groupWarnings(warnings).map(({ runs, text }) => [
+  return groupWarnings(warnings);
+}
+
+export function warningTables(results: readonly BenchResult[]): readonly Table[] {
+  const rows = collectWarnings(results).map(({ runs, text }) => [
     runs.length > namedRunsMax ? `${runs.length} of ${results.length} runs` : runs.join("\n"),
     text,
   ]);
@@ -185,13 +191,22 @@ export function otherWarnings(result: BenchResult): readonly string[] {
   return result.warnings.filter((text) => !failures.includes(text));
 }
 
-export type RatioName = "perSec" | "p99" | "cpu" | "memory" | "written";
+export type RatioName = "perSec" | "p50" | "p99" | "cpu" | "memory" | "written";
+
+/** Equal clusters can differ by these factors in every round. */
+const clusterFactorMax = { memory: 1.15, other: 1.05 };
 
 /** Why a ratio must not be taken at face value; empty if there is no reason. */
 export function caveatOf(row: RowComparison, ratio: RatioName): string {
   if (row.verdict) return `${row.verdict.toLowerCase()} run`;
   if (row.differences.length > 0) return "settings differ";
   if (row[ratio]?.isNoise) return "within noise";
+
+  const { estimate = 1, interval } = row[ratio] ?? {};
+  const factorMax = ratio === "memory" ? clusterFactorMax.memory : clusterFactorMax.other;
+  const isSmall = Math.max(estimate, 1 / estimate) < factorMax;
+  if (row.hasOneCluster && isSmall && (interval || ratio === "memory")) return "unconfirmed";
+
   return row.hasWarnings ? "see warnings" : "";
 }
 
@@ -264,10 +279,12 @@ export function runsTable(results: readonly BenchResult[]): Table {
       "CPU µs/op",
       memory === "anonMiB" ? "anon. MiB" : "RSS MiB",
     ],
-    rows: results.map(({ name, row, elapsedSec, perSec, latencyMs: { p50, p99 }, server }) => [
-      `${name}: ${row}`,
-      ...[elapsedSec, perSec, p50, p99, server?.cpuUs].map(digits),
-      integerText(server?.[memory]),
+    rows: results.map((run) => [
+      `${run.name}: ${run.row}`,
+      ...[run.elapsedSec, run.perSec, figures.p50(run), figures.p99(run), run.server?.cpuUs].map(
+        digits,
+      ),
+      integerText(run.server?.[memory]),
     ]),
     ...(results.some(({ verb }) => verb === "apply") && {
       note: "The latency of apply is that of an entry with all its operations.",
@@ -275,14 +292,15 @@ export function runsTable(results: readonly BenchResult[]): Table {
   };
 }
 
-export function operationsTable({ name, round, operations = [], elapsedSec }: BenchResult): Table {
+export function operationsTable(result: BenchResult): Table {
+  const { name, round, operations = [] } = result;
   return {
     title: `${name}, run ${round + 1}`,
     head: ["operation", "count", "per second", "p50 ms", "p90 ms", "p99 ms", "p99.9 ms", "max ms"],
     rows: operations.map(({ name, done, latencyMs: { p50, p90, p99, p999, max } }) => [
       name,
       `${done}`,
-      ...[done / elapsedSec, p50, p90, p99, p999, max].map(digits),
+      ...[done / ratedSeconds(result), p50, p90, p99, p999, max].map(digits),
     ]),
   };
 }
@@ -300,12 +318,12 @@ const writtenText = ({ server, perSec }: BenchResult): string =>
 export function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
   const memory = memoryFigureOf(results);
-  const rowsOf = (...figures: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
+  const rowsOf = (...columns: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
     [...new Set(results.map(({ row }) => row))].map((row) => {
       const sides = names.map((name) =>
         results.find((one) => one.row === row && one.name === name),
       );
-      return [row, ...figures.flatMap((text) => sides.map((one) => (one ? text(one) : "-")))];
+      return [row, ...columns.flatMap((text) => sides.map((one) => (one ? text(one) : "-")))];
     });
   return [
     {
@@ -341,6 +359,9 @@ export function capacityLimit(results: readonly BenchResult[]): {
       isLowerBound: true,
       note: "The load generator was the limit. Increase --generators or run it on another machine.",
     };
+  if (limit.outcome === "stream limit") {
+    return { isLowerBound: true, note: "The connections had no free stream. Increase --conns." };
+  }
   // Rates are integers.
   if (capacity > 0 && limit.rate > Math.max(capacity + 1, capacity * capacityResolution))
     return { isLowerBound: true, note: `The capacity is below ${limit.rate}. Increase --steps.` };

@@ -1,6 +1,6 @@
 // Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several in a row.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
-import { digits, escapeHtml, wrap } from "./table.ts";
+import { escapeHtml, wrap } from "./table.ts";
 
 export interface Chart {
   readonly height: number;
@@ -18,15 +18,25 @@ export interface Axis {
 }
 
 export interface Series {
-  /** The index of its name, which selects the colour; undefined for a reference line. */
+  /** The index of its entry in the legend; undefined for a reference line. */
   readonly side?: number;
   readonly points: readonly Mark[];
-  readonly isDashed?: boolean;
+  /** Each of these is drawn as a cross, and the line omits it. */
+  readonly failures?: readonly Mark[];
+  readonly isFaint?: boolean;
+}
+
+export interface LegendEntry {
+  readonly name: string;
+  /** It selects the colour. */
+  readonly server: string;
+  /** The other settings, which select the line style. */
+  readonly detail: string;
 }
 
 interface LineChart {
   readonly title: string;
-  readonly names: readonly string[];
+  readonly legend: readonly LegendEntry[];
   readonly series: readonly Series[];
   readonly x: Axis;
   /** Default: a logarithmic axis of milliseconds. */
@@ -39,6 +49,7 @@ interface LineChart {
 interface Bar {
   readonly label: string;
   readonly value: number;
+  readonly text: string;
   readonly range: readonly [number, number] | undefined;
   /** An index of the colours; undefined for grey. */
   readonly colour: number | undefined;
@@ -51,69 +62,149 @@ const charactersMax = 48;
 
 /** Each is legible on a light and on a dark background. */
 const [failureColour, neutralColour] = ["#ef4444", "#8b949e"];
-const colours = "#3b82f6 #d97706 #059669 #9333ea #db2777 #0891b2 #65a30d #92400e".split(" ");
+const colours = [
+  "#3b82f6",
+  "#d97706",
+  "#059669",
+  "#9333ea",
+  "#db2777",
+  "#0891b2",
+  "#65a30d",
+  "#92400e",
+];
 const colourOf = (at: number): string | undefined => colours[at % colours.length];
 
+const dashPatterns = ["none", "6 3", "1.5 2.5", "8 2.5 1.5 2.5", "3 6", "13 3"];
+
+interface Stroke {
+  readonly colour: string | undefined;
+  readonly dashes: string | undefined;
+}
+
+const referenceStroke: Stroke = { colour: "var(--ink)", dashes: "none" };
+
+/** Maps values to pixels. */
+interface Scale {
+  x(value: number): number;
+  y(value: number): number;
+}
+
 export function lineChart(chart: LineChart): Chart {
-  const [heading, yAxis] = [titleLines(chart.title), chart.y ?? latencyAxis(chart.series)];
-  const columns = chart.names.some(({ length }) => length > charactersMax / 2 - 2) ? 1 : 2;
-  const top = lineHeight * (heading.length + Math.ceil(chart.names.length / columns) + 1.25);
-  const [left, right, bottom] = [54, chartWidth - 24, top + 180];
+  const { legend, series, bands = [], hasMarkers = false } = chart;
+  const heading = titleLines(chart.title);
+  const columns = legend.some(({ name }) => name.length > charactersMax / 2 - 3) ? 1 : 2;
+
+  const left = 54;
+  const right = chartWidth - 24;
+  const top = lineHeight * (heading.length + Math.ceil(legend.length / columns) + 1.25);
+  const bottom = top + 180;
+  const yAxis = chart.y ?? latencyAxis(series);
   const x = (value: number) => Math.round(left + chart.x.position(value) * (right - left));
   const y = (value: number) => Math.round(bottom - yAxis.position(value) * (bottom - top));
-  const lines = chart.series.flatMap(({ side, points, isDashed }) => {
-    const colour = side === undefined ? "var(--ink)" : colourOf(side);
-    const marked = (chart.hasMarkers && side !== undefined) || points.length === 1 ? points : [];
-    return [
-      `<polyline points="${points.map(([a, b]) => `${x(a)},${y(b)}`).join(" ")}" fill="none" stroke="${colour}" stroke-width="1.5" stroke-dasharray="${isDashed ? "4 3" : "none"}"/>`,
-      ...marked.map(
-        ([a, b, low = b, high = b]) =>
-          `<circle cx="${x(a)}" cy="${y(b)}" r="3" fill="${colour}"/><path d="M${x(a) - 3} ${y(low)}h6m-3 0V${y(high)}m-3 0h6" fill="none" stroke="${colour}"/>`,
-      ),
-    ];
-  });
-  const parts = [
-    ...heading,
-    ...chart.names.map((name, i) => {
-      const cx = 13 + ((i % columns) * chartWidth) / 2;
-      const cy = lineHeight * (heading.length + Math.floor(i / columns) + 1);
-      return `<circle cx="${cx}" cy="${cy - 2}" r="5" fill="${colourOf(i)}"/>${text(shortened(name), cx + 10, cy + 2)}`;
-    }),
-    ...(chart.bands ?? []).map(
-      ([from, to]) =>
-        `<rect x="${x(from)}" y="${top}" width="${Math.max(1, x(to) - x(from))}" height="${bottom - top}" fill="${failureColour}" opacity="0.25"/>`,
-    ),
-    ...yAxis.ticks.map(
-      ([value, label]) =>
-        `<path class="axis" d="M${left} ${y(value)}H${right}"/>${text(label, left - 6, y(value) + 4, "end")}`,
-    ),
-    ...chart.x.ticks.map(([value, label]) => text(label, x(value), bottom + 18, "middle")),
-    ...lines,
-  ];
+
+  const parts = [...heading];
+  const strokes = chooseStrokes(legend);
+  for (const [at, { name }] of legend.entries()) {
+    const start = 8 + ((at % columns) * chartWidth) / 2;
+    const middle = lineHeight * (heading.length + Math.floor(at / columns) + 1) - 2;
+    parts.push(`<path d="M${start} ${middle}h24" ${strokeAttributes(strokes[at])}/>`);
+    parts.push(text(shortened(name), start + 29, middle + 4));
+  }
+
+  for (const [from, to] of bands) {
+    const size = `width="${Math.max(1, x(to) - x(from))}" height="${bottom - top}"`;
+    parts.push(`<rect x="${x(from)}" y="${top}" ${size} fill="${failureColour}" opacity="0.25"/>`);
+  }
+  for (const [value, label] of yAxis.ticks) {
+    parts.push(`<path class="axis" d="M${left} ${y(value)}H${right}"/>`);
+    parts.push(text(label, left - 6, y(value) + 4, "end"));
+  }
+  for (const [value, label] of chart.x.ticks)
+    parts.push(text(label, x(value), bottom + 18, "middle"));
+
+  for (const one of series) {
+    const stroke = one.side === undefined ? undefined : strokes[one.side];
+    parts.push(drawSeries(one, { x, y }, hasMarkers && stroke !== undefined, stroke));
+  }
   return { height: bottom + 28, body: parts.join("\n") };
 }
 
-/** With ratios, a dashed line crosses the bars at 1. */
-export function barChart(title: string, bars: readonly Bar[], areRatios = false): Chart {
-  const reference = Number(areRatios);
+/** A server gets further colours only when the line styles are used up. */
+function chooseStrokes(legend: readonly LegendEntry[]): readonly Stroke[] {
+  const servers = [...new Set(legend.map(({ server }) => server))];
+  const details = [...new Set(legend.map(({ detail }) => detail))];
+  return legend.map(({ server, detail }) => {
+    const style = details.indexOf(detail);
+    const cycle = Math.floor(style / dashPatterns.length);
+    return {
+      colour: colourOf(servers.indexOf(server) + cycle * servers.length),
+      dashes: dashPatterns[style % dashPatterns.length],
+    };
+  });
+}
+
+function strokeAttributes({ colour, dashes } = referenceStroke): string {
+  return `fill="none" stroke="${colour}" stroke-width="1.75" stroke-dasharray="${dashes}"`;
+}
+
+function drawSeries(
+  series: Series,
+  { x, y }: Scale,
+  hasMarkers: boolean,
+  stroke = referenceStroke,
+): string {
+  const { points, failures = [], isFaint } = series;
+  const { colour } = stroke;
+  const corners = points.map(([a, b]) => `${x(a)},${y(b)}`).join(" ");
+  const parts = [`<polyline points="${corners}" ${strokeAttributes(stroke)}/>`];
+
+  if (hasMarkers || points.length === 1) {
+    for (const [a, b, low = b, high = b] of points) {
+      const range = `M${x(a) - 3} ${y(low)}h6m-3 0V${y(high)}m-3 0h6`;
+      parts.push(`<circle cx="${x(a)}" cy="${y(b)}" r="3" fill="${colour}"/>`);
+      parts.push(`<path d="${range}" fill="none" stroke="${colour}"/>`);
+    }
+  }
+  for (const [a, b] of failures) {
+    const cross = `M${x(a) - 5} ${y(b) - 5}l10 10m0 -10l-10 10`;
+    parts.push(`<path class="failed" d="${cross}" stroke="${colour}" stroke-width="2.5"/>`);
+  }
+  return isFaint ? `<g opacity="0.45">${parts.join("")}</g>` : parts.join("");
+}
+
+/** @param reference a value at which a dashed line crosses the bars. */
+export function barChart(title: string, bars: readonly Bar[], reference = 0): Chart {
   const heading = titleLines(title);
   // A wide interval is cut off, so that the bars remain legible.
   const highest = maxOf([Number.MIN_VALUE, reference, ...bars.map(({ value }) => value)]);
   const x = (value: number): number => Math.round(8 + 200 * Math.min(1.2, value / highest));
   const yOf = (at: number): number => lineHeight * heading.length + 38 * at + 20;
-  const parts = bars.map(({ label, value, range: [low, high] = [value, value], colour }, at) => {
+
+  const parts = [...heading];
+  for (const [at, bar] of bars.entries()) {
+    const [low, high] = bar.range ?? [bar.value, bar.value];
     const y = yOf(at) + 12;
-    return `${text(shortened(label), 8, yOf(at))}
-<rect x="8" y="${y - 7}" width="${Math.max(1, x(value) - 8)}" height="14" rx="2" fill="${colour === undefined ? neutralColour : colourOf(colour)}"/>
-<path d="M${x(low)} ${y}H${x(high)}" stroke="var(--ink)"/>${reference ? `<path d="M${x(reference)} ${y - 9}v18" stroke="var(--ink)" stroke-dasharray="3 2"/>` : ""}
-${text(digits(value || undefined) + (areRatios ? "×" : ""), x(Math.max(reference, high)) + 6, y + 4)}`;
-  });
-  return { height: yOf(bars.length), body: [...heading, ...parts].join("\n") };
+    const width = Math.max(1, x(bar.value) - 8);
+    const fill = bar.colour === undefined ? neutralColour : colourOf(bar.colour);
+
+    parts.push(text(shortened(bar.label), 8, yOf(at)));
+    parts.push(`<rect x="8" y="${y - 7}" width="${width}" height="14" rx="2" fill="${fill}"/>`);
+    parts.push(`<path d="M${x(low)} ${y}H${x(high)}" stroke="var(--ink)"/>`);
+    if (reference > 0) {
+      parts.push(
+        `<path d="M${x(reference)} ${y - 9}v18" stroke="var(--ink)" stroke-dasharray="3 2"/>`,
+      );
+    }
+    parts.push(text(bar.text, x(Math.max(reference, high)) + 6, y + 4));
+  }
+  return { height: yOf(bars.length), body: parts.join("\n") };
 }
 
 export const valuesOf = (series: readonly Series[], axis: "x" | "y"): readonly number[] =>
-  series.flatMap(({ points }) =>
-    points.flatMap(([x, y, low = y, high = y]) => (axis === "x" ? x : [y, low, high])),
+  series.flatMap(({ points, failures = [] }) =>
+    [...points, ...failures].flatMap(([x, y, low = y, high = y]) =>
+      axis === "x" ? x : [y, low, high],
+    ),
   );
 
 export const shortNumber = (value: number): string =>

@@ -17,8 +17,10 @@ import { startZooKeeper } from "./zookeeper.ts";
 
 export type OpenTarget = () => Promise<Target>;
 
-export const usesExisting = ({ endpoints = [], against = [] }: TargetOptions): boolean =>
-  endpoints.length + against.length > 0;
+export const usesExisting = ({
+  endpoints = [],
+  against = [],
+}: Pick<TargetOptions, "endpoints" | "against">): boolean => endpoints.length + against.length > 0;
 
 export async function openTarget(options: TargetOptions): Promise<Target> {
   const { endpoints = [], pids = [], label, embedded, transport, connection } = options;

@@ -21,6 +21,9 @@ export const counted = (count: number, noun: string): string =>
 export const setupText = ({ version, topology, settings }: Setup): string =>
   `${version}; ${topology}; ${settings}`;
 
+/** A user without permissions may not learn the cluster's ID, so that is no criterion. */
+export const isExistingCluster = ({ topology }: Setup): boolean => topology.startsWith("existing");
+
 export function startedSetup(
   version: string,
   options: ClusterOptions,

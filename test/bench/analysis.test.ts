@@ -53,8 +53,7 @@ test("the threshold of an operation applies only to the rates at which it occurr
 
 test("a rate that the server missed is not met, however generous the latency target", () => {
   assert.equal(outcomeOf(resultOf(), 52_000, { p99: 5_000 }), "too slow");
-  const distant = resultOf({ perSec: 47_500, buckets: [[100, 1]] });
-  assert.equal(outcomeOf(distant, 50_000, { p99: 5_000 }), "met");
+  assert.equal(outcomeOf(resultOf(), 51_000, { p99: 5_000 }), "met");
 });
 
 test("a capacity search warns about a busy machine also in the steps that failed", () => {

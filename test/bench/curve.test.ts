@@ -57,7 +57,7 @@ test("the answer names the highest rate, the saturation and the ratios, in any o
   const results = [...curve("a", 1), ...curve("b", 0.5)];
   assert.match(
     textOf(results),
-    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* a was fastest with 1000 clients, 256 B: 21000 per second .* Beyond 100 clients \(256 B\) and 10 clients \(4096 B\), more load only added latency. Against b, a won in throughput \(8 of 8 cases, 2.00×\).$/,
+    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* a was fastest with 1000 clients, 256 B: 21000 per second .* Beyond 100 clients \(256 B\), the rate stayed level. The rate fell by 23% from 100 clients to 1000 clients \(4096 B\). Against b, a won in throughput \(8 of 8 cases, 2.00×\).$/,
   );
   const small = curve("a", 1).slice(0, 9);
   assert.equal(textOf(small.toReversed()), textOf(small));
@@ -71,11 +71,11 @@ test("a cluster that achieves each of several similar rates is not called satura
   const answerFor = (...achieved: readonly number[]): string =>
     textOf(
       [500, 1_000, 1_100].flatMap((rate, at) =>
-        rounds(achieved[at] ?? 0, { row: `put ${rate}/s × 1`, options: { rate } }),
+        rounds(achieved[at] ?? 0, { row: `put ${rate}/s × 200`, clients: 200, options: { rate } }),
       ),
     );
   assert.match(answerFor(500, 1_000, 1_100), /ms. The rate still rose at the highest offered rate/);
-  assert.match(answerFor(500, 1_000, 1_010), /Beyond 1000\/s, more load only added latency/);
+  assert.match(answerFor(500, 1_000, 1_010), /Beyond 1000\/s, the rate stayed level/);
 });
 
 test("compare names the loads that only one file has", () => {

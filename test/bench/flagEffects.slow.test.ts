@@ -33,7 +33,7 @@ const sources: Readonly<Record<string, string>> = {
   failover: "report/output failover/",
   conditions: "report/output conditions/ targets/started run",
   compare: "cli report/output",
-  draw: "cli",
+  draw: "draw",
   merge: output,
   interference: "report/output interference/ targets/",
   "catch-up": "report/output catchUp/",

@@ -1,7 +1,7 @@
 // The confidence interval of a ratio, and the decisions that follow from it, on seeded samples.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conclusionOfTrials } from "../../bench/failover/command.ts";
+import { conclusionOfTrials } from "../../bench/failover/report.ts";
 import type { BenchOptions } from "../../bench/options.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";

@@ -30,6 +30,7 @@ function steady(everyMs: number, elapsedMs: number): LoadResult {
     stopped: undefined,
     errors: new Map(),
     elapsedMs,
+    perSec: 1000 / everyMs,
     usage: { cpuMs: 30, runQueueMs: 0, gcMs: 0, loopDelayP99Ms: 0 },
     window: {
       before: { ...sample, atMs: 0, server: server(100) },

@@ -1,0 +1,66 @@
+// Derives from the results of a command what its answer must compare.
+import { type Curve, curveOf, type Point, pointsOf, textOf } from "../curve.ts";
+import { figures, ratioOf } from "../pairs.ts";
+import type { Ratio } from "../ratio.ts";
+import { offeredRate } from "../result.ts";
+import { groupsOf, type Pair, peerPairsOf, type Side, serverOf } from "../sides.ts";
+import type { Limits } from "../thresholds.ts";
+
+export interface Question {
+  /** The results outside any section. */
+  readonly loads: Side;
+  readonly entries: readonly Entry[];
+  /** Each cluster with its peer. */
+  readonly pairs: readonly Pair[];
+  readonly curve: Curve | undefined;
+  /** The figure that the ratios compare. */
+  readonly figure: "perSec" | "p99" | "cpu";
+}
+
+export interface Entry {
+  readonly point: Point;
+  readonly label: string;
+  /** Its figure divided by that of the first point of its line or load. */
+  readonly ratio: Ratio | undefined;
+  readonly isFirst: boolean;
+}
+
+export function buildQuestion(results: Side, { lossMax }: Limits): Question {
+  const loads = results.filter(({ section }) => section === undefined);
+  const layers = results.filter(({ section }) => section === "layers");
+  const curve = curveOf(results);
+  const pairs = peerPairsOf(loads);
+
+  const hasFixedRates = loads.length > 0 && loads.every((run) => offeredRate(run) > 0);
+  const speed = hasFixedRates ? "p99" : "perSec";
+  const entries = buildEntries([...loads, ...layers], curve, speed);
+  return { loads, entries, pairs, curve, figure: lossMax && pairs.length > 0 ? "cpu" : speed };
+}
+
+function buildEntries(
+  results: Side,
+  curve: Curve | undefined,
+  figure: "perSec" | "p99",
+): readonly Entry[] {
+  const lines =
+    curve?.lines.map(({ points }) => points) ?? groupsOf(pointsOf(results), ({ row }) => row);
+  const own = lines.flat().filter(({ isPeer }) => !isPeer);
+  const hasServers = groupsOf(own, ({ runs }) => serverOf(runs)).length > 1;
+  const hasRows = groupsOf(own, ({ row }) => row).length > 1;
+
+  return lines.flatMap((points, at) =>
+    points.map((point) => {
+      const { runs, name, row } = point;
+      const parts = curve
+        ? [textOf(point, [curve.axis]), curve.lines[at]?.detail]
+        : [runs[0]?.varied?.text, hasRows && row];
+      const label = [hasServers && serverOf(runs), ...parts].filter(Boolean).join(", ") || name;
+
+      const [first = point] = points;
+      const isFirst = point === first;
+      const hasRatio = !isFirst && !runs[0]?.section && !point.hasFailed && !first.hasFailed;
+      const ratio = hasRatio ? ratioOf(runs, first.runs, figures[figure]) : undefined;
+      return { point, label, ratio, isFirst };
+    }),
+  );
+}
