@@ -430,9 +430,8 @@ function withWarmUp<Options extends BenchOptions>(options: Options, command: Com
   const totalMin = Math.min(total, operationsPerClientMin * clients);
   // Shorter turns leave time for more clusters.
   const turnMs = options.timeLimit ? warmRunMs / 3 : warmRunMs;
-  const [warmUp, runMs] = options.isSimultaneous
-    ? [{ warmupTime: simultaneousMs.warmUp }, simultaneousMs.run]
-    : [{ autoWarmup }, turnMs];
+  const runMs = options.isSimultaneous ? simultaneousMs.run : turnMs;
+  const warmUp = options.isSimultaneous ? { warmupTime: simultaneousMs.warmUp } : { autoWarmup };
   return { ...options, ...warmUp, warmup: 0, ...(isTimed && { duration: runMs, totalMin }) };
 }
 

@@ -26,12 +26,14 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   const [a = [], b = []] = files.map((sides) =>
     sides.filter((side) => isLayers || serverOf(side) === serverOf(sides[0] ?? [])),
   );
+
   const textOf = ([run]: Side): string | undefined => (isLayers ? run?.name : run?.varied?.text);
   const all = b.flatMap((after) => a.map((before): Pair => [after, before]));
   const same = all.filter(([after, before]) => textOf(after) === textOf(before));
   // A single cluster is compared with the value of a list that resembles it most.
   const closest = all.toSorted((x, y) => differencesOf(...x).length - differencesOf(...y).length);
   const pairs = same.length > 0 ? same : closest.slice(0, 1);
+
   const rowsOf = (side: Side) => [...new Set(side.map(({ row }) => row))];
   const compared = pairs.flatMap(([x, y]) =>
     [...x, ...y].filter(({ row }) => rowsOf(x).includes(row) && rowsOf(y).includes(row)),
@@ -40,6 +42,7 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
     throw new Error(
       `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a.flat()).join("; ")}\n${second}: ${rowsOf(b.flat()).join("; ")}`,
     );
+
   for (const [at, file] of [...new Set([first, second])].entries()) {
     const omitted = (files[at] ?? []).flatMap((side) => {
       const runs = side.filter((run) => !compared.includes(run));
@@ -47,6 +50,7 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
     });
     if (omitted.length > 0) warn?.(`Left out of ${file}: ${[...new Set(omitted)].join("; ")}`);
   }
+
   const candidates = [
     [a, b].map(([side = []]) => serverOf(side)),
     [basename(first), basename(second)],

@@ -24,14 +24,16 @@ const setTimeFactor = 1.1;
 export const simultaneousMs = { warmUp: 6_000, run: 2_000 };
 
 /** Fixed rates, limits on the speed, profiles, lists of clusters and limited hardware need the whole machine. */
-export const canRunAtOnce = (options: BenchOptions): boolean =>
-  isBuild(options.peer ?? "") &&
-  options.client !== "go" &&
-  !options.loadVariants?.some(({ rate }) => rate) &&
-  ["rate", "p99", "minRate", "explain", "profile", "variants", "embedded"]
-    .concat(conditionFlags().map((flag) => flag.attributeName()))
-    .every((name) => !Reflect.get(options, name)) &&
-  !options.workload?.operations.some(({ p99Ms }) => p99Ms);
+export function canRunAtOnce(options: BenchOptions): boolean {
+  const { peer = "", client, rate, loadVariants, p99, minRate, workload } = options;
+  if (!isBuild(peer) || client === "go") return false;
+  if (options.explain || options.profile || options.variants || options.embedded) return false;
+
+  const hasFixedRate = rate || loadVariants?.some((load) => load.rate);
+  const hasThreshold = p99 || minRate || workload?.operations.some(({ p99Ms }) => p99Ms);
+  const hasCondition = conditionFlags().some((flag) => Reflect.get(options, flag.attributeName()));
+  return !hasFixedRate && !hasThreshold && !hasCondition;
+}
 
 /** In turns, an even number gives each side the same positions. If six exceed the time limit, a set has three. */
 export function roundsPerSet(options: Partial<BenchOptions>, hasProcessPerRun = false): number {

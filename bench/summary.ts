@@ -32,11 +32,13 @@ export function summarize(
   const { connection: _, ...options } = plan.options;
   const max = (of: (result: LoadResult) => number) => maxOf(results.map(of));
   const sum = (of: (result: LoadResult) => number) => results.reduce((n, one) => n + of(one), 0);
+
   const latencies = sumOf(results.map((result) => result.latencies));
   const sendDelay = latencyMs(sumOf(results.map((result) => result.sendDelays)));
   const done = latencies.count;
   const elapsedSec = max(({ elapsedMs }) => elapsedMs) / 1000;
   const loadCpuMs = sum(({ usage }) => usage.cpuMs);
+
   const { before, after } = results.map(({ window }) => window).reduce(union);
   const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
   const server = target.sharesProcess ? "own" : "server";
@@ -51,9 +53,11 @@ export function summarize(
     target.sharesProcess ? 0 : serverMs,
   );
   const { rssMiB, anonMiB } = after[server];
+
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline);
   const stopped = results.find((result) => result.stopped)?.stopped;
+
   const result = {
     name: target.name,
     setup: target.setup,

@@ -98,11 +98,18 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   return { ...result, warnings: warningsOf(result, options) };
 }
 
-const sameModes: readonly LoadKind[] = ["put", "range", "txn-put", "mixed", "watch"];
-const otherModes: Record<string, string> = { "watch-latency": "watch", "lease-keepalive": "lease" };
+const modes: Readonly<Partial<Record<LoadKind, string>>> = {
+  put: "put",
+  range: "range",
+  "txn-put": "txn-put",
+  mixed: "mixed",
+  watch: "watch",
+  "watch-latency": "watch",
+  "lease-keepalive": "lease",
+};
 
 function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
-  const mode = sameModes.includes(verb) ? verb : otherModes[verb];
+  const mode = modes[verb];
   if (mode === undefined) throw new Error(`the Go client does not support ${verb}`);
   if (options.givenRange) throw new Error("the Go client reads only its own keys");
   const { compare, prefix, limit, serializable, reads, watchers, streams } = options;

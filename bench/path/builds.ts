@@ -35,8 +35,14 @@ export async function applyCommand(options: ApplyOptions, onResult: OnResult): P
 export async function pipelineCommand(options: PipelineOptions, onResult: OnResult): Promise<void> {
   const { clients, members, transport, memory, warmup, warmupTime, peer, variants } = options;
   if (!peer && !variants && !options.loadVariants) return await runPipeline(options, onResult);
-  const cluster = { members, transport, memory };
-  const flags = { ...cluster, clients, ...(warmupTime === undefined && { warmup }) };
+
+  const flags = {
+    members,
+    transport,
+    memory,
+    clients,
+    ...(warmupTime === undefined && { warmup }),
+  };
   // The sides of a list share a row.
   const shared = (run: BenchResult) => ({
     ...run,
@@ -55,7 +61,12 @@ async function compare(
   const { total, duration, warmupTime, keySize, valSize, keySpace, seed, dataDir, explain } =
     options;
   const flags = {
-    ...{ keySize, valSize, keySpace, seed, dataDir, explain },
+    keySize,
+    valSize,
+    keySpace,
+    seed,
+    dataDir,
+    explain,
     ...(duration === undefined ? { total } : { duration: `${duration}ms` }),
     ...(warmupTime !== undefined && { warmupTime: `${warmupTime}ms` }),
     ...ownFlags,

@@ -80,10 +80,8 @@ function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string
   ].filter(Boolean);
   if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return "";
   const missed = violations(results, limits);
-  const [value, lines] =
-    missed.length > 0
-      ? ["missed", missed]
-      : ["met", [...given, ...inconclusivePasses(results, limits)]];
+  const value = missed.length > 0 ? "missed" : "met";
+  const lines = missed.length > 0 ? missed : [...given, ...inconclusivePasses(results, limits)];
   const detail = escapeHtml([...new Set(lines)].join("\n"));
   return `<dl><dt>Thresholds</dt><dd><b>${value}</b>${detail}</dd></dl>`;
 }

@@ -81,13 +81,16 @@ export class Output {
     const { records, tables, conclusions, html, charts = [], csv, answer } = content;
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
+
     const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);
     const shown = this.isAnswerOnly && answer ? [] : printed;
     const lines = [...shown.flatMap(textTable), ...ending].slice(this.isAnswerOnly ? 1 : 0);
     if (!json && lines.length > 0) console.log(lines.join("\n"));
+
     if (out !== undefined) keepEarlierOutput(out, name);
     if (report !== undefined) writeOutput(report, html);
     if (out === undefined) return;
+
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;
     const files = {
       jsonl: records.map((record) => `${JSON.stringify(record)}\n`).join(""),
@@ -165,6 +168,7 @@ export async function reportResults(
   const results: BenchResult[] = [];
   let isBrief = name === "headline";
   let isFinished = false;
+
   const finish = (isPartial: boolean): void => {
     if (isFinished || results.length === 0) return;
     isFinished = true;
@@ -184,6 +188,7 @@ export async function reportResults(
     const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
     output.finish(report, isShown ? [...explained, ...setupTables(records)] : tables);
   };
+
   using _ = onInterruptedExit(() => finish(true));
   try {
     await run((measured) => {

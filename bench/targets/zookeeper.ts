@@ -9,7 +9,14 @@ import { startedSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** As Debian's `libzookeeper-java` installs them. */
-const jars = "zookeeper zookeeper-jute slf4j-simple slf4j-api metrics-core snappy-java".split(" ");
+const jars = [
+  "zookeeper",
+  "zookeeper-jute",
+  "slf4j-simple",
+  "slf4j-api",
+  "metrics-core",
+  "snappy-java",
+];
 const generator = "bench/load/ZooLoad.java";
 const readyLine = /Peer state changed: \w+ - broadcast/;
 
@@ -48,7 +55,13 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
     await Promise.all(servers.map((server) => server.stop()));
   };
   const ready = servers.map((server) => server.line({ pattern: readyLine, timeoutMs: 60_000 }));
-  await Promise.all(ready).catch((error: unknown) => close().then(() => Promise.reject(error)));
+  try {
+    await Promise.all(ready);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+
   return {
     name: "zookeeper",
     setup: startedSetup("ZooKeeper", { members }, "processes"),
