@@ -3,6 +3,7 @@
 // one. `hooks` lead back to the member, and are only called once it runs.
 
 import { Admission } from "./admission.ts";
+import { Conflicts } from "./agreement/conflicts.ts";
 import { Divergence } from "./agreement/divergence.ts";
 import { Handshakes } from "./agreement/handshakes.ts";
 import { HistoryChecks } from "./agreement/historyChecks.ts";
@@ -50,6 +51,8 @@ export interface Components extends MemberContext {
   readonly pump: Pump;
   /** The peers whose history differs. */
   readonly divergence: Divergence;
+  /** Reports other histories that accept writes too. */
+  readonly conflicts: Conflicts;
   /** Compares the histories, and admits the frames of peers. */
   readonly histories: HistoryChecks;
   /** Decides about the peers that connect. */
@@ -107,7 +110,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   divergence.onIsolated(() => watches.hub.stop());
   const membership = new MembershipManager(context, admission);
   const { directory } = membership;
-  const histories = new HistoryChecks(context, { divergence, directory });
+  const conflicts = new Conflicts(context, { divergence, quorumLoss: admission.quorumLoss });
+  const histories = new HistoryChecks(context, { conflicts, divergence, directory });
   const maintenance = new AutoMaintenance(context, { admission, store, membership, divergence });
   // The quota proposes its alarm through the queue, so the queue cannot receive it at construction.
   const checked = { admission, maintenance, state };
@@ -136,8 +140,9 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     outbox,
     pump,
     divergence,
+    conflicts,
     histories,
-    handshakes: new Handshakes(context, { directory, divergence, histories }),
+    handshakes: new Handshakes(context, { conflicts, directory, divergence, histories }),
     states: new StateChecks(context),
     admission,
     localClients,

@@ -51,6 +51,11 @@ function dispatchMessage(components: Components, from: MemberId, message: PeerMe
     case "historySummary":
       histories.onSummary(from, message, (frame) => dispatchFrame(components, from, frame));
       break;
+    case "servingHistory": {
+      const { kind: _, ...history } = message;
+      components.conflicts.onServingPeer(from, history);
+      return;
+    }
     case "stateDigests":
       components.states.onDigests(from, message);
       return;

@@ -3,6 +3,7 @@
 import type { MemberId } from "../base/brand.ts";
 import type { MemoryBudget } from "../base/memory/memoryBudget.ts";
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
+import type { ServingHistory } from "../protocol/historyConflict.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/originRecords/historyId.ts";
 import type { Rows } from "../state/mvcc/rows/rows.ts";
@@ -30,6 +31,8 @@ export interface MemberNumbers {
   readonly slowReads: number;
   /** On the leader: whether each peer acknowledges entries. */
   readonly acceptingPeers: ReadonlyMap<MemberId, boolean>;
+  /** See `Conflicts.sides`. */
+  readonly conflict: readonly ServingHistory[];
   readonly historyDifferences: ReadonlyMap<MemberId, HistoryDifference>;
   readonly stateComparisons: ReadonlyMap<MemberId, StateComparison>;
   readonly sendingTo: readonly MemberId[];
@@ -96,6 +99,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     slowedClients: components.slowedClients.list(),
     slowReads: reads.slowCount,
     acceptingPeers: components.raft.acceptingPeers(),
+    conflict: components.conflicts.sides,
     historyDifferences: components.divergence.differences,
     stateComparisons: components.states.comparisons,
     sendingTo: store.snapshots.sendingTo,

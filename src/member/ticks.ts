@@ -115,8 +115,9 @@ export class Ticks {
   }
 
   #tickAgreement(): boolean {
-    const { states, histories } = this.#components;
+    const { states, conflicts, histories } = this.#components;
     states.tick();
+    conflicts.update();
     return histories.tick();
   }
 

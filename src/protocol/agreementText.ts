@@ -1,5 +1,7 @@
 // How the log, the health checks, the dashboard and `doctor` describe members whose data differ.
 
+import type { ServingHistory } from "./historyConflict.ts";
+
 /** @param index the lowest log index at which two histories are known to differ. */
 export const positionText = (index: number): string =>
   index === 0 ? "since a restore" : `starting at log index ${index}`;
@@ -21,13 +23,15 @@ export const runbookText = '"Members with different data" in the recovery guide'
 export const testSystemText =
   'To use a copy of the data, see "A test system" in the recovery guide';
 
-const saveCommand = "quorlet snapshot save FILE --data-dir DIR";
+export const saveCommand = "quorlet snapshot save FILE --data-dir DIR";
 
 /** @param hasHadQuorum whether clients may have written to the present directory. */
 export function lostLogText(peer: string, hasHadQuorum: boolean): string {
-  const text = `member ${peer} knows this member with a different data directory, so entries that it acknowledged are missing. If the previous directory still exists, start with that one. Otherwise, remove this member from the cluster and add it again, or, if no quorum is left, follow "The majority" in the recovery guide`;
-  if (!hasHadQuorum) return text;
-  return `${text}. The present directory has served clients too, so first save it with ${saveCommand}. If you meant to replace the data of ${peer}, stop ${peer} instead, and start this member again`;
+  const cause = `member ${peer} knows this member with a different data directory, so entries that it acknowledged are missing`;
+  const remedy =
+    'If the previous directory still exists, start with that one. Otherwise, remove this member from the cluster and add it again, or, if no quorum is left, follow "The majority" in the recovery guide';
+  if (!hasHadQuorum) return `${cause}. ${remedy}`;
+  return `${cause}. The present directory has served clients too, so first save it with ${saveCommand}. ${remedy}. If you meant to replace the data of ${peer}, stop ${peer} instead, save its data in the same way, and start this member again`;
 }
 
 export const lostEtcdLogText = (peer: string): string =>
@@ -39,8 +43,7 @@ export const otherClusterText = (peer: string, file?: string): string =>
 
 export const standByText = "is standing by, because another history of this cluster has a leader";
 
-export const standByRemedy =
-  "To continue with the data of this member, stop the members of the other history. Otherwise, stop this member and replace it. It keeps its data meanwhile";
+export const standByRemedy = `This member keeps its data meanwhile. To continue with it, stop the members of the other history. Otherwise, stop this member. Save the side that you have stopped with ${saveCommand}, and then replace its members`;
 
 /** Has the index from which the histories differ, or a part of the state that differs. */
 export type PeerDifference = {
@@ -54,6 +57,8 @@ export interface MemberReport {
   readonly name: string;
   readonly isIsolated?: boolean;
   readonly differences?: readonly PeerDifference[];
+  /** The histories that accept writes, if there are several. */
+  readonly conflict?: readonly ServingHistory[];
 }
 
 /** Each pair of members appears once. The subject is the member that differs from the most others. */

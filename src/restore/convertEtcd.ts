@@ -33,7 +33,8 @@ import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
  */
 const termGap = 1_000_000;
 
-const rejoin = "remove this member from the cluster, empty its data directory, and add it again";
+const rejoin =
+  "remove this member from the cluster, move its data directory aside to keep a copy, and add it again";
 
 const unknownOutcome = (what: string): SnapshotFileError =>
   new SnapshotFileError(

@@ -27,9 +27,9 @@ const unconfigured: Rejection = (dataDir) =>
 const dataLost: Rejection = (dataDir) =>
   `${dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(dataDir)}, or remove ${keysIn(dataDir)} to create a new cluster`;
 export const keysLost: Rejection = (dataDir) =>
-  `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${keysIn(dataDir)}, or run join --replace with an empty data directory. ${saveFirst(dataDir)}`;
+  `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${keysIn(dataDir)}, or replace the member. ${saveFirst(dataDir)}. Then run join --replace with an empty data directory`;
 const removed: Rejection = (dataDir) =>
-  `the member in ${dataDir} was removed from its cluster: join with an empty data directory. ${saveFirst(dataDir)}`;
+  `the member in ${dataDir} was removed from its cluster. ${saveFirst(dataDir)}. Then join with an empty data directory`;
 export const notSetUp: Rejection = (dataDir) =>
   `--data-dir must be a directory of quorlet init or join; ${dataDir} is not`;
 export const unusableKeys: Rejection = (dataDir) =>

@@ -1,5 +1,6 @@
 // The state of the cluster in a few words, above every view.
 import { runbookText } from "../protocol/agreementText.ts";
+import { conflictRemedy } from "../protocol/historyConflict.ts";
 import { leaderOf, leaderTermOf, obstacleOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
@@ -25,11 +26,13 @@ export function Banners({ session }: { readonly session: Session }) {
   const differences = session.differences.value;
   const address = session.reopenAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const conflict = session.conflict.value;
   const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
   return (
     <>
       <Problem text={isUnreachable ? session.connectionError.value : ""} />
+      <Problem text={conflict && `${conflict} ${conflictRemedy}.`} />
       <Problem text={differences && `${differences} See ${runbookText}.`} />
       <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />

@@ -18,6 +18,7 @@ import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 
 export const differingPeer = {
+  conflict: [{ members: "m1", historyId: "1", origin: "restore" as const, revision: 1 }],
   historyDifferences: new Map([[MemberId(2n), { index: 1, isLeader: false }]]),
   stateComparisons: new Map([
     [MemberId(2n), { differs: new Map([["keys", true] as const]), uncompared: "size" as const }],

@@ -19,8 +19,11 @@ test("an operator's mistakes keep the rules, and the advice leads to a healthy c
     "converted",
     "corrected",
     "forced",
+    "frozenHost",
     "majorityEmptied",
+    "oldMajority",
     "rolledBack",
+    "rolledBackAndUsed",
     "unusedImport",
   ])
     assert.ok(world.sites.counts.has(`operator.${rule}`), rule);

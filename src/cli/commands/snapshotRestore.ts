@@ -106,7 +106,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
       io.writeError("The first leader will raise the revision above those of earlier restores.");
     if (stored) {
       io.writeError(
-        "This is a new cluster with the same CAs. Stop any members of the previous one before you start it; they must join again with empty data directories.",
+        "This is a new cluster with the same CAs. Stop any members of the previous one before you start it, and move their data aside to keep a copy; they must join again with empty data directories.",
       );
     }
   } catch (error) {

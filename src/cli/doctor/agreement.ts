@@ -8,6 +8,13 @@ import {
   standByText,
   uncomparedReasons,
 } from "../../protocol/agreementText.ts";
+import {
+  conflictRemedy,
+  describeConflict,
+  historyOrigins,
+  type ServingHistory,
+} from "../../protocol/historyConflict.ts";
+import { labelValue } from "../metrics/metricValues.ts";
 import type { CommandText } from "../output/printedCommand.ts";
 import type { Problem } from "./comparison.ts";
 import type { Agreement, MemberState } from "./memberState.ts";
@@ -27,7 +34,25 @@ export function agreementOf(metrics: string): Agreement | undefined {
     ...histories.map(([peer, index]) => ({ peer, index: Number(index) })),
     ...states.map(([peer, part]) => ({ peer, part })),
   ];
-  return { isIsolated: isolated === "1", differences, uncompared: Object.fromEntries(uncompared) };
+  const conflict = parseConflict(metrics);
+  return {
+    isIsolated: isolated === "1",
+    differences,
+    uncompared: Object.fromEntries(uncompared),
+    ...(conflict.length > 0 && { conflict }),
+  };
+}
+
+function parseConflict(metrics: string): readonly ServingHistory[] {
+  const lines = metrics.matchAll(
+    /^quorlet_history_conflict_revision\{side="\w+",history="(\w*)",origin="(\w*)",members="([^\n]*)"\} (\S+)$/gm,
+  );
+  return [...lines].map(([, historyId = "", origin, members = "", revision]) => ({
+    members: labelValue(members),
+    historyId,
+    origin: historyOrigins.find((one) => one === origin),
+    revision: Number(revision) || undefined,
+  }));
 }
 
 /** A member that cannot be asked has another history if a member with a leader says so. */
@@ -42,16 +67,20 @@ export function hasOtherHistory({ id, status }: MemberState, members: Members): 
 
 export function agreementProblems(members: Members): readonly Problem[] {
   const reports = members.map(({ id, name, status }) => ({ id, name, ...status?.agreement }));
-  const differences = differenceSentences(reports).map((problem) => ({
-    problem,
-    remedy: `Save a snapshot of each side before you replace a member, because either may have the only copy of some writes. Follow ${runbookText}.`,
-  }));
-  const errors = members.flatMap(({ status }) => status?.errors ?? []);
-  const standBys = errors.filter((text) => text.includes(standByText));
-  return [
-    ...standBys.map((text) => ({ problem: `${text}.`, remedy: `${standByRemedy}.` })),
-    ...differences,
-  ];
+  const problems: Problem[] = [];
+
+  const conflict = describeConflict(reports.flatMap((report) => report.conflict ?? []));
+  if (conflict !== undefined) problems.push({ problem: conflict, remedy: `${conflictRemedy}.` });
+
+  for (const text of members.flatMap(({ status }) => status?.errors ?? [])) {
+    if (text.includes(standByText)) {
+      problems.push({ problem: `${text}.`, remedy: `${standByRemedy}.` });
+    }
+  }
+
+  const remedy = `Save a snapshot of each side before you replace a member, because either may have the only copy of some writes. Follow ${runbookText}.`;
+  for (const problem of differenceSentences(reports)) problems.push({ problem, remedy });
+  return problems;
 }
 
 /** Whether members that have a leader are still comparing their states. */

@@ -324,7 +324,7 @@ function freeSpaceRemedy(
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT"))
-    return `Save a snapshot of that member, because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
+    return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
   if (isRepairError(error)) {
     const cause = error.startsWith("the store")
       ? "Then check its disk."

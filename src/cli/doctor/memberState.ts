@@ -1,6 +1,7 @@
 // What a survey has found out about one member.
 
 import type { PeerDifference } from "../../protocol/agreementText.ts";
+import type { ServingHistory } from "../../protocol/historyConflict.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
 import type { OperationState } from "../metrics/operations.ts";
 import type { SlowedClient } from "../metrics/slowedClients.ts";
@@ -37,6 +38,8 @@ export type Link = {
 export type Agreement = {
   readonly isIsolated: boolean;
   readonly differences: readonly PeerDifference[];
+  /** The histories that accept writes, if there are several. */
+  readonly conflict?: readonly ServingHistory[];
   /** By the peer's ID: why the comparison of the states is incomplete. */
   readonly uncompared: Readonly<Record<string, string | undefined>>;
 };

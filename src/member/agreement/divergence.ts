@@ -5,6 +5,7 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import {
   positionText,
   runbookText,
+  saveCommand,
   standByRemedy,
   standByText,
 } from "../../protocol/agreementText.ts";
@@ -12,6 +13,7 @@ import { everyVoter } from "../../raft/membership.ts";
 import { jointVote } from "../../raft/quorum.ts";
 import { isConverted, RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import type { MemberContext } from "../context.ts";
+import type { MemberTiming } from "../events.ts";
 
 export interface HistoryDifference {
   /** The lowest log index that is known to differ; 0 if the members began with different data. */
@@ -26,14 +28,16 @@ export interface HistoryDifference {
 const leaderlessTimeoutsMax = 3;
 /** Peers of release 0.9 must find the difference too, or they reject the member after a second restore. */
 const stopDelayTimeouts = 2;
-/** A member stands by for so long after the other history last had a leader. It outlasts an election. */
-const standByTimeouts = 3;
-/** Added to that time, since a rejected member dials only about once per second. */
-const standByMs = 2_000;
 
-const remedy = `save its data, and replace it: see ${runbookText}`;
-const restoreRemedy =
-  "to keep the data of the others, remove this member from the cluster and add it again. To discard their data instead, stop all members, and restore them from the same file with the same program and --bump-revision";
+/**
+ * How long a peer's report that it has a leader stays valid. It outlasts an election, and allows for a
+ * rejected member dialling only about once per second.
+ */
+export const leaderReportTicks = ({ electionTicks, tickMs }: MemberTiming): number =>
+  3 * electionTicks + 2_000 / tickMs;
+
+const remedy = `stop it, save its data with ${saveCommand}, and replace it: see ${runbookText}`;
+const restoreRemedy = `to keep the data of the others, keep the file from which this member was restored, remove this member from the cluster and add it again. To use that file instead, stop all members, save their data with ${saveCommand}, and restore them from the same file with the same program and --bump-revision`;
 const conversionRemedy = `it was removed, or etcd has run on it after the others were converted. It may have writes that they lack, so ${remedy}`;
 
 export class Divergence {
@@ -74,9 +78,7 @@ export class Divergence {
   standBy(peer: MemberId): void {
     const { settings, ports, turns } = this.#context;
     if (settings.historyCheck !== "enforce") return;
-    const { electionTicks, tickMs } = settings.timing;
-    const ticks = standByTimeouts * electionTicks + standByMs / tickMs;
-    this.#standByTicks.set(peer, turns.tickCount + ticks);
+    this.#standByTicks.set(peer, turns.tickCount + leaderReportTicks(settings.timing));
     this.update();
     ports.requestTurn();
   }

@@ -2,15 +2,16 @@
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { lostEtcdLogText, lostLogText, otherClusterText } from "../../protocol/agreementText.ts";
+import type { ServingHistory } from "../../protocol/historyConflict.ts";
 import { isConverted } from "../../state/apply/restoredState.ts";
 import type { MemberContext } from "../context.ts";
 import type { MemberDirectory } from "../membership/memberDirectory.ts";
 import type { PeerStatus } from "../peer/link.ts";
+import type { Conflicts } from "./conflicts.ts";
 import type { Divergence } from "./divergence.ts";
 import type { HistoryChecks } from "./historyChecks.ts";
 import {
   type Listing,
-  type Origin,
   type Party,
   type Peer,
   type Self,
@@ -24,6 +25,8 @@ export interface Statement extends Omit<Party, "listing"> {
   readonly knownLogId: number;
   /** Whether it knows that peer only with the log of an etcd, and needs that log. */
   readonly knowsEtcdLog: boolean;
+  /** It is used only to report a conflict. Releases before 0.12.0 send none. */
+  readonly description?: Omit<ServingHistory, "historyId"> | undefined;
 }
 
 /** What a peer's request or response contains. */
@@ -51,6 +54,7 @@ export class ExcludedError extends Error {
 }
 
 interface Parts {
+  readonly conflicts: Conflicts;
   readonly directory: MemberDirectory;
   readonly divergence: Divergence;
   readonly histories: HistoryChecks;
@@ -74,10 +78,10 @@ export class Handshakes {
   }
 
   statementFor(peer: MemberId): Statement {
-    const { identity, raft, state } = this.#context;
-    const { directory, divergence } = this.#parts;
+    const { identity, state } = this.#context;
+    const { conflicts, directory } = this.#parts;
     const { hasClientWrites, recoveryMethod, historyIds } = state.current;
-    const origin = this.#origin;
+    const { origin } = conflicts;
     const standing = standingOf({
       origin,
       isLogCommitted: directory.get(identity.id)?.logId === this.#logId,
@@ -88,11 +92,12 @@ export class Handshakes {
       standing,
       origin,
       isUnused: !hasClientWrites && recoveryMethod !== "force-new-cluster",
-      hasLeader: raft.leader !== noMember && !divergence.isStandingBy,
+      hasLeader: conflicts.isServing,
       historyIds: historyIds.slice(0, historyIdsMax),
       knownLogId: directory.logIdOf(peer),
       // A member without a name was added, but is not known to have started.
       knowsEtcdLog: this.#needsEtcdLogOf(peer) && directory.get(peer)?.name !== "",
+      description: conflicts.ownHistory,
     };
   }
 
@@ -112,7 +117,11 @@ export class Handshakes {
     const listing = this.#listingAt(id, greeting, self.listing);
     const peer: Peer = statement ? { ...statement, listing } : { listing };
     const name = directory.get(id)?.name || id.toString(16);
-    switch (verdictOn(self, peer)) {
+
+    const verdict = verdictOn(self, peer);
+    if (verdict !== "connect" && statement?.hasLeader) this.#onServingPeer(id, statement);
+
+    switch (verdict) {
       case "connect":
         histories.onAccepted(id, logId);
         return self.listing === "unknown" ? "unknown" : "member";
@@ -160,11 +169,24 @@ export class Handshakes {
     return true;
   }
 
+  #onServingPeer(id: MemberId, { historyIds, origin, description }: Statement): void {
+    const [historyId] = historyIds;
+    if (historyId === undefined) return;
+
+    const known = description ?? {
+      members: "members of an earlier release",
+      origin: historyIds.length > 1 ? "force" : origin,
+      revision: undefined,
+    };
+    this.#parts.conflicts.onServingPeer(id, { ...known, historyId });
+  }
+
   /** How the peer lists this member. */
   #listingAt(id: MemberId, { logId, statement, rejection }: Greeting, own: Listing): Listing {
     if (rejection === "removed") return "removed";
     if (statement !== undefined) {
-      if (statement.knowsEtcdLog && this.#origin !== "conversion") return "otherLog";
+      const { origin } = this.#parts.conflicts;
+      if (statement.knowsEtcdLog && origin !== "conversion") return "otherLog";
       if (statement.knownLogId === 0) return "unseen";
       return statement.knownLogId === this.#logId ? "sameLog" : "otherLog";
     }
@@ -197,13 +219,6 @@ export class Handshakes {
     if (!isConverted(state.current.restored) || state.current.historyId !== undefined) return false;
     const { voters } = raft.latestMembership;
     return voters.length > 2 && voters.includes(peer) && this.#parts.directory.logIdOf(peer) === 0;
-  }
-
-  get #origin(): Origin {
-    const { restored } = this.#context.state.current;
-    if (this.#context.identity.isImported) return "import";
-    if (restored === undefined) return "empty";
-    return isConverted(restored) ? "conversion" : "restore";
   }
 
   get #hasWrites(): boolean {

@@ -5,9 +5,10 @@ import { LogIndex } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
 import type { LogView } from "../../raft/log.ts";
 import { noMark, restoredMark, termMarkOf } from "../../raft/termMark.ts";
-import type { Entry } from "../../raft/types.ts";
+import { type Entry, EntryKind } from "../../raft/types.ts";
 import { type EntryChecksum, type TermSpan, termsMax } from "../../state/apply/appliedTerms.ts";
 import type { Applier } from "../../state/apply/applier.ts";
+import { hasClientCommand } from "../../state/apply/clientWrites.ts";
 
 /** The part of a history that is sent to a peer. It fits into one network packet. */
 export interface HistorySummary {
@@ -24,6 +25,8 @@ const spansPerPosition = 6;
 /** Limits of the consecutive entries whose checksums a summary has. The first is always included. */
 const checksumsMax = 16;
 const checksummedBytesMax = 262_144;
+/** Members alone append only a few entries per start, so more than these count as clients' writes. */
+const inspectedEntriesMax = 1_024;
 
 /** Valid until the log or the state changes. */
 export class History {
@@ -69,6 +72,18 @@ export class History {
   checksumAt(index: number): EntryChecksum | undefined {
     const entry = this.#entryAt(index);
     return entry ? checksumOf(entry) : this.#kept.find((kept) => kept.index === index);
+  }
+
+  /** It is false only if the log still has all entries from this index on. */
+  mayHaveClientWritesFrom(first: number): boolean {
+    if (this.last - first >= inspectedEntriesMax) return true;
+
+    for (let index = first; index <= this.last; index++) {
+      const entry = this.#entryAt(index);
+      if (entry === undefined) return true;
+      if (entry.kind === EntryKind.normal && hasClientCommand(entry.data)) return true;
+    }
+    return false;
   }
 
   #checksumsUpTo(last: number): readonly EntryChecksum[] {

@@ -37,6 +37,7 @@ import {
   isAheadOfLeader,
   summaryOfAppend,
 } from "./comparison.ts";
+import type { Conflicts } from "./conflicts.ts";
 import type { Divergence, HistoryDifference } from "./divergence.ts";
 import { History } from "./history.ts";
 
@@ -72,6 +73,7 @@ interface Peer {
 export class HistoryChecks {
   readonly #context: MemberContext;
   readonly #divergence: Divergence;
+  readonly #conflicts: Conflicts;
   readonly #directory: MemberDirectory;
   readonly #isEnforced: boolean;
   readonly #peers = new Map<MemberId, Peer>();
@@ -82,10 +84,15 @@ export class HistoryChecks {
 
   constructor(
     context: MemberContext,
-    parts: { readonly divergence: Divergence; readonly directory: MemberDirectory },
+    parts: {
+      readonly conflicts: Conflicts;
+      readonly divergence: Divergence;
+      readonly directory: MemberDirectory;
+    },
   ) {
     this.#context = context;
     this.#divergence = parts.divergence;
+    this.#conflicts = parts.conflicts;
     this.#directory = parts.directory;
     this.#isEnforced = context.settings.historyCheck === "enforce";
   }
@@ -94,6 +101,7 @@ export class HistoryChecks {
   admitFrame(from: MemberId, kind: FrameKind, bytes: Uint8Array): boolean {
     const peer = this.#peerOf(from);
     if (peer.state === "agreed" || kind === "historySummary") return true;
+    if (kind === "servingHistory") return peer.state === "different";
     // The history was compared for the offer, and chunks exceed the limits of the frames that wait.
     // Their sender would not repeat them, because it relies on the connection to deliver them.
     if (peer.state === "unverified" && transferKinds.includes(kind)) return true;
@@ -244,9 +252,35 @@ export class HistoryChecks {
     if (entry !== undefined && entry.index <= state.current.applied)
       state.current.terms.keepChecksum(entry);
     this.#onDifference(peer, { index, isLeader: theirs.leaderTerm > 0 });
-    // Hosts that have returned to an earlier membership can have a quorum of their own.
-    if (raft.leader !== noMember && theirs.membershipIndex > this.#membershipIndex)
+    if (this.#isEnforced && theirs.membershipIndex > 0 && raft.leader !== noMember) {
+      this.#onSecondLeader(peer, own, { theirs, index });
+    }
+  }
+
+  /**
+   * Hosts that have returned to an earlier membership can have a quorum of their own. They stand by,
+   * unless clients may have written to them since the histories parted.
+   */
+  #onSecondLeader(peer: Peer, own: History, found: { theirs: Summary; index: number }): void {
+    const { theirs, index } = found;
+    const isEarlier = theirs.membershipIndex > this.#membershipIndex;
+    const firstOwnIndex = Math.min(index, own.lastCommonIndex(theirs) + 1);
+
+    if (isEarlier && this.#isUnusedFrom(firstOwnIndex, own)) {
       this.#divergence.standBy(peer.id);
+    } else if (this.#conflicts.isServing) {
+      const history = this.#conflicts.ownHistory;
+      sendMessage(this.#context.ports.link, peer.id, { kind: "servingHistory", ...history });
+    }
+  }
+
+  #isUnusedFrom(index: number, own: History): boolean {
+    // A member that stands by accepts no writes, but its log may have been compacted meanwhile.
+    if (this.#divergence.isStandingBy) return true;
+
+    const { hasClientWrites, recoveryMethod } = this.#context.state.current;
+    if (!hasClientWrites && recoveryMethod !== "force-new-cluster") return true;
+    return !own.mayHaveClientWritesFrom(index);
   }
 
   /** An announcement may be outdated, and was not selected for this member, so it decides only clear cases. */

@@ -58,7 +58,7 @@ export interface Party {
   readonly origin: Origin | undefined;
   /** Whether nobody has forced it, and no client has written since its origin. */
   readonly isUnused: boolean;
-  /** False while it stands by. */
+  /** False while it is isolated, or has lost the connections that its leader needs. */
   readonly hasLeader: boolean;
   /** The ID in force, followed by those that --force-new-cluster has replaced. */
   readonly historyIds: readonly string[];
@@ -101,20 +101,34 @@ export type Verdict =
 export function verdictOn(self: Self, peer: Peer): Verdict {
   const verdict = verdictOnListings(self, peer);
   const bothContinue = verdict === "separate" || verdict === "wait" || verdict === "rejectRemoved";
-  if (!bothContinue || peer.standing === undefined || !givesWay(self, peer)) return verdict;
-  return self.isUnused ? "standBy" : "stopForOtherCluster";
+  if (!bothContinue || peer.standing === undefined) return verdict;
+  return givesWay(self, peer) ? "standBy" : verdict;
 }
 
-/** Two histories whose memberships differ can both have a leader. Then exactly one of them gives way. */
+/**
+ * Two histories whose memberships differ can both have a leader. Only an unused one gives way. If
+ * clients have written to both, the operator must choose, and conflicts.ts reports that.
+ */
 function givesWay(self: Self, peer: Party): boolean {
-  const [own = "", other = ""] = [self.historyIds[0], peer.historyIds[0]];
-  if (!peer.hasLeader || other === "" || other === own || self.isConnected) return false;
-  if (!self.hasLeader || self.isUnused !== peer.isUnused) return self.isUnused;
-  const difference = objectionOf(peer) - objectionOf(self);
-  return difference === 0 ? own < other : difference > 0;
+  if (!self.isUnused || !peer.hasLeader || self.isConnected) return false;
+
+  const ownId = self.historyIds[0] ?? "";
+  const peerId = peer.historyIds[0];
+  if (peerId === undefined || peerId === ownId) return false;
+  if (!self.hasLeader || !peer.isUnused) return true;
+
+  // Neither side has anything to lose, so both only need to reach the same result.
+  const difference = objectionRanks[peer.listing] - objectionRanks[self.listing];
+  return difference === 0 ? ownId < peerId : difference > 0;
 }
 
-const objectionOf = ({ listing }: Party): number => ["otherLog", "removed"].indexOf(listing);
+const objectionRanks: Readonly<Record<Listing, number>> = {
+  unknown: 0,
+  unseen: 0,
+  sameLog: 0,
+  otherLog: 1,
+  removed: 2,
+};
 
 /** An unused member has nothing that the peer's import lacks. An empty peer lacks even the import. */
 const spares = (unused: Peer, peer: Party): boolean =>

@@ -4,6 +4,7 @@
 // The numbers and the order of the fields are on the wire: never reuse a number, and only append
 // fields. Numbers 1 to 10 belong to Raft's frames and to the protocol versions before 5.
 import { crc32c } from "../../base/crc.ts";
+import { historyOrigins, memberNamesLengthMax } from "../../protocol/historyConflict.ts";
 import { membersMax } from "../../raft/membership.ts";
 import { memberTextBytesMax, memberUrlsMax } from "../../state/apply/memberRecord.ts";
 import {
@@ -316,6 +317,13 @@ export const messageTypes = {
     },
     { headerBytesMax: 64 << 20 },
   ),
+
+  servingHistory: message(43, "Tells a peer with another history that the sender accepts writes.", {
+    members: text(3 * memberNamesLengthMax),
+    historyId: text(64),
+    origin: optional(oneOf(...historyOrigins)),
+    revision: optional(uint53),
+  }),
 };
 
 export type MessageKind = keyof typeof messageTypes;

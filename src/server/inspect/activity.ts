@@ -109,7 +109,7 @@ export class Activity {
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member, link } = this.#parts;
     const peers = member.service.members().filter(({ id }) => id !== member.id);
-    const { quota, historyDifferences, stateComparisons } = member.internals.numbers();
+    const { quota, conflict, historyDifferences, stateComparisons } = member.internals.numbers();
     const { bytes, usedBytes } = quota;
     const differences = [
       ...[...historyDifferences].map(([id, { index }]) => ({ peer: id.toString(16), index })),
@@ -137,7 +137,7 @@ export class Activity {
       alarms: [
         ...new Set(member.service.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`)),
       ],
-      agreement: { isIsolated: member.service.isIsolated, differences },
+      agreement: { isIsolated: member.service.isIsolated, differences, conflict },
       flights: probe.takeFlights(),
       work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },
       changes: this.#takeChanges(),

@@ -76,7 +76,7 @@ export interface ActivitySample {
   /** Only for root. */
   readonly slowedClients?: readonly { readonly client: string; readonly reason: string }[];
   readonly alarms: readonly string[];
-  readonly agreement?: Pick<MemberReport, "isIsolated" | "differences">;
+  readonly agreement?: Pick<MemberReport, "isIsolated" | "differences" | "conflict">;
   readonly flights: readonly Flight[];
   readonly work: Work;
   /** A sample: the newest changes, as far as the user may read their keys. */

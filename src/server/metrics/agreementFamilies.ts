@@ -2,7 +2,7 @@
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { byMember, type MetricsText, type Series } from "./text.ts";
 
-type Numbers = Pick<MemberNumbers, "historyDifferences" | "stateComparisons"> & {
+type Numbers = Pick<MemberNumbers, "conflict" | "historyDifferences" | "stateComparisons"> & {
   readonly status: Pick<MemberNumbers["status"], "isolationReason">;
 };
 
@@ -12,6 +12,19 @@ export function writeAgreement(text: MetricsText, numbers: Numbers): void {
     "quorlet_history_isolated",
     "1 if the member serves no data, because its history differs from that of the cluster.",
     Number(numbers.status.isolationReason !== undefined),
+  );
+  text.gauge(
+    "quorlet_history_conflict",
+    "1 if this member and another history of its cluster both accept writes.",
+    Number(numbers.conflict.length > 0),
+  );
+  text.gauges(
+    "quorlet_history_conflict_revision",
+    "Present during a conflict: the revision of each side, or 0 if it is unknown.",
+    numbers.conflict.map(({ historyId, origin = "", members, revision = 0 }, position): Series => {
+      const side = position === 0 ? "own" : "other";
+      return [{ side, history: historyId, origin, members }, revision];
+    }),
   );
   text.gauges(
     "quorlet_peer_history_difference_index",

@@ -16,6 +16,7 @@
 //   x-quorlet-origin     since 0.11.0: where the sender's data began (verdict.ts); with it:
 //   x-quorlet-unused     "1" if the sender was not forced, and has had no client's write since
 //   x-quorlet-knows-etcd "1" if the sender needs the receiver's converted etcd log
+//   x-quorlet-side       since 0.12.0: the sender's members, origin and revision, as a query string
 //
 // The response carries the same headers, and the dialling member validates them. A rejection gives
 // its reason in x-quorlet-refused, with one of these statuses:
@@ -39,6 +40,7 @@ import { levelRejection, supportedLevel } from "../../base/features.ts";
 import type { Greeting, Statement } from "../../member/agreement/handshakes.ts";
 import { origins, standings } from "../../member/agreement/verdict.ts";
 import type { PeerStatus } from "../../member/peer/link.ts";
+import { historyOrigins, memberNamesLengthMax } from "../../protocol/historyConflict.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
@@ -68,6 +70,7 @@ const header = {
   origin: "x-quorlet-origin",
   isUnused: "x-quorlet-unused",
   knowsEtcdLog: "x-quorlet-knows-etcd",
+  description: "x-quorlet-side",
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
@@ -166,7 +169,30 @@ const statementHeaders = (statement: Statement): Record<string, string> => ({
     [header.isUnused]: statement.isUnused ? "1" : "0",
     [header.knowsEtcdLog]: statement.knowsEtcdLog ? "1" : "0",
   }),
+  ...(statement.description && { [header.description]: formatDescription(statement.description) }),
 });
+
+type Description = NonNullable<Statement["description"]>;
+
+function formatDescription({ members, origin, revision }: Description): string {
+  const fields = { members, origin: origin ?? "", revision: `${revision ?? ""}` };
+  return new URLSearchParams(fields).toString();
+}
+
+function parseDescription(text: unknown): Description | undefined {
+  if (typeof text !== "string") return undefined;
+
+  const fields = new URLSearchParams(text);
+  const members = fields.get("members");
+  const revision = Number(fields.get("revision"));
+  if (!members || members.length > memberNamesLengthMax) return undefined;
+
+  return {
+    members,
+    origin: historyOrigins.find((one) => one === fields.get("origin")),
+    revision: Number.isSafeInteger(revision) && revision > 0 ? revision : undefined,
+  };
+}
 
 /** A malformed statement counts as missing, and a malformed log ID as 0. */
 function greetingIn(headers: IncomingHttpHeaders): Greeting {
@@ -180,6 +206,7 @@ function greetingIn(headers: IncomingHttpHeaders): Greeting {
     // A member that has had no quorum since its restore is unused in every release.
     isUnused: headers[header.isUnused] === "1" || standing === "restored",
     knowsEtcdLog: headers[header.knowsEtcdLog] === "1",
+    description: parseDescription(headers[header.description]),
   };
   return { logId: logIdOf(headers[header.logId]), statement };
 }

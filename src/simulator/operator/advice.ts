@@ -47,6 +47,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
     isKept(one) &&
     isServing(one) &&
     !one.reportsDifference &&
+    !one.reportsConflict &&
     kept.keys.every((key) => one.keys.includes(key));
   const first = random.integer(allHosts.length);
   for (const offset of allHosts) {
@@ -78,7 +79,7 @@ function* recoverMajority(operator: Operator): Steps {
     if (operator.diskOf(host).hasServed && (yield* operator.force(host))) return;
     yield* operator.stop(host);
   }
-  const restored = operator.hosts.kind === "init" ? [0] : allHosts;
+  const restored = operator.hosts.kind === "init" || operator.hosts.isGrown ? [0] : allHosts;
   for (const host of restored) yield* operator.restore(host, "right");
   for (const host of restored) yield* operator.start(host);
   yield* operator.expectSoon(restored, "the restored members serve", (all) => all.every(isServing));

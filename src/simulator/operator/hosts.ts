@@ -27,6 +27,8 @@ export type Observation =
       readonly historyId: string;
       readonly keys: readonly string[];
       readonly reportsDifference: boolean;
+      /** Whether it reports that another history accepts writes too. */
+      readonly reportsConflict: boolean;
     };
 
 /** Hosts are numbered from 0. A disk is changed or copied only while its member is stopped. */
@@ -34,10 +36,14 @@ export interface Hosts {
   readonly kind: ClusterKind;
   /** Nothing can dial this host, as behind NAT. */
   readonly unreachableHost: number | undefined;
-  /** Starts the cluster for the first time. */
+  /** Whether the initial cluster of each host is that host alone, as with kubeadm. */
+  readonly isGrown: boolean;
+  /** Starts the cluster for the first time; with `isGrown`, only its first member. */
   create(): Result<void>;
-  /** Does not wait for the member, and does nothing if it runs. */
+  /** Does not wait for the member. A frozen one resumes, and a running one is not affected. */
   start(host: number, options: { readonly force: boolean }): Result<void>;
+  /** Suspends the member with its memory, until the next `start` or `stop`. */
+  freeze(host: number): Result<void>;
   /** Cuts the power. */
   stop(host: number): Result<void>;
   /** Replaces the disk with an empty one, and keeps the previous one. */
@@ -51,7 +57,7 @@ export interface Hosts {
   /** Takes the step that a member which has given way names for its next start, if it names one. */
   resume(host: number): Result<void>;
   save(host: number, file: SnapshotFile): Result<void>;
-  /** Writes to an empty disk. With `init`, the member is the only one of a new cluster. */
+  /** Writes to an empty disk. With `init` or `isGrown`, the member is the only one of its cluster. */
   restore(host: number, file: SnapshotFile): Result<void>;
   /** Forces a copy of the disk on another address, writes to it if it serves, and discards it. */
   runClone(host: number): Result<void>;

@@ -11,22 +11,34 @@ import {
   type Steps,
 } from "./operator.ts";
 
-/** Two sides may both accept writes until their members have met. */
+/** The report follows when the members of two sides have met repeatedly. */
 const roundsMax = 5;
 
-/** Connected members of one cluster never keep accepting writes in two histories. */
-export function* checkOneHistory(operator: Operator): Steps {
+/** Connected members of one cluster that keep accepting writes in two histories both report it. */
+export function* checkConflictsAreReported(operator: Operator): Steps {
   yield* settled(operator);
   for (let round = 1; ; round++) {
-    const rivals = yield* rivalsAfterPuts(operator);
-    if (rivals === undefined) return;
-    operator.expect(round < roundsMax, `${rivals} keep accepting writes in two histories`);
+    const names = yield* findUnreportedConflict(operator);
+    if (names === undefined) return;
+    operator.expect(round < roundsMax, `${names} silently accept writes in two histories`);
     yield* resultOf(operator.hosts.pause(3));
   }
 }
 
+/** Members that have acknowledged this key keep serving it, whichever other hosts have returned. */
+export function* checkKeepServing(
+  operator: Operator,
+  hosts: readonly number[],
+  key: string,
+): Steps {
+  yield* settled(operator);
+  yield* operator.expectSoon(hosts, "a returning host stops no cluster that is in use", (all) =>
+    all.every((one) => isServing(one) && one.keys.includes(key)),
+  );
+}
+
 /** Puts a key through each member. @returns two connected members that lack each other's key. */
-function* rivalsAfterPuts(operator: Operator): Steps<string | undefined> {
+function* findUnreportedConflict(operator: Operator): Steps<string | undefined> {
   const keys = new Map<number, string | undefined>();
   for (const host of allHosts)
     if (isServing(yield* operator.observe(host))) keys.set(host, yield* operator.put(host));
@@ -41,7 +53,10 @@ function* rivalsAfterPuts(operator: Operator): Steps<string | undefined> {
         from.clusterId === to.clusterId &&
         from.memberIds.includes(to.memberId) &&
         to.host !== operator.hosts.unreachableHost;
-      if (dials && !from.keys.includes(to.key)) return `h${from.host} and h${to.host}`;
+      const isReported = from.reportsConflict && to.reportsConflict;
+      if (dials && !isReported && !from.keys.includes(to.key)) {
+        return `h${from.host} and h${to.host}`;
+      }
     }
   }
   return undefined;

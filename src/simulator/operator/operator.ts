@@ -70,6 +70,11 @@ export class Operator {
     yield* resultOf(this.hosts.stop(host));
   }
 
+  *freeze(host: number): Steps {
+    this.note(`freeze h${host}`);
+    yield* resultOf(this.hosts.freeze(host));
+  }
+
   /** @returns whether the member serves afterwards. */
   *force(host: number): Steps<boolean> {
     yield* this.stop(host);
@@ -177,17 +182,24 @@ export class Operator {
     // There, a restore creates a cluster of one member.
     const isRestored = ({ origin }: Disk): boolean => origin === "right" || origin === "wrong";
     const disks = this.startedDisks.flatMap((started) => [...started]);
-    if (this.hosts.kind === "init" && disks.some(isRestored)) return;
+    if ((this.hosts.kind === "init" || this.hosts.isGrown) && disks.some(isRestored)) return;
     const lost = [...this.puts.keys()].filter((key) => !keys.includes(key));
     this.expect(lost.length === 0, `h${host} serves without the acknowledged ${lost.join(", ")}`);
   }
 
-  /** A member that has served stops only for a history to which clients have written, or that was forced. */
+  /**
+   * Without a force, a member that has served stops only if flags have created its data again, and only
+   * for a history to which clients have written.
+   */
   #checkStopIsJustified(host: number): void {
-    const { historyId } = this.diskOf(host);
+    const { historyId, origin } = this.diskOf(host);
     if (historyId === undefined || this.#hasForced) return;
+
     const hasOtherWrites = this.attemptedPuts.some((disk) => disk.historyId !== historyId);
     this.expect(hasOtherWrites, `h${host} has stopped for a member without clients' writes`);
+
+    const mayBeProvisional = origin === "empty" || origin === "joined";
+    this.expect(mayBeProvisional, `h${host} has stopped, although nobody removed or replaced it`);
   }
 
   /** @returns the last observations, whether or not the condition has become true in time. */

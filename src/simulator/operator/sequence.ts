@@ -4,7 +4,11 @@
 import type { Prng } from "../../base/prng.ts";
 import { followAdvice } from "./advice.ts";
 import type { Hosts } from "./hosts.ts";
-import { checkFormerMembersStayDown, checkOneHistory } from "./invariants.ts";
+import {
+  checkConflictsAreReported,
+  checkFormerMembersStayDown,
+  checkKeepServing,
+} from "./invariants.ts";
 import { allHosts, type Disk, isServing, Operator, resultOf, type Steps } from "./operator.ts";
 
 export interface SequenceOptions {
@@ -29,6 +33,7 @@ const themes = [
   ["importUnused", "putBack"],
   ["restoreAndForce", "force", "correct"],
   ["rollBackMembers", "putBack"],
+  ["restoreBesideFrozen", "correct"],
   ["restoreAll", "correct"],
   ["restoreAll", "restore", "correct", "correct"],
   [
@@ -50,7 +55,14 @@ const conversionThemes = [
   ["convert", "convert", "import", "restore", "putBack"],
   ["convertAndForce", "convert", "force"],
 ] as const;
-type Theme = (typeof themes)[number] | (typeof conversionThemes)[number];
+/** These do so for a cluster that began with one member. */
+const grownThemes = [
+  ["restoreFirst", "put"],
+  ["restoreUnused", "put"],
+  ["restoreFirst", "force", "putBack"],
+  ["rollBackMembers", "putBack"],
+] as const;
+type Theme = (typeof themes | typeof conversionThemes | typeof grownThemes)[number];
 const ordinaryActions = ["stop", "start", "restart", "put", "repeat"] as const;
 type Action = Theme[number] | (typeof ordinaryActions)[number];
 
@@ -60,7 +72,7 @@ export function* runSequence(options: SequenceOptions): Steps {
   yield* sequence.makeMistakes();
   yield* sequence.checkRules();
   if (yield* checkFormerMembersStayDown(sequence.operator)) options.onChecked("formerMembers");
-  yield* checkOneHistory(sequence.operator);
+  yield* checkConflictsAreReported(sequence.operator);
   yield* followAdvice(sequence.operator, options.random);
 }
 
@@ -70,6 +82,8 @@ class Sequence {
   readonly #random: Prng;
   readonly #onChecked: SequenceOptions["onChecked"];
   readonly #theme: Theme;
+  /** Only the first action begins with a healthy cluster, so that its outcome is known. */
+  #isFirstAction = true;
   #last: readonly [Action, host: number] = ["put", 0];
 
   constructor({ hosts, random, trace, onChecked }: SequenceOptions) {
@@ -77,12 +91,14 @@ class Sequence {
     this.#hosts = hosts;
     this.#random = random;
     this.#onChecked = onChecked;
-    this.#theme = this.#pick<Theme>(hosts.kind === "conversion" ? conversionThemes : themes);
+    if (hosts.isGrown) this.#theme = this.#pick<Theme>(grownThemes);
+    else this.#theme = this.#pick<Theme>(hosts.kind === "conversion" ? conversionThemes : themes);
   }
 
   *create(): Steps {
     const { operator } = this;
     yield* resultOf(this.#hosts.create());
+    if (this.#hosts.isGrown) yield* this.#grow();
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
     for (const file of ["wrong", "right", undefined] as const) {
@@ -93,6 +109,15 @@ class Sequence {
     yield* resultOf(this.#hosts.pause(1));
   }
 
+  *#grow(): Steps {
+    const { operator } = this;
+    for (const host of [1, 2]) {
+      yield* operator.expectSoon([host - 1], "the cluster grows", (all) => all.every(isServing));
+      yield* operator.retry("a join", () => resultOf(this.#hosts.join(host, 0)));
+      yield* operator.start(host);
+    }
+  }
+
   *makeMistakes(): Steps {
     const [first, ...mistakes] = this.#theme;
     const count = 1 + this.#random.integer(actionsMax);
@@ -100,6 +125,7 @@ class Sequence {
       const choices = this.#random.oneIn(2) ? mistakes : ordinaryActions;
       const action = i === 0 ? first : this.#pick<Action>(choices);
       yield* this.#perform(action, this.#pick(allHosts));
+      this.#isFirstAction = false;
       if (!this.#random.oneIn(3)) yield* resultOf(this.#hosts.pause(this.#random.integer(5)));
     }
   }
@@ -171,6 +197,17 @@ class Sequence {
         if (this.#random.oneIn(3)) yield* operator.stop(host);
         for (const one of others) yield* operator.start(one);
         return;
+      case "restoreBesideFrozen":
+        yield* operator.freeze(host);
+        return yield* this.#restoreWithout([host], "frozenHost");
+      case "restoreUnused":
+        yield* operator.restore(0, "right");
+        return yield* this.#startUnused(0, "unusedRestore");
+      case "restoreFirst":
+        for (const one of [1, 2]) {
+          yield* this.#random.oneIn(3) ? operator.freeze(one) : operator.stop(one);
+        }
+        return yield* this.#restoreWithout([1, 2], "oldMajority");
       case "rollBackMembers":
         return yield* this.#rollBackMembers(host, others);
       case "force":
@@ -200,6 +237,38 @@ class Sequence {
     }
   }
 
+  /** Restores the other hosts and writes to them. Then the absent hosts return. */
+  *#restoreWithout(absent: readonly number[], rule: string): Steps {
+    const { operator } = this;
+    const present = allHosts.filter((host) => !absent.includes(host));
+    const restored = this.#hosts.kind === "init" ? present.slice(0, 1) : present;
+
+    for (const host of present) yield* operator.stop(host);
+    for (const host of restored) yield* operator.restore(host, "right");
+    yield* this.#writeBeforeReturn(restored, absent, rule);
+  }
+
+  /** The returning hosts must neither stop the recovered ones, nor be stopped if they have a quorum. */
+  *#writeBeforeReturn(
+    recovered: readonly number[],
+    absent: readonly number[],
+    rule: string,
+  ): Steps {
+    const { operator } = this;
+    const [oldKey] = operator.puts.keys();
+
+    for (const host of recovered) yield* operator.start(host);
+    yield* operator.until(recovered, (all) => all.every(isServing));
+    const key = yield* operator.put(recovered[0] ?? 0);
+
+    for (const host of absent) yield* operator.start(host);
+    if (!this.#isFirstAction || key === undefined || oldKey === undefined) return;
+
+    yield* checkKeepServing(operator, recovered, key);
+    if (absent.length > 1) yield* checkKeepServing(operator, absent, oldKey);
+    this.#onChecked(rule);
+  }
+
   /** The host returns to an image from the time when it was the only member. */
   *#rollBackMembers(host: number, others: readonly number[]): Steps {
     const { operator } = this;
@@ -213,8 +282,24 @@ class Sequence {
       yield* operator.until([one], ([joined]) => isServing(joined));
     }
     yield* operator.putBack(host);
+
+    if (this.#random.oneIn(2)) {
+      for (const one of others) yield* operator.stop(one);
+      return yield* this.#writeBeforeReturn([host], others, "rolledBackAndUsed");
+    }
+
+    yield* this.#startUnused(host, "rolledBack");
+  }
+
+  /** A host that has a quorum alone stands by while the other two serve. */
+  *#startUnused(host: number, rule: string): Steps {
+    const { operator } = this;
     yield* operator.start(host);
-    this.#onChecked("rolledBack");
+    if (!this.#isFirstAction || host === this.#hosts.unreachableHost) return;
+    yield* operator.expectSoon([host], "a host without new writes stands by", (all) =>
+      all.every(({ state }) => state === "isolated"),
+    );
+    this.#onChecked(rule);
   }
 
   /** Two hosts that have kept their disks serve. `Operator.observe` checks that they have every write. */

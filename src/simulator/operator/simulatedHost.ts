@@ -51,6 +51,8 @@ export class SimulatedHost {
   readonly connections = new Map<MemberId, { readonly peer: SimulatedHost }>();
   readonly #parts: HostParts;
   #isTurnDue = false;
+  /** Set while the host is frozen: the events that wait for it. */
+  #heldEvents: MemberEvent[] | undefined;
 
   constructor(name: string, parts: HostParts) {
     this.name = name;
@@ -97,14 +99,32 @@ export class SimulatedHost {
   stop(): void {
     const { directory } = this;
     this.member = undefined;
+    this.#heldEvents = undefined;
     for (const id of [...this.connections.keys()]) this.#disconnect(id);
     if (directory === undefined) return;
     directory.log = directory.log.afterCrash();
     directory.backend = directory.backend.afterCrash(directory.log.base());
   }
 
+  get isFrozen(): boolean {
+    return this.#heldEvents !== undefined;
+  }
+
+  freeze(): void {
+    if (this.member !== undefined) this.#heldEvents ??= [];
+  }
+
+  unfreeze(): void {
+    const events = this.#heldEvents ?? [];
+    this.#heldEvents = undefined;
+    for (const event of events) this.handle(event);
+    this.#requestTurn();
+  }
+
   handle(event: MemberEvent): void {
-    if (this.exit === undefined) this.member?.handle(event);
+    if (this.exit !== undefined) return;
+    if (this.#heldEvents === undefined) this.member?.handle(event);
+    else if (event.kind !== "tick") this.#heldEvents.push(event);
   }
 
   #link(self: MemberId): PeerLink {
@@ -152,7 +172,7 @@ export class SimulatedHost {
     this.#isTurnDue = true;
     this.#parts.queue.after(0, () => {
       this.#isTurnDue = false;
-      if (this.exit === undefined) this.member?.turn();
+      if (this.exit === undefined && !this.isFrozen) this.member?.turn();
     });
   }
 

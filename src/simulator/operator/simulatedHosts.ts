@@ -50,6 +50,7 @@ function putOf(key: string): Uint8Array {
 
 export class SimulatedHosts implements Hosts {
   readonly kind: ClusterKind;
+  readonly isGrown: boolean;
   readonly unreachableHost: number | undefined;
   readonly #queue = new EventQueue();
   readonly #random: Prng;
@@ -65,6 +66,7 @@ export class SimulatedHosts implements Hosts {
 
   constructor(random: Prng) {
     this.kind = kinds[random.integer(kinds.length)] ?? "flags";
+    this.isGrown = this.kind === "flags" && random.oneIn(3);
     this.unreachableHost = random.oneIn(4) ? random.integer(allHosts.length) : undefined;
     this.#random = random;
     const parts = { queue: this.#queue, random, compacts: random.oneIn(2) };
@@ -73,7 +75,7 @@ export class SimulatedHosts implements Hosts {
   }
 
   create(): void {
-    for (const index of allHosts) {
+    for (const index of this.isGrown ? [0] : allHosts) {
       if (this.kind === "conversion") {
         const directory = this.#initialDirectory(index, undefined);
         this.#host(index).directory = directory;
@@ -85,6 +87,7 @@ export class SimulatedHosts implements Hosts {
 
   start(index: number, { force }: { readonly force: boolean }): void {
     const host = this.#host(index);
+    if (host.isFrozen) host.unfreeze();
     if (host.member !== undefined) return;
     if (host.directory !== undefined && this.#etcd.owns(host.directory)) {
       if (!this.#converted.has(index)) {
@@ -98,6 +101,10 @@ export class SimulatedHosts implements Hosts {
       const file = this.kind === "import" ? "etcd" : undefined;
       this.#boot(host, host.directory ?? this.#initialDirectory(index, file), force);
     }
+  }
+
+  freeze(index: number): void {
+    this.#host(index).freeze();
   }
 
   stop(index: number): void {
@@ -171,6 +178,7 @@ export class SimulatedHosts implements Hosts {
   observe(index: number): Observation {
     const host = this.#host(index);
     if (host.directory && this.#etcd.runs(host.directory)) return this.#observeEtcd(host.directory);
+    if (host.isFrozen) return { state: "off" };
     const isServing = host.member !== undefined && this.#read(host.member);
     const { member, exit } = host;
     if (exit !== undefined || member === undefined) return { state: exit ?? "off" };
@@ -186,6 +194,7 @@ export class SimulatedHosts implements Hosts {
       historyId,
       keys,
       reportsDifference: divergence.differences.size > 0,
+      reportsConflict: member.internals.numbers().conflict.length > 0,
     };
   }
 
@@ -204,6 +213,7 @@ export class SimulatedHosts implements Hosts {
       historyId: "etcd",
       keys,
       reportsDifference: false,
+      reportsConflict: false,
     };
   }
 
@@ -223,6 +233,7 @@ export class SimulatedHosts implements Hosts {
     const to = this.#hosts.find(({ name }, at) => name === url && at !== this.unreachableHost);
     const [dialler, acceptor] = [from.member, to?.member];
     if (!to || !dialler || acceptor?.id !== id || id === dialler.id || from.exit || to.exit) return;
+    if (from.isFrozen || to.isFrozen) return;
     if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId)
       return;
     const greeting = ({ member, directory }: SimulatedHost, peer: Member): Greeting => ({
@@ -245,9 +256,10 @@ export class SimulatedHosts implements Hosts {
   #initialDirectory(index: number, file: SnapshotFile | "etcd" | undefined): DataDirectory {
     const clusterId = file === "etcd" ? 20n : 10n;
     const idOf = (host: number): MemberId => MemberId(clusterId + BigInt(host));
-    const members = this.#hosts.map(({ name }, host): MemberInfo => {
+    const all = this.#hosts.map(({ name }, host): MemberInfo => {
       return { id: idOf(host), name, peerUrls: [name], clientUrls: [], isLearner: false };
     });
+    const members = all.filter((_, host) => !this.isGrown || host === index);
     const voters = members.map(({ id }) => id);
     const directory = this.#directory({ clusterId, id: idOf(index), members }, voters);
     if (file === undefined) return directory;

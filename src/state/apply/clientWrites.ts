@@ -8,11 +8,32 @@
 // do not maintain the row; then every change of the revision counts as a client's.
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
+import { CommandKind, forEachCommand } from "./command.ts";
 import type { StageRow } from "./members.ts";
 import type { RestoredState } from "./restoredState.ts";
 
 const rowKey = Buffer.from("baseline");
 const emptyRevision = 1;
+
+/** Members also propose these on their own, and none of them stores data of a client. */
+const maintenanceKinds: readonly CommandKind[] = [
+  CommandKind.compact,
+  CommandKind.leaseCheckpoint,
+  CommandKind.leaseExpire,
+  CommandKind.memberPublish,
+  CommandKind.alarm,
+  CommandKind.verifyRestore,
+  CommandKind.raiseRevision,
+  CommandKind.quotaCounts,
+];
+
+export function hasClientCommand(batch: Uint8Array): boolean {
+  let isFound = false;
+  forEachCommand(batch, (kind) => {
+    if (!maintenanceKinds.includes(kind)) isFound = true;
+  });
+  return isFound;
+}
 
 export class ClientWrites {
   readonly #isRestored: boolean;

@@ -79,7 +79,7 @@ function describeFailure(failure: DataDirFailure): string {
     case "otherMembers":
       return `${failure.directory} belongs to members ${failure.found}, not to ${failure.want}`;
     case "noLog":
-      return `the log of ${failure.member} is missing in ${failure.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, remove the member from the cluster and add it again`;
+      return `the log of ${failure.member} is missing in ${failure.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, move the data directory aside to keep a copy, remove the member from the cluster and add it again`;
     case "oldLog":
       return `${failure.directory} holds an old copy of the log of ${failure.member}: set --wal-dir to the directory that the member last used`;
     case "foreignLog":

@@ -13,6 +13,7 @@ import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { differenceSentences } from "../../protocol/agreementText.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
+import { describeConflict } from "../../protocol/historyConflict.ts";
 import {
   type ActiveFaults,
   type ActivitySample,
@@ -48,6 +49,8 @@ export class Session {
   readonly alarms = signal("");
   /** Names the members whose data differ. */
   readonly differences = signal("");
+  /** Describes the histories that accept writes, if there are several. */
+  readonly conflict = signal("");
   readonly historyId = signal<string | undefined>(undefined);
   readonly slowedClients = signal<readonly { member: string; client: string; reason: string }[]>(
     [],
@@ -174,6 +177,7 @@ export class Session {
       name,
       ...this.links.of(id)?.sample?.agreement,
     }));
+    this.conflict.value = describeConflict(reports.flatMap(({ conflict = [] }) => conflict)) ?? "";
     this.differences.value = differenceSentences(reports).join(" ");
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }

@@ -161,6 +161,7 @@ test("alerts fire for a different history, also since a restore, and for a diffe
     return { interval: "1m", input_series: [{ series, values: `${value}+0x5` }], promql_expr_test };
   };
   checkWithPromtool([
+    scenario(["QuorletHistoryConflict"], "quorlet_history_conflict", 1),
     scenario(["QuorletHistoryDiffers"], 'quorlet_peer_history_difference_index{peer="a"}', 0),
     scenario(["QuorletStateDiffers"], 'quorlet_peer_state_differs{peer="a",part="users"}', 1),
     scenario([], 'quorlet_peer_state_differs{peer="a",part="users"}', 0),

@@ -8,7 +8,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { runSequence } from "../../../src/simulator/operator/sequence.ts";
 import { ProcessHosts } from "./processHosts.ts";
 
-const kinds = ["init", "flags", "init", "import", "conversion"] as const;
+const kinds = ["init", "flags", "init", "import", "conversion", "grown"] as const;
 
 async function passes(seed: number, trace: (line: string) => void): Promise<boolean> {
   await using hosts = new ProcessHosts(kinds[seed % kinds.length] ?? "init", await freePorts(3));

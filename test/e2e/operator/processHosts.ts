@@ -43,13 +43,14 @@ const exitTexts: readonly (readonly [Exit, RegExp])[] = [
 
 export class ProcessHosts implements Hosts, AsyncDisposable {
   readonly kind: ClusterKind;
+  readonly isGrown: boolean;
   readonly unreachableHost = undefined;
   readonly #ports: { readonly client: number; readonly peer: number; readonly metrics: number };
   readonly #folder = tempDir();
   /** The last one is the spare host. */
   readonly #hosts: readonly MemberProcess[];
   /** A host that is off has no entry. */
-  readonly #states = new Map<number, "started" | "refused">();
+  readonly #states = new Map<number, "started" | "frozen" | "refused">();
   /** The arguments with which a host has joined. They stay in its configuration. */
   readonly #joinArguments = new Map<number, readonly string[]>();
   readonly #converted = new Set<number>();
@@ -57,8 +58,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   readonly #resumeFiles = new Map<number, string>();
   #tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
 
-  constructor(kind: ClusterKind, [client = 0, peer = 0, metrics = 0]: readonly number[]) {
-    this.kind = kind;
+  constructor(kind: ClusterKind | "grown", [client = 0, peer = 0, metrics = 0]: readonly number[]) {
+    this.kind = kind === "grown" ? "flags" : kind;
+    this.isGrown = kind === "grown";
     this.#ports = { client, peer, metrics };
     this.#hosts = [...allHosts, spare].map(
       (host) =>
@@ -82,6 +84,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
 
   async create(): Promise<void> {
     if (this.kind === "init") return this.#createWithInit();
+    if (this.isGrown) return this.start(0, { force: false });
     if (this.kind === "import") {
       const first = this.#host(0);
       await this.#ready(0, [...first.serverFlags, initialClusterFlag([first])]);
@@ -95,6 +98,10 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
 
   async start(host: number, { force }: { readonly force: boolean }): Promise<void> {
     const member = this.#host(host);
+    if (this.#states.get(host) === "frozen") {
+      process.kill(member.child.pid, "SIGCONT");
+      this.#states.set(host, "started");
+    }
     if (member.isRunning) return;
     member.executable = this.#runsEtcd(host)
       ? [requireEtcd().path]
@@ -105,6 +112,13 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     member.launch(force && !this.#runsEtcd(host) ? [...args, "--force-new-cluster"] : args);
     // Wait until the member has opened its data, has exited, or has begun to wait.
     if (!this.#runsEtcd(host)) await member.says(/Data: |retrying/).catch(() => {});
+  }
+
+  freeze(host: number): void {
+    const member = this.#host(host);
+    if (!member.isRunning) return;
+    process.kill(member.child.pid, "SIGSTOP");
+    this.#states.set(host, "frozen");
   }
 
   async stop(host: number): Promise<void> {
@@ -199,6 +213,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
 
   async observe(host: number): Promise<Observation> {
     const state = this.#states.get(host) ?? "off";
+    if (state === "frozen") return { state: "off" };
     if (state !== "started") return { state };
     const { child, endpoint } = this.#host(host);
     if (!child.running) return { state: this.#exitOf(host, child) };
@@ -231,6 +246,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
       historyId,
       keys: keys.split("\n").filter(Boolean),
       reportsDifference,
+      reportsConflict: /^quorlet_history_conflict 1/m.test(metrics),
     };
   }
 
@@ -319,7 +335,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   #initialCluster(host: number): string {
-    return initialClusterFlag((host === spare ? [host] : allHosts).map((one) => this.#host(one)));
+    const hosts = host === spare || this.isGrown ? [host] : allHosts;
+    return initialClusterFlag(hosts.map((one) => this.#host(one)));
   }
 
   #etcdFlags(host: number): readonly string[] {

@@ -65,6 +65,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   etcd_server_slow_apply_total: "no disk is slow enough: test/member/turn/slowRequests.test.ts",
   quorlet_setting_info: "settings",
   quorlet_disk_full: "no disk is full: test/cli/doctor/doctor.test.ts",
+  quorlet_history_conflict: "no history differs: conflict.slow.test.ts",
   quorlet_history_isolated: "no history differs: agreement.slow.test.ts",
   quorlet_peer_state_differs: "no state differs: test/member/agreement",
   quorlet_disk_size_bytes: "constant",

@@ -184,9 +184,21 @@ test("an entry that a leader has lost in its own term is a difference for both m
   assert.equal(setUp("follower").peer.compare({ lostIndex }), longer.last);
 });
 
-test("a leader stands by while a different history with later members has a leader", () => {
-  const { cluster, member, peer, shared } = setUp("leader");
+test("a leader with writes of its own keeps serving beside a history with later members", () => {
+  const { member, peer, shared } = setUp("leader");
+  const changes = { ...otherData(shared, shared.last), membershipIndex: shared.membershipIndex + 1 };
+
+  assert.equal(peer.compare(changes), shared.last);
+  assert.equal(member.service.isIsolated, false);
+});
+
+test("a leader without writes stands by while a history with later members has a leader", () => {
+  const cluster = started(3, 1);
+  const member = cluster.leader();
+  const peer = new ScriptedPeer(cluster, followerOf(cluster).id, member.id);
+  const { shared } = peer;
   const changes = otherData(shared, shared.last);
+
   peer.compare(changes);
   assert.equal(member.service.isIsolated, false);
   peer.compare({ ...changes, membershipIndex: shared.membershipIndex + 1 });

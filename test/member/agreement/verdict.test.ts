@@ -87,7 +87,7 @@ test("an unused member stops no import, and a member stands by only if it is unu
   });
 });
 
-test("of two established members that lead different histories, exactly one gives way", () => {
+test("of two established members that lead different histories, one gives way only if it is unused", () => {
   const leaders = parties.filter(
     ({ standing, hasLeader, historyIds }) =>
       standing === "established" && hasLeader && historyIds.length === 1,
@@ -99,9 +99,21 @@ test("of two established members that lead different histories, exactly one give
     for (const b of leaders) {
       const isDisputed = a.listing === "otherLog" || a.listing === "removed";
       if (!isDisputed || a.historyIds[0] === b.historyIds[0]) continue;
-      assert.notEqual(givesWay(a, b), givesWay(b, a), JSON.stringify({ a, b }));
+      const count = Number(givesWay(a, b)) + Number(givesWay(b, a));
+      assert.equal(count, a.isUnused || b.isUnused ? 1 : 0, JSON.stringify({ a, b }));
     }
   }
+});
+
+test("an established member with clients' writes stops only for its removal or a force", () => {
+  forAll((verdict, self, peer) => {
+    const [historyId] = self.historyIds;
+    if (self.standing !== "established" || self.isUnused || historyId === undefined) return true;
+    if (verdict !== "leave" && verdict !== "standBy" && !verdict.startsWith("stop")) return true;
+
+    const isOwnHistory = peer.standing === undefined || peer.historyIds.includes(historyId);
+    return peer.listing === "removed" && isOwnHistory;
+  });
 });
 
 test("a second process with the ID of a connected peer has no effect, except by a removal", () => {
@@ -141,12 +153,7 @@ const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[
   ["a removed peer of a member without a leader", { ...removed, hasLeader: false }, {}, "wait"],
   ["a peer that was forced", {}, forced, "stopForOtherCluster"],
   ["an unrelated removal", { hasLeader: false }, { ...removed, ...unrelated }, "separate"],
-  [
-    "an unrelated removal of a second cluster",
-    {},
-    { ...removed, ...unrelated },
-    "stopForOtherCluster",
-  ],
+  ["an unrelated removal of a second cluster", {}, { ...removed, ...unrelated }, "separate"],
   ["a removal by an unused cluster", {}, { ...removed, ...unused }, "separate"],
   ["an unrelated removal of an import", emptied, removed, "stopForOtherCluster"],
   ["a removal that a restore has undone", restored, forced, "standBy"],

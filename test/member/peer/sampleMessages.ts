@@ -100,6 +100,7 @@ const sampleMessages: readonly PeerMessage[] = [
   { kind: "indexLimit", limitKib: 65_536 },
   { kind: "indexFull" },
   tokens,
+  { kind: "servingHistory", members: "a, b", historyId: "1f", origin: "restore", revision: 7 },
 ];
 
 const bytesOf = (text = ""): Buffer =>
