@@ -165,8 +165,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Adds a member in a new thread. Resolves when it accepts requests and knows the leader; it may
-   * still be catching up.
+   * Adds a member in a new thread. Resolves when it knows the leader. Requests to it wait until
+   * it has caught up.
    * @throws {EtcdError} if the cluster has no healthy quorum or has too many learners.
    * @example
    * const learner = await cluster.addMember({ learner: true });

@@ -32,7 +32,17 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   // All logs are known, so the best candidate need not wait for an election timeout.
   group.newestLogOwner?.post({ kind: "campaign" });
   await untilLeaderCommits(group);
+  if (group.isNew) await untilAllServeClients(group);
   group.markReady();
+}
+
+/** Otherwise, a member that a test partitions at once would not respond to serializable reads. */
+function untilAllServeClients(group: MemberGroup): Promise<void> {
+  const { supervisors } = group;
+  return group.until(
+    () => supervisors.every((one) => one.state !== "serving" || one.servesClients),
+    [],
+  );
 }
 
 async function untilMajorityServes(group: MemberGroup): Promise<void> {

@@ -115,6 +115,11 @@ export class MemberGroup {
     return newest && this.#supervisor(newest[0]);
   }
 
+  /** Whether all members have started with empty logs. */
+  get isNew(): boolean {
+    return [...this.#logEnds.values()].every(({ lastIndex }) => lastIndex === 0);
+  }
+
   /** Gives the members their data and connects them, after all have bound their ports. */
   async bootAll(location: DataLocation): Promise<void> {
     this.#location = location;
@@ -274,6 +279,7 @@ export class MemberGroup {
         this.#logEnds.set(supervisor.id, end);
         this.#notify(supervisor, "serving", "");
       },
+      onServesClients: () => this.#waiters.wake(),
       onLeader: () => this.#waiters.wake(),
       onConnected: () => this.#waiters.wake(),
       onDown: (supervisor, reason) => {

@@ -185,7 +185,7 @@ export class SoloMember {
    */
   leaderKnown(): Promise<void> {
     return this.#waiters.until(() =>
-      this.#isReached(() => this.state === "serving" && this.#supervisor.leader !== 0n),
+      this.#isReached(() => this.#supervisor.servesClients && this.#supervisor.leader !== 0n),
     );
   }
 
@@ -260,6 +260,7 @@ export class SoloMember {
         this.#waiters.wake();
       },
       onAcceptsClients: () => this.#waiters.wake(),
+      onServesClients: () => this.#waiters.wake(),
       onLeader: () => this.#waiters.wake(),
       onDown: (_supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.

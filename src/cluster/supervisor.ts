@@ -37,6 +37,7 @@ export interface SupervisorHooks {
   onBound(supervisor: Supervisor): void;
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
   onAcceptsClients?(): void;
+  onServesClients?(): void;
   onLeader(supervisor: Supervisor): void;
   /** `connectedPeers` has changed. */
   onConnected?(): void;
@@ -91,6 +92,8 @@ export class Supervisor {
   featureLevel = 0;
   /** False until the thread has finished --initial-corrupt-check. */
   acceptsClients = false;
+  /** False until the member also has the cluster's data. */
+  servesClients = false;
   /** With `usesLoopback`: the address of the thread, and the peers to which it has had a connection. */
   peerAddress: LoopbackAddress | undefined;
   readonly connectedPeers = new Set<bigint>();
@@ -298,6 +301,10 @@ export class Supervisor {
         this.acceptsClients = true;
         this.#hooks.onAcceptsClients?.();
         break;
+      case "servesClients":
+        this.servesClients = true;
+        this.#hooks.onServesClients?.();
+        break;
       case "leader":
         this.role = message.role;
         this.leader = message.leader;
@@ -358,6 +365,7 @@ export class Supervisor {
     this.role = "follower";
     this.leader = 0n;
     this.acceptsClients = false;
+    this.servesClients = false;
     this.peerAddress = undefined;
     this.connectedPeers.clear();
     this.#state = "down";

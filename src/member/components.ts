@@ -12,6 +12,7 @@ import { AutoMaintenance } from "./autoMaintenance.ts";
 import type { MemberContext } from "./context.ts";
 import { readRetryMs } from "./counters.ts";
 import { requestTicksMax } from "./events.ts";
+import { InitialCatchUp } from "./initialCatchUp.ts";
 import { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import { Leases } from "./leases/leases.ts";
 import { MembershipManager } from "./membership/membershipManager.ts";
@@ -61,6 +62,8 @@ export interface Components extends MemberContext {
   readonly states: StateChecks;
   /** Accepts or rejects new requests. */
   readonly admission: Admission;
+  /** Decides when clients may be served after a start. */
+  readonly catchUp: InitialCatchUp;
   /** Keeps the state of a follower current for the clients that read it directly. */
   readonly localClients: LocalClients;
   readonly watches: WatchDelivery;
@@ -145,6 +148,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     handshakes: new Handshakes(context, { conflicts, directory, divergence, histories }),
     states: new StateChecks(context),
     admission,
+    catchUp: new InitialCatchUp(context, admission.diskSpace),
     localClients,
     watches,
     membership,

@@ -8,6 +8,7 @@ import type { RaftLog } from "../storage/wal/log.ts";
 import type { Divergence } from "./agreement/divergence.ts";
 import type { Handshakes } from "./agreement/handshakes.ts";
 import type { Components } from "./components.ts";
+import type { InitialCatchUp } from "./initialCatchUp.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
@@ -20,6 +21,7 @@ import type { WriteSeries } from "./turn/writeSeries.ts";
 export class MemberInternals {
   readonly hub: WatchHub;
   readonly raftLog: RaftLog;
+  readonly catchUp: InitialCatchUp;
   readonly directory: MemberDirectory;
   readonly divergence: Divergence;
   readonly handshakes: Handshakes;
@@ -36,6 +38,7 @@ export class MemberInternals {
     this.#components = components;
     this.hub = components.watches.hub;
     this.slowedClients = components.slowedClients;
+    this.catchUp = components.catchUp;
     this.divergence = components.divergence;
     this.handshakes = components.handshakes;
     this.leases = components.leases;

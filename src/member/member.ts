@@ -124,6 +124,7 @@ export class Member {
     const hadTasks = scheduler.turn();
     // 11. Start no batch if a snapshot is about to replace the store, which would have to wait.
     if ((hasChanges || hadTasks) && !pump.isHeld) store.write();
+    this.#components.catchUp.turn();
     // 12. This is last because a member that finds itself removed stops here.
     this.#updateLinks();
   }

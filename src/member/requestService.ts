@@ -84,6 +84,10 @@ export class RequestService implements MemberService {
     return this.#components.divergence.isIsolated;
   }
 
+  get isStateUnreliable(): boolean {
+    return this.#components.admission.isStateUnreliable;
+  }
+
   get auth(): AuthState {
     return this.#components.state.current.auth;
   }

@@ -185,6 +185,8 @@ export interface MemberService {
   readonly rejectsClients: boolean;
   /** Whether the member serves no data, because its history differs from that of the cluster. */
   readonly isIsolated: boolean;
+  /** Whether it is isolated or under repair. */
+  readonly isStateUnreliable: boolean;
   readonly state: StateReader;
   readonly times: ReadTimes;
   /** Users and roles, as applied on this member. */

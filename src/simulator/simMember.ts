@@ -141,6 +141,11 @@ export class SimMember implements EventOwner {
     this.#epoch++;
     const { log, backend } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
+    checkers.servedData.onStart(
+      this.id,
+      checkers.history.latest,
+      log.initialState().hardState.commit,
+    );
     const direct = network.linkOf(this.id);
     this.#relay = config.relay > 0 ? this.#newRelay(direct) : undefined;
     const link = this.#relay ?? direct;
@@ -193,6 +198,7 @@ export class SimMember implements EventOwner {
     if (trace.on)
       trace.line(`m${this.id} starts, incarnation ${this.#startCount} at ${applier.applied}`);
     checkers.onStart(this.id, applier);
+    checkers.servedData.poll(member);
     this.#tickLater();
   }
 
@@ -483,6 +489,7 @@ export class SimMember implements EventOwner {
     if (incarnation.member.internals.isPaused) this.#world.sites.count("memory.applyPaused");
     if (incarnation.member.internals.isPostponingCommit) this.#world.sites.count("store.postponed");
     if (incarnation.member.internals.areProbesResting) this.#world.sites.count("probes.resting");
+    this.#parts.checkers.servedData.poll(incarnation.member);
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
     this.#parts.checkers.afterTurn(
       incarnation.member.service.status(),

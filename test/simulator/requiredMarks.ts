@@ -19,6 +19,8 @@ export const coverageMarks: readonly string[] = [
   "download.verified",
   "download.stalled",
   "defragment.done",
+  "clientWait.join",
+  "clientWait.replay",
   "compaction.physical",
   "compaction.automatic",
   "compaction.early",

@@ -5,8 +5,8 @@ import { type Call, command } from "../command.ts";
 import { agreementNotes, isComparing } from "../doctor/agreement.ts";
 import { authenticationNotes } from "../doctor/authentication.ts";
 import { backupNotes } from "../doctor/backup.ts";
+import { ClientWait, waitProblem } from "../doctor/clientWait.ts";
 import type { Problem } from "../doctor/comparison.ts";
-import { ConversionWait, conversionProblem } from "../doctor/conversion.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { Inquiry } from "../doctor/inquiry.ts";
 import { memoryNotes } from "../doctor/memory.ts";
@@ -47,7 +47,7 @@ export const doctor = command(flags, async (call) => {
   try {
     await checkCluster(call, inquiry);
   } catch (error) {
-    if (!(error instanceof ConversionWait)) throw error;
+    if (!(error instanceof ClientWait)) throw error;
     await reportWait(call, error);
   } finally {
     inquiry.close();
@@ -55,8 +55,8 @@ export const doctor = command(flags, async (call) => {
 });
 
 /** No endpoint lists the members. */
-async function reportWait(call: Call, { reasons }: ConversionWait): Promise<void> {
-  const problems = [...reasons].map(([url, reason]) => conversionProblem(url, reason));
+async function reportWait(call: Call, { reasons }: ClientWait): Promise<void> {
+  const problems = [...reasons].map(([url, reason]) => waitProblem(url, reason));
   await call.print({
     simple: () => problemLines(problems).slice(1),
     json: () => ({ members: [], failuresTolerated: -1, problems, notes: [], skipped: [] }),

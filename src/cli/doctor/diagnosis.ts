@@ -6,9 +6,9 @@ import { majorityOf } from "../../raft/quorum.ts";
 import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
+import { waitProblem } from "./clientWait.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { connectionRemedy } from "./connectionRemedy.ts";
-import { conversionProblem } from "./conversion.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
@@ -208,8 +208,8 @@ function* memberProblems(
   { commandText, freeSpace, hasQuorum }: RemedyContext,
 ): Generator<Problem> {
   const { name, status, error } = member;
-  if (member.awaitsConversion) {
-    yield conversionProblem(name, error ?? "");
+  if (member.isWaiting) {
+    yield waitProblem(name, error ?? "");
     return;
   }
   if (status === undefined) {

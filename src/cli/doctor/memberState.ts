@@ -115,7 +115,9 @@ export type MemberState = {
   readonly tunnel?: { readonly url: string; readonly error?: string };
   /** Set if several instances of this member respond: one URL of each. */
   readonly copyUrls?: readonly string[];
-  /** It was converted from etcd, and serves no clients yet. */
+  /** It runs, but serves no clients until it has the cluster's data. */
+  readonly isWaiting?: true;
+  /** It waits because it was converted from etcd. */
   readonly awaitsConversion?: true;
   /** Why there is no status. */
   readonly error?: string;

@@ -107,7 +107,7 @@ function wrapRemedy(remedy: string): string {
 
 function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
   const { id, status, isLearner, isArbiter } = member;
-  if (member.awaitsConversion) return [nameOf(member), "waiting"];
+  if (member.isWaiting) return [nameOf(member), "waiting"];
   if (status === undefined) return [nameOf(member), isArbiter ? "arbiter" : "unknown"];
   const { clientCertificateDays = Infinity, peerCertificateDays = Infinity } = status;
   const voterRole = status.leader === id ? "leader" : isArbiter ? "arbiter" : "follower";

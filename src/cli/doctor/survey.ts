@@ -1,6 +1,7 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 
 import { isLoopback } from "../../base/loopback.ts";
+import { clientWaitTexts, isConversionWait } from "../../protocol/clientWaitText.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -17,7 +18,7 @@ import { slowedClientsOf } from "../metrics/slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
 import { agreementOf } from "./agreement.ts";
 import { clientExpiriesOf } from "./clientCertificates.ts";
-import { ConversionWait, unlessWaiting } from "./conversion.ts";
+import { ClientWait, unlessWaiting } from "./clientWait.ts";
 import { disksOf } from "./disks.ts";
 import type { Inquiry, Skipped } from "./inquiry.ts";
 import {
@@ -55,7 +56,7 @@ type Samples = Map<string, Sample | Failure>;
 /**
  * Works without a quorum.
  * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to several.
- * @throws {ConversionWait | EtcdError | Failure} if no endpoint lists the members.
+ * @throws {ClientWait | EtcdError | Failure} if no endpoint lists the members.
  */
 export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
   const { cluster, skipped } = inquiry;
@@ -71,7 +72,7 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     dropForeignLoopbackUrls(list, samples, inquiry);
   };
   const first = await unlessWaiting(inquiry, cluster.endpoints, memberList(cluster));
-  if (first instanceof ConversionWait) throw first;
+  if (first instanceof ClientWait) throw first;
   await sampleAll(first);
   const groups = groupByCluster(samples);
   // With missing permissions, for example, nothing can be said about the quorum.
@@ -100,11 +101,17 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     clusters.push({ ...ids, urls: [url], members: [] });
   }
   // An unreachable member explains an endpoint that fails. Otherwise it may lead to another cluster.
-  if (clusters.every(({ members }) => members.every((one) => one.status || one.isArbiter))) {
-    for (const url of cluster.endpoints) {
-      const sample = samples.get(url);
-      if (sample instanceof Failure)
-        skipped.push({ checks: `the endpoint ${url}`, reason: sample.message });
+  const haveAllResponded = clusters.every(({ members }) =>
+    members.every((one) => one.status || one.isArbiter),
+  );
+  const errors = clusters.flatMap(({ members }) => members.map(({ error }) => error));
+  for (const url of cluster.endpoints) {
+    const sample = samples.get(url);
+    if (!(sample instanceof Failure)) continue;
+
+    const isUnreportedWait = sample instanceof ClientWait && !errors.includes(sample.message);
+    if (haveAllResponded || isUnreportedWait) {
+      skipped.push({ checks: `the endpoint ${url}`, reason: sample.message });
     }
   }
   return clusters;
@@ -223,9 +230,8 @@ function statesOf(
         !url &&
         !status && { isUnchecked: true }),
       ...(status ? { status } : { error: errorAt(url) }),
-      ...(!status &&
-        samples.get(url ?? "") instanceof ConversionWait && { awaitsConversion: true }),
       ...(tunnelUrl && { tunnel: checkTunnel(id, tunnelUrl) }),
+      ...(!status && waitingState(member, samples.get(url ?? ""), reachesLeader(id))),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });
@@ -238,6 +244,22 @@ function statesOf(
   }
   skipped.push(...uncheckedTunnels(states));
   return states;
+}
+
+/** The fields of a member without a status, if it runs and waits for the cluster's data. */
+function waitingState(
+  member: Message,
+  sample: Sample | Failure | undefined,
+  reachesLeader: boolean,
+): Partial<MemberState> {
+  if (sample instanceof ClientWait) {
+    const awaitsConversion = isConversionWait(sample.message);
+    return awaitsConversion ? { isWaiting: true, awaitsConversion } : { isWaiting: true };
+  }
+
+  // An added member publishes its name and client URLs only when it has caught up.
+  const isJoining = reachesLeader && member.text("name") === "";
+  return isJoining ? { isWaiting: true, error: clientWaitTexts.join } : {};
 }
 
 function statusOf(

@@ -25,7 +25,7 @@ export function withMethodRules(member: MemberService, handlers: MethodTable): M
   for (const [path, handler] of handlers.stream) {
     const check = accessCheckOf(member, propertiesOf(path));
     const method = leaderBoundStream(member, check ? checkedStream(check, handler) : handler);
-    stream.set(path, isDiagnostic(propertiesOf(path)) ? method : unlessIsolated(member, method));
+    stream.set(path, isDiagnostic(propertiesOf(path)) ? method : unlessUnreliable(member, method));
   }
   return { unary, stream };
 }
@@ -39,9 +39,10 @@ function propertiesOf(path: string): MethodProperties {
 const isDiagnostic = ({ effect, servesIsolated }: MethodProperties): boolean =>
   effect === "probe" || servesIsolated === true;
 
-function unlessIsolated(member: MemberService, method: StreamMethod): StreamMethod {
+/** A watch that began during a repair would receive old events as new ones. */
+function unlessUnreliable(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
-    if (!member.isIsolated) return method(call);
+    if (!member.isStateUnreliable) return method(call);
     call.fail(errNoLeader);
     return noopStreamHandler;
   };

@@ -256,8 +256,12 @@ export class Http1Server {
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
       memory: this.#memory.of(incoming.socket),
     });
+    // A client port states the version even while the member waits for its data.
+    const isVersion = request.path === "/version" && this.#singleUseSockets.has(incoming.socket);
     const isHidden =
-      this.#metricsOnlySockets.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
+      this.#metricsOnlySockets.has(incoming.socket) &&
+      !isHealthOrMetricsPath(request.path) &&
+      !isVersion;
     const consumer = isHidden
       ? this.#gateway.notFound(reply)
       : this.#gateway.handle(request, reply);

@@ -200,6 +200,8 @@ export type FromMember =
   | { readonly kind: "started"; readonly lastIndex: number; readonly lastTerm: number }
   /** Sent before "started", unless clients have to wait for --initial-corrupt-check. */
   | { readonly kind: "acceptsClients" }
+  /** Follows "acceptsClients" once the member has the cluster's data. */
+  | { readonly kind: "servesClients" }
   | {
       readonly kind: "leader";
       readonly leader: bigint;

@@ -30,8 +30,8 @@ export interface HealthSource {
   readonly counters: HealthCounters;
   /** Why a write through this member would not commit, if there is a sign of that. */
   readonly writeObstacle: () => string | undefined;
-  /** Why the member serves no clients yet (conversionWait.ts). */
-  readonly conversionWait?: () => string | undefined;
+  /** Why the member serves no clients yet (clientWait.ts). */
+  readonly clientWait?: () => string | undefined;
 }
 
 /** Time for the quorum read, so that a probe gets its response within a second. */
@@ -52,8 +52,8 @@ const anyKey: RangeRequest = {
   keysOnly: true,
 };
 
-const serializableRead: Check = ({ member, conversionWait }, done) => {
-  const wait = conversionWait?.();
+const serializableRead: Check = ({ member, clientWait }, done) => {
+  const wait = clientWait?.();
   if (wait !== undefined) return done(wait);
   try {
     member.as(internalCaller).state.range(anyKey);
@@ -67,7 +67,7 @@ const serializableRead: Check = ({ member, conversionWait }, done) => {
 /** A member rejects reads while it is repaired, is isolated or waits. A restart would not help then. */
 const alive: Check = (source, done) => {
   const { isRepairing, isolationReason } = source.member.status();
-  if (isRepairing || (isolationReason ?? source.conversionWait?.()) !== undefined) done(undefined);
+  if (isRepairing || (isolationReason ?? source.clientWait?.()) !== undefined) done(undefined);
   else serializableRead(source, done);
 };
 
@@ -89,7 +89,7 @@ const linearizableRead: Check = (source, done) => {
 /** Heartbeats confirm reads even when nothing commits, so a read alone proves too little. */
 const consensus: Check = (source, done) => {
   const hasLeader = source.member.status().leader !== noMember;
-  const obstacle = source.conversionWait?.() ?? (hasLeader ? source.writeObstacle() : undefined);
+  const obstacle = source.clientWait?.() ?? (hasLeader ? source.writeObstacle() : undefined);
   if (obstacle === undefined) linearizableRead(source, done);
   else done(obstacle);
 };
@@ -152,7 +152,7 @@ function healthPage(source: HealthSource): Page {
     const obstacle = isLocal ? undefined : source.writeObstacle();
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     const { isolationReason } = source.member.status();
-    const wait = source.conversionWait?.();
+    const wait = source.clientWait?.();
     if (isolationReason !== undefined) response(`HISTORY DIFFERS: ${isolationReason}`);
     else if (wait !== undefined) response(`WAITING: ${wait}`);
     else if (alarm !== undefined) response(`ALARM ${alarm}`);

@@ -187,11 +187,11 @@ export class MemberHost implements Lifecycle {
     this.#host.loop.requestTurn();
   }
 
-  #onProxy({ name, command }: ToMember & { kind: "proxy" }, { frontend }: RunningMember): void {
+  #onProxy({ name, command }: ToMember & { kind: "proxy" }, running: RunningMember): void {
     const proxy = this.#proxies.get(name);
     switch (command.kind) {
       case "open": {
-        const opened = new MemberProxy(this.#host, frontend, command.counters);
+        const opened = new MemberProxy(this.#host, running, command.counters);
         this.#proxies.set(name, opened);
         void opened
           .bind(command.port)

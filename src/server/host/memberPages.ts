@@ -56,9 +56,9 @@ export class MemberPages {
     member: Member,
     folders: MemberFolders | undefined,
     {
-      conversionWait,
+      clientWait,
       ...more
-    }: Required<Pick<HealthSource, "conversionWait">> &
+    }: Required<Pick<HealthSource, "clientWait">> &
       Pick<
         MetricsSources,
         "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
@@ -72,7 +72,7 @@ export class MemberPages {
         member: member.service,
         counters: this.#health,
         writeObstacle,
-        conversionWait,
+        clientWait,
       }),
     );
     if (link === undefined) return pages;

@@ -26,14 +26,18 @@ import { expiringClients } from "../enrollment/expiringClients.ts";
 import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
-import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
+import {
+  type HttpFrontend,
+  type HttpFrontendOptions,
+  openHttpFrontend,
+} from "../listener/httpFrontend.ts";
 import { ownRelease } from "../metrics/hostFamilies.ts";
 import { StageStreams } from "../tracing/stageStreams.ts";
 import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
+import { describeClientWait, reportClientWait } from "./clientWait.ts";
 import type { ToMember } from "./control.ts";
-import { awaitsConversion, conversionWaitOf, whenConverted } from "./conversionWait.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { checkForce } from "./forceCheck.ts";
 import { accessOf } from "./listeners/clientListeners.ts";
@@ -348,7 +352,7 @@ function serve(
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, start.message.folders, {
     settings,
-    conversionWait: () => conversionWaitOf(member, host),
+    clientWait: () => describeClientWait(member, host),
     clientMemory: host.clientMemory,
     peerInstances: () => host.peers.instances.recent,
     expiringClients: () =>
@@ -367,20 +371,38 @@ function serve(
     limits: host.limits.gateway,
     memory: host.socketMemory,
   };
-  const early = awaitsConversion(member) ? openHttpFrontend(frontend) : undefined;
-  if (early !== undefined) host.listener.serveHealth(early);
+  serveWhenReady(start, member, { frontend, dashboard });
+  return { claims: bound.claims, dashboard, frontend };
+}
+
+/** Until the member has the cluster's data, all protocols wait, except for health checks and metrics. */
+function serveWhenReady(
+  { host, lifecycle }: Start,
+  member: Member,
+  { frontend, dashboard }: { frontend: HttpFrontendOptions; dashboard: DashboardRoutes },
+): void {
+  const { methods } = frontend;
+  let http: HttpFrontend | undefined;
+
+  const serveHealth = (): void => {
+    if (lifecycle.isEnding) return;
+    http = openHttpFrontend(frontend);
+    host.listener.serveHealth(http);
+  };
   const serveClients = (): void => {
     if (lifecycle.isEnding) return;
-    host.listener.serve(dashboard.withInspectMethods(methods), early ?? openHttpFrontend(frontend));
+    host.listener.serve(dashboard.withInspectMethods(methods), http ?? openHttpFrontend(frontend));
     host.embedded.serve(methods);
+    host.post({ kind: "servesClients" });
   };
+
+  lifecycle.onClose(reportClientWait(member, host, serveHealth));
   member.internals.whenChecked(() => {
     if (lifecycle.isEnding) return;
-    lifecycle.onClose(whenConverted(member, host, serveClients));
-    // A service manager need not wait for the other members' conversion.
+    // A service manager need not wait for the other members.
     host.post({ kind: "acceptsClients" });
+    member.internals.catchUp.whenDone(serveClients);
   });
-  return { claims: bound.claims, dashboard, frontend };
 }
 
 function openDashboard(

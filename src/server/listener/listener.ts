@@ -93,13 +93,15 @@ type Serves = "all" | "grpc" | "http" | "metrics";
 /** Three bytes are enough to recognize HTTP/2; with fewer, wait for more. */
 const http2Mark = connectionPreface.subarray(0, 3);
 const http1Start = /^[A-Za-z]{1,20}( |$)/;
-const healthRequestStart = /^(GET|HEAD) \/(health|livez|readyz|metrics)\b/;
+const healthRequestStart = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b/;
 const http1Rejection =
   "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
   "content-type: text/plain\r\nconnection: close\r\ncontent-length: 27\r\n\r\n" +
   "this port speaks gRPC only\n";
 const tlsHandshakeRecord = 0x16;
 const keepAliveAfterMs = 60_000;
+/** A connection that waits is not read, so the end of a client that has given up goes unnoticed. */
+export const waitingMsMax = 60_000;
 const defaultConnectionsMax = 10_000;
 const defaultMetricsConnectionsMax = 64;
 
@@ -367,9 +369,20 @@ export class Listener {
 
   #begin(socket: Socket, setup: ConnectionSetup): void {
     const mayAskForHealth = this.#http1 !== undefined && setup.serves !== "grpc";
-    if (this.#http2 === undefined && !mayAskForHealth) this.#waiting.set(socket, setup);
+    if (this.#http2 === undefined && !mayAskForHealth) this.#holdUntilServing(socket, setup);
     else if (setup.secure === undefined || setup.allowsPlain) this.#sniff(socket, setup);
     else this.#startTls(socket, setup);
+  }
+
+  #holdUntilServing(socket: Socket, setup: ConnectionSetup): void {
+    this.#waiting.set(socket, setup);
+    if (this.#http1 === undefined) return;
+
+    // Abandoned connections must not fill the limit, which health checks share.
+    const cancelDeadline = this.#timers.after(waitingMsMax, () => {
+      if (this.#waiting.has(socket)) socket.destroy();
+    });
+    socket.once("close", cancelDeadline);
   }
 
   #startTls(socket: Socket, { secure, serves }: ConnectionSetup): void {
@@ -394,7 +407,7 @@ export class Listener {
         this.#startTls(socket, setup);
       } else if (this.#http2 === undefined && !isForHealth(first, setup)) {
         socket.pause().unshift(first);
-        this.#waiting.set(socket, setup);
+        this.#holdUntilServing(socket, setup);
       } else this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
     };
     const onEnd = (): void => void socket.destroy();

@@ -23,6 +23,7 @@ import { PermissionChecker } from "./permissions.ts";
 import { QuotaLimits } from "./quotas.ts";
 import { ResponseChecker } from "./responses.ts";
 import { Serializable } from "./serializable.ts";
+import { ServedData } from "./servedData.ts";
 import { TimeChecker } from "./times.ts";
 import { check } from "./violation.ts";
 import { WatchChecker } from "./watches.ts";
@@ -42,6 +43,7 @@ export class CheckerSet {
   readonly writes = new Writes();
   readonly responses: ResponseChecker;
   readonly serializable: Serializable;
+  readonly servedData: ServedData;
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
   readonly locks = new LockChecker();
@@ -64,6 +66,7 @@ export class CheckerSet {
   ) {
     this.#onLeader = onLeader;
     this.#onMark = onMark;
+    this.servedData = new ServedData(onMark);
     this.times = new TimeChecker(onMark);
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
     this.history = new History((revision, all) => {

@@ -171,6 +171,12 @@ function waitFor(
 function checkServes(cluster: SimCluster, member: SimMember): void {
   // An earlier fault may still crash the member.
   waitFor(cluster, serveUs, `m${member.id} is down`, () => member.isUp);
+  waitFor(
+    cluster,
+    serveUs,
+    `m${member.id} keeps its clients waiting`,
+    () => member.member?.internals.catchUp.step === undefined,
+  );
   let state = "open";
   cluster.workload.probe(member, (end) => {
     state = end;

@@ -186,7 +186,10 @@ test("an entry that a leader has lost in its own term is a difference for both m
 
 test("a leader with writes of its own keeps serving beside a history with later members", () => {
   const { member, peer, shared } = setUp("leader");
-  const changes = { ...otherData(shared, shared.last), membershipIndex: shared.membershipIndex + 1 };
+  const changes = {
+    ...otherData(shared, shared.last),
+    membershipIndex: shared.membershipIndex + 1,
+  };
 
   assert.equal(peer.compare(changes), shared.last);
   assert.equal(member.service.isIsolated, false);

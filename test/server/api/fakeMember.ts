@@ -46,6 +46,7 @@ export interface Proposed {
 /** Collects what is asked of it; the test completes it by hand. */
 export class FakeMember implements MemberService {
   isIsolated = false;
+  isStateUnreliable = false;
   readonly limits = fullMemoryLimits;
   readonly clusterId = 0xf000_0000_0000_0001n;
   readonly id = MemberId(0x8000_0000_0000_0002n);

@@ -9,8 +9,10 @@ import { connectionPreface } from "../../../src/protocol/http2/frames.ts";
 import type { MethodTable } from "../../../src/server/api/call.ts";
 import { textPage } from "../../../src/server/gateway/pages.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
-import { Listener } from "../../../src/server/listener/listener.ts";
+import { Listener, waitingMsMax } from "../../../src/server/listener/listener.ts";
 import { withOwnCertificate } from "../../../src/server/tls/selfSigned.ts";
+import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 const host = "127.0.0.1";
 const get = (path: string, more = ""): string => `GET ${path} HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
@@ -41,15 +43,32 @@ for (const isSecure of [false, true]) {
     const close = "Connection: close\r\n";
     listener.serveHealth(frontend);
     const grpc = await send(Buffer.concat([connectionPreface, emptySettings]));
-    const other = await send(get("/version", close));
+    const other = await send(get("/v3/kv/range", close));
     assert.match(await text(await send(get("/livez", close), metrics.port)), /alive$/);
     assert.match(await text(await send(get("/livez"))), /Connection: close.*alive$/s);
     assert.deepEqual([grpc.bytesRead, other.bytesRead], [0, 0]);
 
     listener.serve(methods, frontend);
     await once(grpc, "data");
-    assert.match(await text(other), /etcdserver/);
+    assert.match(await text(other), /^HTTP\/1.1 /);
     assert.match(await text(await send(get("/livez", close), metrics.port)), /alive$/);
     grpc.destroy();
   });
 }
+
+test("a waiting connection whose client has left does not stay open", async (t) => {
+  const methods: MethodTable = { unary: new Map(), stream: new Map() };
+  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
+  const timers = new ManualTimers();
+  const listener = new Listener({ onInternalError, timers });
+  t.after(() => listener.close({ graceMs: 0 }));
+  const { port } = await listener.listen({ host, port: 0 }, { serves: "grpc" });
+  listener.serveHealth(openHttpFrontend({ methods, onInternalError }));
+
+  const socket = connectPlain(port, host).on("error", () => {});
+  socket.end(connectionPreface);
+  await turnsUntil(() => listener.connectionCount === 1, "the connection is accepted");
+
+  timers.advance(waitingMsMax);
+  await turnsUntil(() => listener.connectionCount === 0, "the connection is closed");
+});

@@ -107,6 +107,20 @@ export const agreementMutants: readonly Mutant[] = [
     focus: memory,
   },
   {
+    name: "catch-up: a new member serves its empty store",
+    trap,
+    file: "src/member/initialCatchUp.ts",
+    find: `if (record === undefined) return false;`,
+    replace: `if (record === undefined) return true;`,
+  },
+  {
+    name: "catch-up: a member serves before it has applied its log",
+    trap,
+    file: "src/member/initialCatchUp.ts",
+    find: `applied < this.#replayIndex`,
+    replace: `false`,
+  },
+  {
     name: "operator: an import counts as a restore",
     trap,
     file: `${folder}/conflicts.ts`,

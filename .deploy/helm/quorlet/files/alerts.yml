@@ -68,6 +68,14 @@ groups:
           summary: "99th percentile store commit latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           description: "The disk cannot sustain the write throughput, so writes will be delayed."
 
+      - alert: QuorletHistoryConflict
+        expr: quorlet_history_conflict == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} and another history of its cluster both accept writes"
+          description: "The two sides do not share their writes. Run quorlet doctor, save each side with quorlet snapshot save, and stop the one that you do not want."
+
       - alert: QuorletHistoryDiffers
         expr: quorlet_peer_history_difference_index >= 0
         for: 1m
@@ -75,7 +83,7 @@ groups:
           severity: critical
         annotations:
           summary: "The histories of {{ $labels.instance }} and member {{ $labels.peer }} differ from log index {{ $value | printf \"%.0f\" }}"
-          description: "The member without a quorum serves no data. Run quorlet doctor, and save that member's data before you replace it."
+          description: "A member without a quorum serves no data. Run quorlet doctor, and save a member's data with quorlet snapshot save before you replace it."
 
       - alert: QuorletStateDiffers
         expr: quorlet_peer_state_differs == 1

@@ -9,7 +9,7 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { listenOn } from "../../../protocol/net/listen.ts";
 import { ClientSocketServer } from "../../listener/clientSocketServer.ts";
-import { type HttpFrontendOptions, openHttpFrontend } from "../../listener/httpFrontend.ts";
+import { openHttpFrontend } from "../../listener/httpFrontend.ts";
 import { Listener } from "../../listener/listener.ts";
 import type {
   ProxyBinding,
@@ -21,6 +21,7 @@ import { ProxyConnection } from "../../proxy/proxyConnection.ts";
 import { proxyMethods } from "../../proxy/proxyMethods.ts";
 import { messageOf } from "../failure.ts";
 import type { HostResources } from "../resources.ts";
+import type { RunningMember } from "../startup.ts";
 import { binding } from "./bindError.ts";
 import { bindClientListeners } from "./clientListeners.ts";
 
@@ -41,8 +42,7 @@ export class MemberProxy {
   #urls: ReadonlyMap<bigint, string> = new Map();
   #isClosed = false;
 
-  /** @param frontend what the member serves on its own port. */
-  constructor(host: HostResources, frontend: HttpFrontendOptions, counters: ProxyCounters) {
+  constructor(host: HostResources, { member, frontend }: RunningMember, counters: ProxyCounters) {
     this.#host = host;
     this.#counters = counters;
     const methods = proxyMethods(frontend.methods, {
@@ -63,7 +63,10 @@ export class MemberProxy {
       grpc: host.limits.grpc,
     });
     const { upgrades } = this.#sockets;
-    this.#listener.serve(methods, openHttpFrontend({ ...frontend, methods, upgrades }));
+    member.internals.catchUp.whenDone(() => {
+      if (this.#isClosed) return;
+      this.#listener.serve(methods, openHttpFrontend({ ...frontend, methods, upgrades }));
+    });
   }
 
   async bind(port: number): Promise<ProxyBinding> {

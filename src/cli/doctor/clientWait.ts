@@ -1,5 +1,5 @@
-// Recognizes a member that waits for the conversion of an etcd cluster. It responds only to health checks.
-import { conversionWaitIn } from "../../protocol/conversionText.ts";
+// Recognizes a member that waits for the data of its cluster. It responds only to health checks.
+import { isConversionWait, parseClientWait } from "../../protocol/clientWaitText.ts";
 import { Failure } from "../failure.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
@@ -9,7 +9,7 @@ const probeAfterMs = 500;
 const readinessPath = "/readyz/serializable_read";
 
 /** The endpoints serve no clients yet. */
-export class ConversionWait extends Failure {
+export class ClientWait extends Failure {
   /** By URL: what its member waits for. */
   readonly reasons: ReadonlyMap<string, string>;
 
@@ -24,16 +24,16 @@ export async function unlessWaiting<T>(
   inquiry: Inquiry,
   urls: readonly string[],
   request: Promise<T>,
-): Promise<T | ConversionWait> {
+): Promise<T | ClientWait> {
   const reasons = new Map<string, string>();
   let timer: NodeJS.Timeout | undefined;
-  const allWaiting = new Promise<ConversionWait>((resolve, reject) => {
+  const allWaiting = new Promise<ClientWait>((resolve, reject) => {
     const probe = async (url: string): Promise<void> => {
       const limits = { timeoutMs: inquiry.pageTimeoutMs };
       const page = await inquiry.connectionTo(url).pageOrFailure(readinessPath, limits);
-      const reason = page instanceof Failure ? undefined : conversionWaitIn(page.text);
+      const reason = page instanceof Failure ? undefined : parseClientWait(page.text);
       if (reason !== undefined) reasons.set(url, reason);
-      if (urls.every((one) => reasons.has(one))) resolve(new ConversionWait(reasons));
+      if (urls.every((one) => reasons.has(one))) resolve(new ClientWait(reasons));
     };
     const delayMs = Math.min(probeAfterMs, inquiry.pageTimeoutMs / 2);
     timer = setTimeout(() => Promise.all(urls.map(probe)).catch(reject), delayMs);
@@ -42,14 +42,18 @@ export async function unlessWaiting<T>(
     return await Promise.race([request, allWaiting]);
   } catch (error) {
     if (reasons.size === 0) throw error;
-    return new ConversionWait(reasons);
+    return new ClientWait(reasons);
   } finally {
     clearTimeout(timer);
   }
 }
 
-export const conversionProblem = (name: string, reason: string): Problem => ({
+const conversionRemedy =
+  'Keep this member and its data, and convert the other voters. If they are converted already, check that they run, and that their peer URLs can be reached. To undo the conversion, follow "Return to etcd" in the migration guide.';
+const catchUpRemedy =
+  "Keep it running. If it does not catch up, check that a majority of the voters runs, and that their peer URLs can be reached. Its log gives the reason for each failed connection.";
+
+export const waitProblem = (name: string, reason: string): Problem => ({
   problem: `${name} is ${reason}.`,
-  remedy:
-    'Keep this member and its data, and convert the other voters. If they are converted already, check that they run, and that their peer URLs can be reached. To undo the conversion, follow "Return to etcd" in the migration guide.',
+  remedy: isConversionWait(reason) ? conversionRemedy : catchUpRemedy,
 });

@@ -1,0 +1,20 @@
+// What a member waits for before it serves clients. Its health checks state it, and `doctor` reads them.
+
+const start = "serving no clients until ";
+
+/** The keys are the steps of member/initialCatchUp.ts. */
+export const clientWaitTexts = {
+  replay: `${start}it has applied its own log`,
+  conversion: `${start}it has caught up with a leader that is converted from etcd`,
+  repair: `${start}a leader has replaced the store that it has lost`,
+  join: `${start}it has received the cluster's data from a leader`,
+} as const;
+
+export const conversionQuorumText = (quorum: number, voters: number): string =>
+  `${start}${quorum} of the ${voters} voters are converted from etcd and running`;
+
+export const isConversionWait = (reason: string): boolean => reason.includes("converted from etcd");
+
+/** @param page the response to a readiness check. */
+export const parseClientWait = (page: string): string | undefined =>
+  new RegExp(`^\\[-\\]\\w+ failed: (${start}.*)$`, "m").exec(page)?.[1];
