@@ -130,7 +130,7 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
     await host.call("KV/Range", { key: Buffer.of(1), revision: 2, serializable: true });
   await convert(added, ...rest);
   assert.equal(await keysAt(behind), "after");
-  await assertFails(removed, /it was removed.*save its data, and replace it/);
+  await assertFails(removed, /it was removed.*snapshot save.*and replace it/);
   await via.call("Cluster/MemberPromote", { ID: await added.id() });
   assert.equal(await keysAt(added), "after");
 

@@ -28,12 +28,12 @@ const atBothEnds: Hints = [
 const enrolled: Hints = [
   [
     /cluster ID mismatch/,
-    "the members belong to different clusters, as after a recovery: stop the members of the previous cluster, save their data with quorlet snapshot save FILE --data-dir DIR, empty their data directories, and run quorlet join on their hosts",
+    "the members belong to different clusters, as after a recovery: stop the members of the previous cluster, move the contents of their data directories aside to keep a copy, and run quorlet join on their hosts",
   ],
   [outOfDate, renewal],
   [
     new RegExp(`${untrusted.source}|failed to verify client certificate`, "i"),
-    "the members have different CAs, as after a recovery or a rotation: stop the member that has the previous CAs, save its data with quorlet snapshot save FILE --data-dir DIR, empty its data directory, and run quorlet join on its host",
+    "the members have different CAs, as after a recovery or a rotation: stop the member that has the previous CAs, move the contents of its data directory aside to keep a copy, and run quorlet join on its host",
   ],
 ];
 
