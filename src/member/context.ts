@@ -53,6 +53,8 @@ export interface MemberIdentity {
   readonly release?: string;
   /** Whether --from-etcd has created the data directory. */
   readonly isImported?: boolean;
+  /** Whether its store is empty even after an ordinary restart. */
+  readonly isInMemory?: boolean;
   /** Continue without the other members, which are lost permanently (etcd's --force-new-cluster). */
   readonly forceAlone?: boolean;
   /** Whether the previous start had that option too. */

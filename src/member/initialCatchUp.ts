@@ -11,7 +11,7 @@ export type CatchUpStep =
   | "replay"
   /** It was converted from etcd, whose remaining members may accept writes of which it knows nothing. */
   | "conversion"
-  /** It has discarded its store, and needs a leader to replace it. */
+  /** It has discarded its store, and needs a leader to replace or complete it. */
   | "repair"
   /** It has never held the cluster's data. */
   | "join";
@@ -21,17 +21,20 @@ export class InitialCatchUp {
   readonly #diskSpace: DiskSpace;
   readonly #listeners: (() => void)[] = [];
   readonly #hadStore: boolean;
+  readonly #lastEntry: { readonly index: number; readonly term: number };
   #isRepairing: boolean;
   /** The commit index at the start, or at the end of the repair. */
   #replayIndex: number;
   #step: CatchUpStep | undefined;
 
   constructor(context: MemberContext, diskSpace: DiskSpace) {
+    const { log } = context.raft;
     this.#context = context;
     this.#diskSpace = diskSpace;
     this.#hadStore = context.state.current.applied > 0;
     this.#isRepairing = context.hasLostStore;
-    this.#replayIndex = context.raft.log.commit;
+    this.#replayIndex = log.commit;
+    this.#lastEntry = { index: log.last, term: log.term(log.last) ?? 0 };
     this.#step = this.#findStep();
   }
 
@@ -70,7 +73,20 @@ export class InitialCatchUp {
 
     // The first leader's opening entry follows all of etcd's entries.
     if (isConverted(restored) && historyId === undefined) return "conversion";
-    return this.#hasJoined ? undefined : "join";
+    if (!this.#hasJoined) return "join";
+    return this.#mayLackLastWrites ? "repair" : undefined;
+  }
+
+  /**
+   * The log records a commit only with the next entry, so a discarded store may have been the only
+   * evidence for the last ones. A leader commits them again, or replaces them in a later term.
+   */
+  get #mayLackLastWrites(): boolean {
+    const { identity, state } = this.#context;
+    if (this.#hadStore || identity.isInMemory) return false;
+
+    const { applied, appliedTerm } = state.current;
+    return applied < this.#lastEntry.index && appliedTerm <= this.#lastEntry.term;
   }
 
   /**

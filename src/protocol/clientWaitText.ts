@@ -6,7 +6,7 @@ const start = "serving no clients until ";
 export const clientWaitTexts = {
   replay: `${start}it has applied its own log`,
   conversion: `${start}it has caught up with a leader that is converted from etcd`,
-  repair: `${start}a leader has replaced the store that it has lost`,
+  repair: `${start}a leader has repaired its store`,
   join: `${start}it has received the cluster's data from a leader`,
 } as const;
 

@@ -231,6 +231,7 @@ function openMember(start: Start, opened: OpenData): Member {
     incarnation,
     members,
     isImported: message.isImported === true,
+    isInMemory: folders === undefined,
     forceAlone: message.forceAlone === true,
     wasForced: directory !== undefined && wasForced(directory),
     // Clients that discover the members must not use an arbiter.

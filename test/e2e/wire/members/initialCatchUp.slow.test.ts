@@ -61,6 +61,12 @@ async function expectData(host: MemberProcess): Promise<void> {
   assert.ok(readFileSync(file).includes(value));
 }
 
+function deleteStore(host: MemberProcess): void {
+  const paths = readdirSync(host.dataDir, { recursive: true, encoding: "utf8" });
+  const store = paths.find((path) => path.endsWith(".mdb")) ?? assert.fail(`${paths}`);
+  rmSync(join(host.dataDir, store));
+}
+
 /** Starts a member that has no quorum twice, and leaves it running. */
 async function expectWait(
   host: MemberProcess,
@@ -96,6 +102,19 @@ test("an added member responds only with the data, and does so without a quorum 
   second.launch(args);
   assert.equal(await succeed(second, "get", "setting", "--consistency=s"), `setting\n${value}\n`);
   await succeed(second, "snapshot", "save", join(tempDir(), "backup.db"));
+
+  // The log alone does not show that its last write was committed.
+  await first.run();
+  await succeed(second, "put", "last", "value");
+  await Promise.all([first.kill(), second.kill()]);
+  deleteStore(second);
+  second.launch(args);
+  await second.says(/until a leader has repaired its store/);
+  const [last] = await Promise.all([
+    succeed(second, "get", "last", "--consistency=s"),
+    first.run(),
+  ]);
+  assert.equal(last, "last\nvalue\n");
 });
 
 test("a late initial member, and one that has lost its store, wait for a leader across restarts", async (t) => {
@@ -126,8 +145,6 @@ test("a late initial member, and one that has lost its store, wait for a leader 
   ]);
 
   await Promise.all(hosts.map((host) => host.kill()));
-  const paths = readdirSync(third.dataDir, { recursive: true, encoding: "utf8" });
-  const store = paths.find((path) => path.endsWith(".mdb")) ?? assert.fail(`${paths}`);
-  rmSync(join(third.dataDir, store));
-  await Promise.all([expectData(third), startThirdFirst(/until a leader has replaced the store/)]);
+  deleteStore(third);
+  await Promise.all([expectData(third), startThirdFirst(/until a leader has repaired its store/)]);
 });
