@@ -1,17 +1,31 @@
 // What happens to a list of points when one of them fails.
+
+import { errorMessage } from "../src/base/builtins.ts";
+import { interrupted } from "./interrupt.ts";
 import type { BenchOptions } from "./options.ts";
 import { type BenchResult, usageResult } from "./result.ts";
 import { rowsOf, sidesOf } from "./sides.ts";
 
-/** A cluster failed while its keys were written, or during its warm-up. */
+/** A cluster failed before a run: at the connection, the writing of its keys or the warm-up. */
 export class PreparationError extends Error {
   readonly cluster: string;
   readonly reason: string;
 
-  constructor(cluster: string, reason: string) {
-    super(`${cluster}: ${reason}`);
+  constructor(cluster: string, reason: string, message = `${cluster}: ${reason}`) {
+    super(message);
     this.cluster = cluster;
     this.reason = reason;
+  }
+}
+
+/** Attributes an error to its cluster, such as a refused connection after a member's crash. */
+export async function attributeTo<Result>(cluster: string, run: Promise<Result>): Promise<Result> {
+  try {
+    return await run;
+  } catch (error) {
+    if (interrupted.aborted || error instanceof PreparationError) throw error;
+    const reason = errorMessage(error);
+    throw new PreparationError(cluster, reason, reason);
   }
 }
 

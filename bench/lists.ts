@@ -58,7 +58,7 @@ export function withLists(
   for (const flag of only(flags, names)) {
     const parse = flag.parseArg?.bind(flag);
     const { example } = listFlags[flag.attributeName() as Setting];
-    flag.description += `, or a list to compare, such as ${example}`;
+    flag.description += `, or a list such as ${example} to compare`;
     flag.argParser((text) => {
       const parts = text.split(",");
       if (parts.slice(1).some((part) => /^0\d\d$/.test(part)))

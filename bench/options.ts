@@ -251,7 +251,7 @@ export function clusterFlags(): readonly Option[] {
 
 export function conditionFlags(): readonly Option[] {
   return inGroup("Conditions of a new cluster (each implies --transport ws):", [
-    duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
+    duration("--rtt <time>", "round-trip time between members", 0),
     duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
     new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
     count(

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { plus, times } from "../src/cli/commands/check/footprint.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { Observation } from "./explain/observation.ts";
-import { buildFailedResult, PreparationError } from "./failedPoints.ts";
+import { attributeTo, buildFailedResult, PreparationError } from "./failedPoints.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
@@ -313,7 +313,8 @@ export class Session implements AsyncDisposable {
     const plan = { ...(await this.#admit(request)), waitingPids };
     await untilIdle(waitingPids);
     const isExternal = hasExternalGenerator(plan);
-    const run = isExternal ? runGoClient : runBench;
+    const run = (one: RunPlan): Promise<BenchResult> =>
+      isExternal ? runGoClient(one) : attributeTo(target.name, runBench(one));
     const observation = options.explain ? new Observation(target, options) : undefined;
     if (!options.profile && !(isExternal && observation))
       return await run({ ...plan, observation });
@@ -351,11 +352,12 @@ function runInterval(plan: RunPlan, lastPerSec: number | undefined): Promise<Ben
     return runGoClient({ ...plan, options: { ...options, total, warmup: 0 } });
   }
   const observation = options.explain ? new Observation(target, options) : undefined;
-  return runWarmUpInterval({
+  const running = runWarmUpInterval({
     ...plan,
     observation,
     options: { ...options, duration: warmUpIntervalMs },
   });
+  return attributeTo(target.name, running);
 }
 
 /** Waits for background work, such as compaction, that would slow the other server's run. */

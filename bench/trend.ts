@@ -7,6 +7,7 @@ import { figures, ratioOf } from "./pairs.ts";
 import { percentText } from "./report/table.ts";
 import { type BenchResult, generatorBusyMax, offeredRate, reachedFixedRate } from "./result.ts";
 import { groupsOf } from "./sides.ts";
+import { isExistingCluster } from "./targets/setup.ts";
 
 type Change = "rose" | "level" | "fell" | "unclear";
 /** The limits of the benchmark itself, which say nothing about the server. */
@@ -61,7 +62,7 @@ function writeSentence(kind: Finding["kind"], detail: string): string {
     case "streams":
       return `With ${detail}, the connections had no free stream; increase --conns.`;
     case "generator":
-      return `With ${detail}, the load generator was the limit; increase --generators.`;
+      return `With ${detail}, the load generator was the limit; increase --generators or move it.`;
   }
 }
 
@@ -137,7 +138,7 @@ function findLimit({ runs }: Point, line: readonly Point[]): Limit | undefined {
   const inMostRuns = (applies: (run: BenchResult) => unknown): boolean =>
     2 * runs.filter(applies).length >= runs.length;
 
-  if (inMostRuns(({ load }) => load.busy > generatorBusyMax)) return "generator";
+  if (inMostRuns(hasSaturatedGenerator)) return "generator";
   if (inMostRuns(({ load }) => load.reachedStreamLimit)) return "streams";
 
   const fixed = line.flatMap((point) => point.runs).filter((run) => offeredRate(run) > 0);
@@ -145,6 +146,12 @@ function findLimit({ runs }: Point, line: readonly Point[]): Limit | undefined {
 
   const latencyMs = Math.max(loadedLatencyMsMin, estimateIdleLatency(fixed));
   return inMostRuns((run) => lacksClients(run, latencyMs)) ? "clients" : undefined;
+}
+
+/** A new cluster is expected to take processors from the generator, but an existing one is not. */
+function hasSaturatedGenerator({ load, setup }: BenchResult): boolean {
+  const waiting = setup && isExistingCluster(setup) ? (load.waiting ?? 0) : 0;
+  return load.busy + waiting > generatorBusyMax;
 }
 
 /** After a missed rate, all but the fastest responses include the backlog. */

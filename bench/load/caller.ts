@@ -30,8 +30,8 @@ export const gracefulCloseReason = "the server sent GOAWAY with code 0";
 export interface Caller {
   /** True once nothing can be called any more. */
   readonly isGone: boolean;
-  /** Whether a call has waited because the server allows no more concurrent streams. */
-  readonly reachedStreamLimit?: boolean;
+  /** How many calls have waited because the server allows no more concurrent streams. */
+  readonly streamWaits?: number;
   /** If it is set, it receives such calls, which would otherwise fail. */
   onUnprocessed?: ((call: UnprocessedCall) => void) | undefined;
   /**
@@ -43,4 +43,8 @@ export interface Caller {
   stream(path: string, events: StreamEvents): MessageStream;
   flush(): void;
   close(): void;
+}
+
+export function countStreamWaits(callers: readonly Caller[]): number {
+  return callers.reduce((sum, { streamWaits = 0 }) => sum + streamWaits, 0);
 }

@@ -12,7 +12,7 @@ import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
 import { interruptedReason, unsentReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";
 import { WorkloadScenario } from "../workloads/scenario.ts";
-import type { Caller, OnReply } from "./caller.ts";
+import { type Caller, countStreamWaits, type OnReply } from "./caller.ts";
 import { type Latencies, newLatencies, recordMs } from "./histogram.ts";
 import type { LoadResult, LoadTask, LoadUsage } from "./loadTask.ts";
 import { OperationSampler } from "./operationSampler.ts";
@@ -151,6 +151,7 @@ class Generator implements Recorder {
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
 
+    const earlierStreamWaits = countStreamWaits(this.#callers);
     const before = sampleUsage(pids, related, device);
     const usage = new UsageMonitor(this.#task.hasEvent ? 1 : 10);
     const startedAtMs = Date.now();
@@ -187,7 +188,7 @@ class Generator implements Recorder {
       errors: this.#errors,
       elapsedMs,
       perSec: hasPlannedEnd ? this.#rate.end() : (1000 * this.#latencies.count) / elapsedMs,
-      reachedStreamLimit: this.#callers.some((caller) => caller.reachedStreamLimit),
+      reachedStreamLimit: countStreamWaits(this.#callers) > earlierStreamWaits,
       usage: usage.end(),
       window: { before, after: sampleUsage(pids, related, device) },
       sendDelays: this.#sendDelays,

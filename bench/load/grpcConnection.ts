@@ -74,7 +74,7 @@ interface Stream {
 }
 
 export class GrpcConnection implements Caller {
-  reachedStreamLimit = false;
+  streamWaits = 0;
   onUnprocessed: Caller["onUnprocessed"];
   readonly #socket: Socket;
   readonly #headers: RequestHeaders;
@@ -266,7 +266,7 @@ export class GrpcConnection implements Caller {
       this.#start(stream);
     } else {
       this.#waiting.add(stream);
-      this.reachedStreamLimit = true;
+      this.streamWaits++;
     }
     return stream;
   }

@@ -5,6 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { errorMessage } from "../../src/base/builtins.ts";
 import {
   type Caller,
+  countStreamWaits,
   gracefulCloseReason,
   type MessageStream,
   type OnReply,
@@ -29,7 +30,7 @@ export class ReconnectingCaller implements Caller {
   readonly #connections = new Map<string, Caller>();
   /** When each repeated call was first left unprocessed. */
   readonly #repeatedSinceMs = new WeakMap<OnReply, number>();
-  #hadReachedStreamLimit = false;
+  #replacedStreamWaits = 0;
   #current: Caller | undefined;
   /** Resolves to the new connection, or to the reason that there is none. */
   #attempt: Promise<Caller | string> | undefined;
@@ -50,9 +51,8 @@ export class ReconnectingCaller implements Caller {
     return caller;
   }
 
-  get reachedStreamLimit(): boolean {
-    const connections = [...this.#connections.values()];
-    return this.#hadReachedStreamLimit || connections.some((one) => one.reachedStreamLimit);
+  get streamWaits(): number {
+    return this.#replacedStreamWaits + countStreamWaits([...this.#connections.values()]);
   }
 
   call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void {
@@ -165,9 +165,12 @@ export class ReconnectingCaller implements Caller {
     if (!this.isGone && !live()) {
       const connection = await this.#connect(endpoint, isFirst);
       connection.onUnprocessed = (call) => this.#repeat(call);
-      this.#hadReachedStreamLimit = this.reachedStreamLimit;
-      if (this.isGone || live()) connection.close();
-      else this.#connections.set(endpoint, connection);
+      if (this.isGone || live()) {
+        connection.close();
+      } else {
+        this.#replacedStreamWaits += this.#connections.get(endpoint)?.streamWaits ?? 0;
+        this.#connections.set(endpoint, connection);
+      }
     }
     const connection = live();
     if (connection === undefined) throw new Error("connection closed");

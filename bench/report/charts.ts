@@ -74,7 +74,7 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
     }));
   const note = (series: readonly Series[]): string => {
     const hasFailures = series.some(({ failures = [] }) => failures.length > 0);
-    return `with the range of the rounds${hasFailures ? " (×: failed)" : ""}`;
+    return `with the range of the rounds${hasFailures ? " (cross: failed)" : ""}`;
   };
 
   // The values are evenly spaced, which suits both 1, 3, 5 and 1, 10, 100.

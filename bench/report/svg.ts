@@ -1,5 +1,6 @@
 // Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several in a row.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
+import { groupsOf } from "../sides.ts";
 import { escapeHtml, wrap } from "./table.ts";
 
 export interface Chart {
@@ -126,6 +127,7 @@ export function lineChart(chart: LineChart): Chart {
     const stroke = one.side === undefined ? undefined : strokes[one.side];
     parts.push(drawSeries(one, { x, y }, hasMarkers && stroke !== undefined, stroke));
   }
+  parts.push(drawFailures(series, strokes, { x, y }));
   return { height: bottom + 28, body: parts.join("\n") };
 }
 
@@ -147,13 +149,32 @@ function strokeAttributes({ colour, dashes } = referenceStroke): string {
   return `fill="none" stroke="${colour}" stroke-width="1.75" stroke-dasharray="${dashes}"`;
 }
 
+/** Crosses at the same place are set side by side, so that none hides another. */
+function drawFailures(
+  series: readonly Series[],
+  strokes: readonly Stroke[],
+  { x, y }: Scale,
+): string {
+  const crosses = series.flatMap(({ side = 0, failures = [] }) =>
+    failures.map(([a, b]) => ({ left: x(a) - 4, top: y(b) - 4, colour: strokes[side]?.colour })),
+  );
+  const paths = groupsOf(crosses, ({ left, top }) => `${left} ${top}`).flatMap((group) =>
+    group.map(({ left, top, colour }, at) => {
+      const shift = 12 * (at - (group.length - 1) / 2);
+      const path = `M${left + shift} ${top}l8 8m0 -8l-8 8`;
+      return `<path class="failed" d="${path}" stroke="${colour}" stroke-width="2.5"/>`;
+    }),
+  );
+  return paths.join("");
+}
+
 function drawSeries(
   series: Series,
   { x, y }: Scale,
   hasMarkers: boolean,
   stroke = referenceStroke,
 ): string {
-  const { points, failures = [], isFaint } = series;
+  const { points, isFaint } = series;
   const { colour } = stroke;
   const corners = points.map(([a, b]) => `${x(a)},${y(b)}`).join(" ");
   const parts = [`<polyline points="${corners}" ${strokeAttributes(stroke)}/>`];
@@ -164,10 +185,6 @@ function drawSeries(
       parts.push(`<circle cx="${x(a)}" cy="${y(b)}" r="3" fill="${colour}"/>`);
       parts.push(`<path d="${range}" fill="none" stroke="${colour}"/>`);
     }
-  }
-  for (const [a, b] of failures) {
-    const cross = `M${x(a) - 5} ${y(b) - 5}l10 10m0 -10l-10 10`;
-    parts.push(`<path class="failed" d="${cross}" stroke="${colour}" stroke-width="2.5"/>`);
   }
   return isFaint ? `<g opacity="0.45">${parts.join("")}</g>` : parts.join("");
 }

@@ -83,6 +83,10 @@ const trends: Readonly<Record<string, readonly [Side, RegExp]>> = {
   ],
   "too few clients": [await sweep({ delayMs: 800 }, byRate(100)), /increase --clients/],
   "a busy generator": [change(saturated, { load: { cpuUs: 1, busy: 1 } }), /increase --generators/],
+  "a generator without a processor": [
+    change(saturated, { load: { cpuUs: 1, busy: 0.3, waiting: 0.7 } }),
+    /generator was the limit/,
+  ],
   "too few streams": [
     change(saturated, { load: { cpuUs: 1, busy: 0, reachedStreamLimit: true } }),
     /increase --conns/,
