@@ -57,7 +57,9 @@ export async function searchRate(
   steps: number,
   passes: (rate: number) => Promise<boolean>,
 ): Promise<void> {
-  let [passed, failed, next] = [0, Infinity, first];
+  let passed = 0;
+  let failed = Infinity;
+  let next = first;
   for (let step = 0; step < steps && failed > passed * capacityResolution; step++) {
     const rate = Math.max(rateMin, Math.round(Number(next.toPrecision(3))));
     if (rate === passed || rate === failed) return;
@@ -73,8 +75,9 @@ export function outcomeOf(
   limits: Pick<CapacityOptions, "p99" | "workload">,
 ): CapacityStep["outcome"] {
   const { load, errors, perSec, latencyMs } = result;
-  if (result.stopped !== undefined)
+  if (result.stopped !== undefined) {
     return result.stopped === interruptedReason ? "interrupted" : "errors";
+  }
   const hasErrors = Object.keys(errors).length > 0;
   // A rare operation may not occur at a low rate, which is no reason to lower the rate further.
   const workload = limits.workload && {
@@ -89,7 +92,8 @@ export function outcomeOf(
   const keptUp = perSec >= achievedShareMin * rate;
   if (!isSlow && keptUp) return "met";
   if (load.reachedStreamLimit) return "stream limit";
-  if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2)
+  if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2) {
     return "generator limit";
+  }
   return "too slow";
 }

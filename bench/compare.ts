@@ -38,10 +38,11 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   const compared = pairs.flatMap(([x, y]) =>
     [...x, ...y].filter(({ row }) => rowsOf(x).includes(row) && rowsOf(y).includes(row)),
   );
-  if (compared.length === 0)
+  if (compared.length === 0) {
     throw new Error(
       `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a.flat()).join("; ")}\n${second}: ${rowsOf(b.flat()).join("; ")}`,
     );
+  }
 
   for (const [at, file] of [...new Set([first, second])].entries()) {
     const omitted = (files[at] ?? []).flatMap((side) => {

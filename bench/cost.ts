@@ -34,11 +34,13 @@ export async function measureCost(
   const report: OnResult = (result) => onResult({ ...result, section: "cost" });
   await using session = new Session(options);
   const targets = await session.targets();
-  for (const { name, setup, startup } of targets)
-    if (startup)
+  for (const { name, setup, startup } of targets) {
+    if (startup) {
       report(
         usageResult({ name, setup, row: "startup", verb: "start", options: settings }, startup),
       );
+    }
+  }
 
   // Idle servers do not compete for the CPU, so they are measured together.
   const idleMs = 2 * duration;
@@ -64,14 +66,16 @@ export async function measureCost(
   }
 
   const workload = loadWorkload("kubernetes");
-  for (const rate of rates)
+  for (const rate of rates) {
     await session.alternate("run", { ...options, workload, rate, warmupTime: duration }, (result) =>
       report({ ...result, row: `kubernetes at ${rate}/s` }),
     );
+  }
 
   const burst = { ...light, rate: 0, total: warmUpTotal, duration: undefined };
-  for (const target of targets)
+  for (const target of targets) {
     await session.run({ verb: "mixed", options: burst, target, round: 0 });
+  }
   await session.alternate("mixed", { ...light, warmupTime: duration / 5 }, (result) =>
     report({ ...result, row: rowOf("warm") }),
   );

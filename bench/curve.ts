@@ -90,8 +90,9 @@ export function curveOf(results: Side): Curve | undefined {
   const loadOf = ({ row }: Point): string =>
     varied.reduce((text, name) => text.replace(rowParts[name] ?? "", ""), row);
   const [load, ...otherLoads] = new Set(points.map(loadOf));
-  if (!axis || axis === "transport" || load === undefined || otherLoads.length > 0)
+  if (!axis || axis === "transport" || load === undefined || otherLoads.length > 0) {
     return undefined;
+  }
 
   const detailOf = (point: Point): string => {
     const named = point.runs[0]?.varied?.text.split(", ") ?? [];

@@ -61,8 +61,9 @@ export function normalizeArguments(
   const name = args[at];
   const closest = closestCommands.get(name ?? "");
   if (closest) throw new Error(`etcd's ${name} command is not supported; ${closest}`);
-  if (name === undefined && args[0]?.startsWith("--") && !args.includes("--help"))
+  if (name === undefined && args[0]?.startsWith("--") && !args.includes("--help")) {
     throw new Error("a command is required, such as `bench run`; --help-all lists the commands");
+  }
   if (name === undefined || (at > 0 && !args[0]?.startsWith("--"))) return args;
   const flags = args.toSpliced(at, 1);
   if (!requestCommands.includes(name)) return [name, ...flags];
@@ -86,17 +87,19 @@ export function addEtcdSyntax(command: Command): void {
   };
 
   add(new Option("--consistency <level>").choices(["l", "s"]));
-  if (command.name() === "range")
+  if (command.name() === "range") {
     command
       .argument("[key]", "read this existing key instead of the benchmark's own")
       .argument("[range-end]", "read all keys from key up to this one");
+  }
   if (command.name() === "txn-mixed") {
     // etcd's tool also ignores these arguments.
     command.allowExcessArguments();
     add(new Option("--rw-ratio <ratio>").argParser(ratio).conflicts("reads"));
   }
-  if (command.name().startsWith("watch"))
+  if (command.name().startsWith("watch")) {
     add(count("--watchers-per-stream <n>", "", undefined).conflicts(["watchers", "client"]));
+  }
   const outputFlags = "precise sample report-perfdash";
   for (const name of outputFlags.split(" ")) add(new Option(`--${name}`));
   ignores(command, outputFlags, "here; --json prints exact figures and a timeline");
@@ -104,8 +107,9 @@ export function addEtcdSyntax(command: Command): void {
     const option = new Option(flags);
     add(option).on(`option:${option.name()}`, (value: string | null) => {
       take(option.attributeName());
-      if (value !== accepted)
+      if (value !== accepted) {
         throw new Error(`${option.long}${value ? `=${value}` : ""} is not supported; ${advice}`);
+      }
     });
   }
 
@@ -120,8 +124,9 @@ export function addEtcdSyntax(command: Command): void {
       if (!isGiven("limit")) command.setOptionValue("limit", etcdDefaults.limit);
       command.setOptionValue("reads", reads ?? (isGiven("reads") ? command.opts().reads : 1));
     } else if (key !== undefined) {
-      if (command.getOptionValue("prefix"))
+      if (command.getOptionValue("prefix")) {
         throw new Error("--prefix cannot be used with a key; write a range, such as `range a/ a0`");
+      }
       const limit: number = isGiven("limit") ? command.getOptionValue("limit") : 0;
       command.setOptionValue("givenRange", { key, end, limit });
     }

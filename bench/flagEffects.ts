@@ -61,9 +61,11 @@ export function ignores(command: Command, names: string, reason: string): void {
 /** Adds rules for flags whose effect depends on other flags. They follow the hooks added so far. */
 export function ignoresIf<Options>(command: Command, rules: readonly Rule<Options>[]): void {
   command.hook("preAction", () => {
-    for (const [names, reason, applies] of rules)
-      if (applies(command.opts() as Options, command.name()))
+    for (const [names, reason, applies] of rules) {
+      if (applies(command.opts() as Options, command.name())) {
         discard(command, only(command.options, names), reason);
+      }
+    }
   });
 }
 
@@ -71,14 +73,18 @@ export const addSharedRules = (command: Command): void => ignoresIf(command, sha
 
 /** For flags that act on only a part of a command, and therefore keep their values. */
 export function warnIfGiven(command: Command, flags: readonly Option[], reason: string): void {
-  for (const flag of flags)
-    if (command.getOptionValueSource(flag.attributeName()) === "cli")
+  for (const flag of flags) {
+    if (command.getOptionValueSource(flag.attributeName()) === "cli") {
       console.error(wrap(`Warning: ${flag.long} has no effect ${reason}.`).join("\n"));
+    }
+  }
 }
 
 function discard(command: Command, flags: readonly Option[], reason: string): void {
   warnIfGiven(command, flags, reason);
-  for (const flag of flags)
-    if (command.getOptionValueSource(flag.attributeName()) === "cli")
+  for (const flag of flags) {
+    if (command.getOptionValueSource(flag.attributeName()) === "cli") {
       command.setOptionValueWithSource(flag.attributeName(), flag.defaultValue, "default");
+    }
+  }
 }

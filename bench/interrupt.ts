@@ -18,9 +18,11 @@ export function onInterruptedExit(report: () => void): Disposable {
 
 export function reportError(error: unknown): void {
   // `await using` wraps an error if the disposal also fails.
-  if (isError(error) && "suppressed" in error && "error" in error)
+  if (isError(error) && "suppressed" in error && "error" in error) {
     [error.suppressed, error.error].forEach(reportError);
-  else console.error(errorMessage(error));
+  } else {
+    console.error(errorMessage(error));
+  }
 }
 
 export function handleInterrupts(): Disposable {

@@ -61,8 +61,9 @@ export function withLists(
     flag.description += `, or a list such as ${example} to compare`;
     flag.argParser((text) => {
       const parts = text.split(",");
-      if (parts.slice(1).some((part) => /^0\d\d$/.test(part)))
+      if (parts.slice(1).some((part) => /^0\d\d$/.test(part))) {
         throw new InvalidArgumentError("A comma separates values. Write 1000 instead of 1,000.");
+      }
       const values = parts.map((value) => parse?.(value, undefined));
       if (new Set(values).size === values.length) return values;
       throw new InvalidArgumentError("Each value must occur only once.");
@@ -83,15 +84,17 @@ export function takeLists(command: Command): void {
     command.setOptionValueWithSource(name, values[0], "cli");
     if (values.length === 1) continue;
     const count = values.length * combinations.variants.length * combinations.loadVariants.length;
-    if (count > pointsMax)
+    if (count > pointsMax) {
       throw new Error(`lists must have at most ${pointsMax} combinations; received ${count}`);
+    }
     const kind = clusterSettings.includes(name) ? "variants" : "loadVariants";
     combinations[kind] = combinations[kind].flatMap((one) =>
       values.map((value) => ({ ...one, [name]: value })),
     );
   }
-  for (const [kind, all] of Object.entries(combinations))
+  for (const [kind, all] of Object.entries(combinations)) {
     if (all.length > 1) command.setOptionValue(kind, all);
+  }
 }
 
 /** The options of each load, as if a command had been given only its values. They share the time limit. */

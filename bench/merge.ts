@@ -29,13 +29,16 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const startMs = minOf(results.map(startOf));
   const elapsedMs = maxOf(ends) - startMs;
   const overlap = (minOf(ends) - maxOf(results.map(startOf))) / elapsedMs;
-  if (overlap <= 0)
+  if (overlap <= 0) {
     throw new Error("the runs must overlap in time; give every generator the same --start-at");
+  }
 
   const sum = (of: (result: BenchResult) => number) => results.reduce((n, one) => n + of(one), 0);
   const total = (name: "rate" | "total" | "generators") =>
     sum(({ options }: { options: Partial<BenchOptions> }) => options[name] ?? 0);
-  const [clients, conns, rate] = [sum((r) => r.clients), sum((r) => r.conns), total("rate")];
+  const clients = sum((r) => r.clients);
+  const conns = sum((r) => r.conns);
+  const rate = total("rate");
   const latencies = sumOf(
     results.flatMap(({ histogram }) => (histogram ? restore(histogram) : [])),
   );
@@ -85,8 +88,9 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const warnings = parts.flatMap(({ file, result }) =>
     result.warnings.map((text) => `${file}: ${text}`),
   );
-  if (overlap < overlapShareMin)
+  if (overlap < overlapShareMin) {
     warnings.push(`the generators ran together for only ${Math.floor(100 * overlap)}% of the time`);
+  }
   return { ...merged, warnings: [...failuresOf(merged), ...warnings] };
 }
 
@@ -101,12 +105,15 @@ function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
       throw new Error(`${file}: ${problem}`);
     };
     const { histogram, startedAt, section, setup } = result;
-    if (histogram === undefined || startedAt === undefined || section !== undefined)
+    if (histogram === undefined || startedAt === undefined || section !== undefined) {
       reject("only results of `run` and the request commands, from release 0.4, can be merged");
-    if (loadOf(result) !== loadOf(first) || isOpenLoop(result) !== isOpenLoop(first))
+    }
+    if (loadOf(result) !== loadOf(first) || isOpenLoop(result) !== isOpenLoop(first)) {
       reject(`the load must be that of the first result, ${first.row}; received ${result.row}`);
-    if (setup?.clusterId === undefined || setup.clusterId !== first.setup?.clusterId)
+    }
+    if (setup?.clusterId === undefined || setup.clusterId !== first.setup?.clusterId) {
       reject("every result must come from the same existing cluster (--endpoints)");
+    }
     const other = differencesOf([first], [result]).find(({ name }) => !ownSettings.test(name));
     if (other) reject(`${other.name} must be ${other.first}; received ${other.second}`);
     const identity = JSON.stringify([startedAt, histogram]);

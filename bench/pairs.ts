@@ -124,8 +124,9 @@ export function ratioOf(
   const roundsMin = first.every(ranAtOnce) ? 2 : pairedRoundsMin;
   const isPaired =
     first.length >= roundsMin && first.length === second.length && first.every(tookTurns);
-  if (!isPaired || [...dividends, ...divisors].includes(0))
+  if (!isPaired || [...dividends, ...divisors].includes(0)) {
     return unpairedRatio(dividends, divisors);
+  }
   const ratios = dividends.map((dividend, at) => dividend / (divisors[at] ?? 0));
   const sets = [...new Set(first.map(({ set }) => set))];
   return pairedRatio(

@@ -181,15 +181,18 @@ function footprintsOf(verb: LoadKind, options: BenchOptions, { prefix, meter }: 
 }
 
 function workloadFootprints({ keys, operations }: Workload): Footprints {
-  let [fill, weighted, weights] = [noFootprint, noFootprint, 0];
+  let fill = noFootprint;
+  let weighted = noFootprint;
+  let weights = 0;
   for (const { name, count, valueSize } of keys) {
     const put = (isNew: boolean): Footprint =>
       putFootprint(workloadKeyBytes, (valueSize[0] + valueSize[1]) / 2, isNew);
     fill = plus(fill, times(count, put(true)));
     for (const { type, weight } of operations.filter((operation) => operation.keys === name)) {
       weights += weight;
-      if (!readOnlyTypes.includes(type))
+      if (!readOnlyTypes.includes(type)) {
         weighted = plus(weighted, times(weight, put(type === "insert")));
+      }
     }
   }
   return { fill, each: times(1 / weights, weighted), creating: noFootprint, creatingMax: 0 };

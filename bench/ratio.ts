@@ -25,9 +25,11 @@ export function unpairedRatio(
   dividends: readonly number[],
   divisors: readonly number[],
 ): Ratio | undefined {
-  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
+  const dividend = spreadOf(dividends);
+  const divisor = spreadOf(divisors);
   if (!dividend || !divisor || divisor.min === 0) return undefined;
-  const [m, n] = [dividends.length, divisors.length];
+  const m = dividends.length;
+  const n = divisors.length;
   const squares = squaresOf(dividends.map(Math.log)) + squaresOf(divisors.map(Math.log));
   const factor = Math.max(m, n) > 2 ? medianErrorFactor : 1;
   const error = factor * Math.sqrt((squares / (m + n - 2)) * (1 / m + 1 / n));
@@ -65,7 +67,8 @@ const quantileOf = (degrees: number): number =>
 function ratioWithin(estimate: number, logMargin: number): Ratio {
   const factor = Math.exp(logMargin);
   if (!Number.isFinite(factor)) return { estimate, interval: undefined, isNoise: false };
-  const [low, high] = [estimate / factor, estimate * factor];
+  const low = estimate / factor;
+  const high = estimate * factor;
   return { estimate, interval: [low, high], isNoise: low <= 1 && high >= 1 };
 }
 
@@ -84,7 +87,8 @@ function squaresOf(values: readonly number[]): number {
 /** Of the two in the middle the mean; undefined for nothing. */
 export function spreadOf(values: readonly number[]): Spread | undefined {
   const sorted = values.toSorted((a, b) => a - b);
-  const [min, max] = [sorted[0], sorted.at(-1)];
+  const min = sorted[0];
+  const max = sorted.at(-1);
   if (min === undefined || max === undefined) return undefined;
   const [low = min, high = min] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
   return { median: (low + high) / 2, min, max };

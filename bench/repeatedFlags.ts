@@ -6,8 +6,9 @@ export function warnOfRepeatedFlags(command: Command): void {
   for (const option of command.options.filter(({ variadic }) => !variadic)) {
     const values = new Set<unknown>();
     command.on(`option:${option.name()}`, (value: unknown) => {
-      if (values.size === 1 && !values.has(value))
+      if (values.size === 1 && !values.has(value)) {
         console.error(`Warning: ${repeatedFlagWarning(option.name())}`);
+      }
       values.add(value);
     });
   }

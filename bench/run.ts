@@ -115,7 +115,8 @@ export async function runDuring<Outcome>(
 ): Promise<{ readonly results: readonly LoadResult[]; readonly outcome: Outcome }> {
   const { verb, options, target } = plan;
   const generators = generatorsOf(plan);
-  const [gate, progress] = [newStartGate(), newProgress(generators)];
+  const gate = newStartGate();
+  const progress = newProgress(generators);
   const phase = {
     verb,
     gate,
@@ -177,8 +178,9 @@ async function prepare(
   const reason =
     results.find(({ stopped }) => stopped)?.stopped ??
     results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
-  if (reason !== undefined)
+  if (reason !== undefined) {
     throw new PreparationError(plan.target.name, `error while ${title}: ${reason}`);
+  }
   return results;
 }
 

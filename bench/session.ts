@@ -61,8 +61,9 @@ export class Session implements AsyncDisposable {
     this.#isReversed = (firstRound / options.rounds) % 2 === 1;
     this.#repeatsLeft = options.isSimultaneous ? 0 : (options.repeatsMax ?? 0);
     this.openers = targetsOf(options);
-    if (options.workload?.compactEvery && usesExisting(options) && !options.compact)
+    if (options.workload?.compactEvery && usesExisting(options) && !options.compact) {
       console.error("Compaction is disabled on an existing cluster; --compact enables it.");
+    }
     // The ports of an embedded cluster belong to this thread.
     const threads = options.generators * (options.isSimultaneous ? this.openers.length : 1);
     this.#pool = options.embedded ? undefined : loadPool(threads);
@@ -71,9 +72,11 @@ export class Session implements AsyncDisposable {
   /** Opens the targets on first use. */
   async targets(): Promise<readonly Target[]> {
     // Quorlet starts last: waiting for the other server would give it time to warm up.
-    if (this.#targets.length === 0)
-      for (const open of this.#isReversed ? this.openers : this.openers.toReversed())
+    if (this.#targets.length === 0) {
+      for (const open of this.#isReversed ? this.openers : this.openers.toReversed()) {
         this.#targets.unshift(await open());
+      }
+    }
     return this.#targets;
   }
 
@@ -258,7 +261,8 @@ export class Session implements AsyncDisposable {
     for (const target of targets) {
       const plan = await this.#admit({ verb, options, target, round: 0 }, writes.bytes);
       runs.push(async (total, earlier) => {
-        const [startMs, last] = [performance.now(), earlier.at(-1)];
+        const startMs = performance.now();
+        const last = earlier.at(-1);
         const seed = options.seed + earlier.length * options.generators;
         const result = await runInterval(
           {
@@ -316,8 +320,9 @@ export class Session implements AsyncDisposable {
     const run = (one: RunPlan): Promise<BenchResult> =>
       isExternal ? runGoClient(one) : attributeTo(target.name, runBench(one));
     const observation = options.explain ? new Observation(target, options) : undefined;
-    if (!options.profile && !(isExternal && observation))
+    if (!options.profile && !(isExternal && observation)) {
       return await run({ ...plan, observation });
+    }
     // An extra run keeps the fill and the warm-up out of the profile.
     if (!plan.isFilled || (options.warmupTime ?? options.warmup) > 0) await run(plan);
     const warm = {
@@ -332,7 +337,9 @@ export class Session implements AsyncDisposable {
     const closed = await Promise.allSettled(
       this.#targets.splice(0).map((target) => target[Symbol.asyncDispose]()),
     );
-    for (const outcome of closed) if (outcome.status === "rejected") throw outcome.reason;
+    for (const outcome of closed) {
+      if (outcome.status === "rejected") throw outcome.reason;
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -125,8 +125,9 @@ function textOf(setting: string, value: string, values: readonly string[]): stri
   const sizeOf = (topology: string): string => /\d+ members?/.exec(topology)?.[0] ?? topology;
   const [, flag] = Object.entries(listFlags).find(([name]) => flagOf(name) === setting) ?? [];
   if (flag && Number(value) > 0) return flag.text(value);
-  if (setting === "topology")
+  if (setting === "topology") {
     return new Set(values.map(sizeOf)).size === values.length ? sizeOf(value) : value;
+  }
   if (setting !== "settings") return `${setting} ${value}`;
   const isCommon = (part: string): boolean => values.every((one) => one.split(", ").includes(part));
   return (

@@ -115,8 +115,9 @@ async function runRows(
   later: readonly Step[],
 ): Promise<void> {
   const { only = "", scale = 1, peer, client, rounds, quick } = options;
-  if (peer?.startsWith("zookeeper"))
+  if (peer?.startsWith("zookeeper")) {
     throw new Error("--peer zookeeper supports only put and range");
+  }
   const duration = durationOf(options);
   const warmUp = quick ? warmUps.quick : warmUps.full;
   const titleOf = (one: Row): string => rowName(one.verb, { ...options, ...one });
@@ -146,7 +147,8 @@ function costSteps(options: SuiteOptions, onResult: OnResult): readonly Step[] {
   const { only = "", memory, embedded, peer } = options;
   const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
   if (!canStart || !"cost".includes(only)) return [];
-  const [duration, clusters] = [durationOf(options), clustersOf(options)];
+  const duration = durationOf(options);
+  const clusters = clustersOf(options);
   const plannedMs = timedCostMs(duration, clusters) + 4 * clusters * typicalMs.clusterStart;
   const run = (): Promise<void> => measureCost({ ...options, duration }, onResult);
   return [{ title: "cost at low load", plannedMs, run }];

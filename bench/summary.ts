@@ -152,7 +152,8 @@ function counterFigures(
   isInMemory = false,
 ): Partial<ServerFigures> {
   const [syncs, entries, gcSec] = (["syncs", "entries", "gcSec"] as const).map((name) => {
-    const [from, to] = [before?.[name], after?.[name]];
+    const from = before?.[name];
+    const to = after?.[name];
     return from === undefined || to === undefined ? undefined : to - from;
   });
   const { loopDelayP99Ms } = after ?? {};

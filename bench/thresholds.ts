@@ -22,10 +22,11 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
   );
   const loads = results.filter(({ section }) => section !== "cost");
   const checkRate = (what: string, rate: number): void => {
-    if (rate < minRate)
+    if (rate < minRate) {
       found.push(
         `${what}: ${Math.round(rate)} operations per second is below --min-rate ${minRate}`,
       );
+    }
   };
   for (const [own = []] of variantsOf(loads)) {
     const side = own[0]?.varied ? `${own[0].name}: ` : "";
@@ -41,8 +42,9 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     }
   }
   const losses = lossesOf(results, limits);
-  if (lossMax > 0 && losses.length === 0)
+  if (lossMax > 0 && losses.length === 0) {
     found.push("--loss-max has nothing to compare with: add --peer");
+  }
   return [...found, ...losses.flatMap(({ fails, text }) => (fails ? text : []))];
 }
 

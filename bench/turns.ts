@@ -8,8 +8,9 @@ export function* alternating<Side>(
   sides: readonly Side[],
   rounds: number,
 ): Generator<[number, Side]> {
-  for (let round = 0; round < rounds; round++)
+  for (let round = 0; round < rounds; round++) {
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
+  }
 }
 
 /** The runs that start together, each with its round. */
@@ -17,7 +18,8 @@ export function turnsOf<Side>(
   sides: readonly Side[],
   { rounds, isSimultaneous }: Pick<BenchOptions, "rounds" | "isSimultaneous">,
 ): readonly (readonly [number, Side])[][] {
-  const [runs, size] = [[...alternating(sides, rounds)], isSimultaneous ? sides.length : 1];
+  const runs = [...alternating(sides, rounds)];
+  const size = isSimultaneous ? sides.length : 1;
   return runs.flatMap((_, at) => (at % size === 0 ? [runs.slice(at, at + size)] : []));
 }
 

@@ -24,10 +24,12 @@ const idleCheck = { ms: 250, attempts: 3 };
 export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
   const { foreignCores = 0, stealCores = 0, machine } = result;
   const warnings: string[] = [];
-  if (foreignCores > foreignShareMax * machine.cores)
+  if (foreignCores > foreignShareMax * machine.cores) {
     warnings.push(`${foreignCores.toFixed(2)} cores were busy elsewhere`);
-  if (stealCores > stealShareMax * machine.cores)
+  }
+  if (stealCores > stealShareMax * machine.cores) {
     warnings.push(`${stealCores.toFixed(2)} cores were taken by the host`);
+  }
   return warnings;
 }
 

@@ -45,8 +45,9 @@ export function addBackup(add: AddExperiment): void {
       const sizeRounds = command.getOptionValueSource("rounds") === "cli" && only ? rounds : 1;
       for (const program of programsOf(peer)) {
         if (only !== "scale") await measureCost(experiment, program, options);
-        for (let round = 0; round < sizeRounds; round++)
+        for (let round = 0; round < sizeRounds; round++) {
           for (const size of sizes) await measureScale(experiment, program, size);
+        }
       }
     },
   });
@@ -105,7 +106,8 @@ async function measureCost(experiment: Experiment, program: Program, options: Op
 async function measureScale(experiment: Experiment, program: Program, keys: number) {
   await using target = await startTarget(program, { members: 1, transport: "ws" });
   const folder = tempDir();
-  const [directory, out] = [join(folder, "backup"), join(folder, "state.db")];
+  const directory = join(folder, "backup");
+  const out = join(folder, "state.db");
   const report = (row: string, { ms, peakMiB }: Usage, figures = {}): void => {
     const run = resultOf(target, { ...usageOf([]), ms }, keys);
     const memory = { "peak resident memory, MiB": peakMiB || undefined };

@@ -49,9 +49,11 @@ export function addCatchUp(add: AddExperiment): void {
     ],
     run: async (experiment, options) => {
       const { by, peer, rounds } = options;
-      for (const [, program] of alternating(programsOf(peer), rounds))
-        for (const method of by === "both" ? (["log", "snapshot"] as const) : [by])
+      for (const [, program] of alternating(programsOf(peer), rounds)) {
+        for (const method of by === "both" ? (["log", "snapshot"] as const) : [by]) {
           await measure(experiment, program, method, options);
+        }
+      }
     },
   });
 }
@@ -81,8 +83,9 @@ async function measure(experiment: Experiment, program: Program, method: Method,
     const during = await time(async () => {
       cluster.spawn(behind);
       await until("the follower to respond", () => late.applied !== undefined);
-      if (!hasCaughtUp())
+      if (!hasCaughtUp()) {
         respondingSec = (await time(() => until("the follower to catch up", hasCaughtUp))).seconds;
+      }
     });
     const cpu = cpuMs().map((after, i) => after - (cpuBefore[i] ?? 0));
     return { before, during, respondingSec, cpu, observers: [leader, follower, late] };

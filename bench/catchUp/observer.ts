@@ -30,12 +30,14 @@ export class Observer implements Disposable {
     for (; !this.#isOver; await delay(everyMs)) {
       this.peakAnonMiB = Math.max(this.peakAnonMiB, anonMiB(cluster.pid(at)));
       const sentMs = performance.now();
-      if (connection?.isGone !== false)
+      if (connection?.isGone !== false) {
         connection = await GrpcConnection.open(cluster.member(at).endpoint).catch(() => undefined);
+      }
       const position = connection && (await positionOf(connection).catch(() => undefined));
       if (position === undefined) continue;
-      if (this.applied !== undefined)
+      if (this.applied !== undefined) {
         this.slowestMs = Math.max(this.slowestMs, performance.now() - sentMs);
+      }
       this.applied = position.applied;
       this.terms.add(position.term);
     }

@@ -139,13 +139,16 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
 export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
-    const [speed, memory] = [ratioOf(cell, peer), memoryRatioOf(cell, peer)];
+    const speed = ratioOf(cell, peer);
+    const memory = memoryRatioOf(cell, peer);
     const speeds = pairedRatios(...speedOperands(cell, peer));
     const peaks = pairedRatios(...memoryOperands(cell, peer));
-    if (speed && lossMax !== undefined && speeds.every((ratio) => ratio < 1 - lossMax / 100))
+    if (speed && lossMax !== undefined && speeds.every((ratio) => ratio < 1 - lossMax / 100)) {
       losses.push(`${(100 * (1 - speed.estimate)).toFixed(0)}% slower than ${peer.name}`);
-    if (memory && peaks.every((ratio) => ratio > 1 + (memoryGrowthMax ?? Infinity) / 100))
+    }
+    if (memory && peaks.every((ratio) => ratio > 1 + (memoryGrowthMax ?? Infinity) / 100)) {
       losses.push(`${(100 * (memory.estimate - 1)).toFixed(0)}% more memory than ${peer.name}`);
+    }
   }
   return losses;
 }

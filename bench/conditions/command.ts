@@ -197,8 +197,9 @@ function selection(flags: string, text: string, all: readonly { name: string }[]
   const known = all.map(({ name }) => name);
   return new Option(flags, `${text}, separated by commas`).default(all, "all").argParser((list) => {
     const names = list.split(",");
-    if (names.every((name) => known.includes(name)))
+    if (names.every((name) => known.includes(name))) {
       return all.filter(({ name }) => names.includes(name));
+    }
     throw new InvalidArgumentError(`The names are ${known.join(", ")}.`);
   });
 }

@@ -7,7 +7,8 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
   const [first = "", ...peers] = cells[0]?.sides.map(({ name }) => name) ?? [];
   return peers.map((second, at) => {
     const pairs = cells.flatMap((cell) => {
-      const [own, peer] = [cell.sides[0], cell.sides[at + 1]];
+      const own = cell.sides[0];
+      const peer = cell.sides[at + 1];
       return own && peer ? { cell, own, peer, name: `${cell.load} with ${cell.condition}` } : [];
     });
     const ratios = (figure: Figure): readonly CaseRatio[] =>

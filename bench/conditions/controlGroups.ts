@@ -80,8 +80,9 @@ export class ControlGroups implements Disposable {
     const directories = new Set<string>();
     const change = (controller: Controller, changed: Limits): void => {
       const { version, parent } = this.#hierarchyOf(controller);
-      for (const [file, text] of settingsOf(controller, version, changed))
+      for (const [file, text] of settingsOf(controller, version, changed)) {
         this.#set(join(parent, name, file), text);
+      }
     };
     const group: ControlGroup = {
       get processFiles() {
@@ -171,10 +172,11 @@ export class ControlGroups implements Disposable {
       files.read(join(parent, file)).match(/\S+/g) ?? ([] as string[]);
     if (words("cgroup.subtree_control").includes(controller)) return;
     const isAlone = words("cgroup.procs").every((pid) => pid === `${process.pid}`);
-    if (!isAlone || !words("cgroup.controllers").includes(controller))
+    if (!isAlone || !words("cgroup.controllers").includes(controller)) {
       throw new Unavailable(
         `cgroup v2 requires a group with the ${controller} controller and no other process; start the benchmark with systemd-run --scope -p Delegate=yes, and without npm`,
       );
+    }
     if (!this.#hasMoved) {
       const own = join(parent, this.#name);
       files.mkdir(own);
@@ -230,11 +232,12 @@ function settingsOf(
     ];
   }
   // Swap would hide that a member exceeds the limit.
-  if (controller === "memory")
+  if (controller === "memory") {
     return [
       [version === 2 ? "memory.max" : "memory.limit_in_bytes", `${memoryBytes}`],
       [version === 2 ? "memory.swap.max" : "memory.swappiness", "0"],
     ];
+  }
   const { device, readsPerSec, readBytesPerSec, writeBytesPerSec } = disk ?? {};
   if (version === 2) {
     const reads = `riops=${readsPerSec ?? "max"} rbps=${readBytesPerSec ?? "max"}`;

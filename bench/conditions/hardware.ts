@@ -42,8 +42,9 @@ export class Hardware implements AsyncDisposable {
         }
       : undefined;
     const memoryBytes = memoryLimit && memoryLimit * 2 ** 20;
-    for (let at = 0; at < members; at++)
+    for (let at = 0; at < members; at++) {
       this.#groups.push(ownControlGroups().create({ cores: cpuLimit, memoryBytes, disk }));
+    }
   }
 
   get clusterOptions(): Pick<ProcessClusterOptions, "peerProxy" | "env" | "onSpawn"> {
@@ -80,13 +81,15 @@ export class Hardware implements AsyncDisposable {
 
 function slowSyncs({ kind, name, path }: Program): { disks: SlowDisks; library: string } {
   const library = buildSlowDisk();
-  if (library === undefined)
+  if (library === undefined) {
     throw new Unavailable("delaying syncs requires Linux and a C compiler (cc)");
+  }
   const disks = new SlowDisks();
-  if (!disks.supports(kind === "etcd" ? path : process.execPath, library))
+  if (!disks.supports(kind === "etcd" ? path : process.execPath, library)) {
     throw new Unavailable(
       `delaying the syncs of ${name} requires a dynamically linked program and Linux 5.19`,
     );
+  }
   return { disks, library };
 }
 

@@ -247,8 +247,9 @@ class Runner implements AsyncDisposable {
       this.#targets.set(server, await server.open(this.#condition)),
     );
     await warmUpEach(async (target) => {
-      for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++)
+      for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++) {
         done += (await run(target)).done;
+      }
     });
     const { syncDelay, rtt } = this.#condition.options;
     // With these delays, a few clients complete too few requests to have an effect.

@@ -118,8 +118,9 @@ export async function keepEvicting(
   pids: readonly number[],
 ): Promise<AsyncDisposable & { readonly pid: number }> {
   const command = compileC("evict", source);
-  if (command === undefined)
+  if (command === undefined) {
     throw new Unavailable("evicting the stores requires Linux and a C compiler (cc)");
+  }
   const child = new Child({ command, args: [`${realpathSync(folder)}/`, ...pids.map(String)] });
   const stop = () => child.kill9();
   try {

@@ -68,7 +68,8 @@ interface RoundPlan {
 /** The planned rounds always run. Then a disturbed round is replaced, or a round is added if in doubt. */
 export async function measureRounds(cell: Cell, plan: RoundPlan): Promise<void> {
   const { tolerances, deadlineMs, nowMs } = plan;
-  let [rounds, roundMs] = [0, 0];
+  let rounds = 0;
+  let roundMs = 0;
   const measure = async (round: number): Promise<void> => {
     const startMs = nowMs();
     await plan.measure(round);

@@ -52,8 +52,9 @@ export const experimentsOf =
   (program: Command, commandLine: string): AddExperiment =>
   <Options extends object>({ name, description, flags, run }: Definition<Options>) => {
     const command = program.command(name).description(description);
-    for (const flag of [...flags, ...only(outputFlags(), "json verbose report out")])
+    for (const flag of [...flags, ...only(outputFlags(), "json verbose report out")]) {
       command.addOption(flag);
+    }
     return command.action(() =>
       reportResults({ name, commandLine }, command.opts(), async (onResult) => {
         await using experiment = new Experiment(command.opts(), onResult);
@@ -110,12 +111,14 @@ export class Experiment implements AsyncDisposable {
     load: Load,
     event: (time: TimePart) => Promise<Outcome>,
   ): Promise<Observed<Outcome>> {
-    const [plan, access] = [this.#plan(target, load), await target.access()];
+    const plan = this.#plan(target, load);
+    const access = await target.access();
     // Servers report their delays since the previous scrape.
     const before = await countersOf(target.endpoints, access);
     const { results, outcome } = await runDuring(plan, (completed) =>
       event(async (part) => {
-        const [done, startMs] = [completed(), performance.now()];
+        const done = completed();
+        const startMs = performance.now();
         await part();
         const seconds = (performance.now() - startMs) / 1000;
         return { seconds, perSec: (completed() - done) / seconds };
@@ -185,7 +188,8 @@ export async function timed(
   done: number,
   work: () => Promise<unknown>,
 ): Promise<BenchResult> {
-  const [before, startMs] = [usageOf(target.pids), performance.now()];
+  const before = usageOf(target.pids);
+  const startMs = performance.now();
   await work();
   const ms = performance.now() - startMs;
   return resultOf(target, { ...usageBetween(before, usageOf(target.pids)), ms }, done);

@@ -8,8 +8,9 @@ const waitMsMax = 600_000;
 const restMs = 1_500;
 
 export async function until(what: string, condition: () => unknown, everyMs = 5): Promise<void> {
-  for (const endMs = performance.now() + waitMsMax; !condition(); await delay(everyMs))
+  for (const endMs = performance.now() + waitMsMax; !condition(); await delay(everyMs)) {
     if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`);
+  }
 }
 
 /** Repeats `attempt` while it fails with an error that matches `transient`. */
@@ -17,14 +18,16 @@ export async function retry<Result>(
   attempt: () => Promise<Result>,
   { transient = /./, everyMs = 20, timeoutMs = waitMsMax } = {},
 ): Promise<Result> {
-  for (const endMs = performance.now() + timeoutMs; ; await delay(everyMs))
+  for (const endMs = performance.now() + timeoutMs; ; await delay(everyMs)) {
     try {
       return await attempt();
     } catch (error) {
       if (!transient.test(`${error}`)) throw error;
-      if (performance.now() > endMs)
+      if (performance.now() > endMs) {
         throw new Error(`the cluster did not become healthy: ${error}`);
+      }
     }
+  }
 }
 
 /** The resident memory of the servers at rest; NaN if their processes are unknown. */

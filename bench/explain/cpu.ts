@@ -94,10 +94,12 @@ function stacksOf(
     const frame = { name, file: sources.fileAt(url, lineNumber, columnNumber) };
     const frames = functionName === "(root)" ? [] : [...outer, frame];
     const count = counts.get(id) ?? 0;
-    if (count > 0 && frames.length > 0)
+    if (count > 0 && frames.length > 0) {
       stacks.push({ frames, samples: count, elapsedUs: count * sampleUs });
-    for (const child of children.flatMap((childId) => byId.get(childId) ?? []))
+    }
+    for (const child of children.flatMap((childId) => byId.get(childId) ?? [])) {
       visit(child, frames);
+    }
   };
   if (nodes[0] !== undefined) visit(nodes[0], []);
   return stacks;
@@ -112,9 +114,11 @@ function ownerOf(frames: readonly Frame[]): Frame {
   const observer = frames.find(({ file }) => file === "server/api/observers/requestSummary.ts");
   if (observer !== undefined) return observer;
   const at = frames.findLastIndex(({ file }) => file !== "" && !file.startsWith("node:"));
-  const [caller, callee] = [frames[at], frames[at + 1]];
-  if (caller !== undefined)
+  const caller = frames[at];
+  const callee = frames[at + 1];
+  if (caller !== undefined) {
     return callee === undefined ? caller : { ...caller, name: `${caller.name} > ${callee.name}` };
+  }
   return frames.findLast(({ file }) => file !== "") ?? frames.at(-1) ?? { name: "", file: "" };
 }
 

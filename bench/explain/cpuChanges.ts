@@ -67,7 +67,8 @@ function changesOf(
   };
   return [...labels]
     .map(([key, [name, file]]) => {
-      const [a, b] = [figuresOf(ours, key), figuresOf(theirs, key)];
+      const a = figuresOf(ours, key);
+      const b = figuresOf(theirs, key);
       const noise = Math.max(a.range, b.range, 3 * Math.sqrt(a.variance + b.variance));
       const isNoise = Math.abs(a.median - b.median) <= noise;
       return { name, file, firstUs: a.median, secondUs: b.median, isNoise };

@@ -50,8 +50,14 @@ export function differenceOf({ members, medianMs }: Evidence): string | undefine
       members.filter((one) => one !== member),
       figure,
     );
-    if (member && next && differs(member, [next], figure) && (figure(member) ?? 0) >= medianMs / 3)
+    if (
+      member &&
+      next &&
+      differs(member, [next], figure) &&
+      (figure(member) ?? 0) >= medianMs / 3
+    ) {
       return `${member.name} differs: its ${name} takes ${digits(figure(member))} ms, against at most ${digits(figure(next))} ms on the others.`;
+    }
   }
   return undefined;
 }
@@ -61,8 +67,9 @@ export function disruptionOf({ members, medianMs }: Evidence): Finding | undefin
   // A throttled member also responds late, but has a cause.
   const isPaused = ({ throttledShare, responseMsMax = 0 }: MemberEvidence): boolean =>
     !throttledShare && responseMsMax >= Math.max(pauseMsMin, 10 * medianMs);
-  if (members.length > 1 && members.every((one) => one.isLost || isPaused(one)))
+  if (members.length > 1 && members.every((one) => one.isLost || isPaused(one))) {
     return { text: "the benchmark lost contact with all members" };
+  }
   const lost = members.find(({ isLost }) => isLost);
   if (lost) return finding(lost, "stopped responding");
   // Stalled commits, the other obstacle, are usually the consequence of another member's fault.

@@ -29,7 +29,8 @@ const sharedCauseDemandMin = 0.5;
 
 export function limitOf(evidence: Evidence): Limit {
   const missed = evidence.targets?.find(({ ms, targetMs }) => ms > targetMs);
-  const [failure, leaderChange] = [failureOf(evidence), leaderChangeOf(evidence)];
+  const failure = failureOf(evidence);
+  const leaderChange = leaderChangeOf(evidence);
   // Above the capacity, any latency target is missed because of what limits the rate.
   const [cause, targetMs] = evidence.isAboveCapacity
     ? [asClosedLoop(evidence), undefined]

@@ -91,7 +91,8 @@ export class MemberRecording {
     const { failure } = this;
     this.#fail("");
     this.failure = failure;
-    const [first, last] = [this.#first, this.#last];
+    const first = this.#first;
+    const last = this.#last;
     if (first === undefined || last === undefined) return undefined;
     const { offsetMs, roundTripMs } = this.#clock;
     const shifted = <Timed extends { startMs: number }>(timed: Timed): Timed => ({
@@ -124,8 +125,9 @@ export class MemberRecording {
     while (
       this.failure === undefined &&
       (await delay(reportEveryMs, true, { signal }).catch(() => false))
-    )
+    ) {
       await this.#fetch();
+    }
   }
 
   #fetch(): Promise<void> {
@@ -148,8 +150,9 @@ export class MemberRecording {
     try {
       const report: StagesReport = JSON.parse(Buffer.from(message).toString());
       const { samples, activities, thread, log, peers = [] } = report;
-      if (![samples, activities, peers].every(Array.isArray) || !thread || !log)
+      if (![samples, activities, peers].every(Array.isArray) || !thread || !log) {
         throw new TypeError();
+      }
       this.#onReport?.(report);
     } catch {
       this.#fail("the member sent an invalid report");
@@ -171,8 +174,9 @@ export class MemberRecording {
     const tripsMs = this.#peerRoundTripsMs;
     for (const { name, isDirect, roundTripMs } of report.peers ?? []) {
       if (!isDirect) this.#disconnectedFrom.add(name);
-      if (roundTripMs !== undefined)
+      if (roundTripMs !== undefined) {
         tripsMs.set(name, Math.min(tripsMs.get(name) ?? Infinity, roundTripMs));
+      }
     }
   }
 
@@ -184,13 +188,15 @@ export class MemberRecording {
     this.#responses.sumMs += receivedMs - sentMs;
     this.#responses.maxMs = Math.max(this.#responses.maxMs, receivedMs - sentMs);
     // As in NTP, the fastest exchange gives the most precise offset.
-    if (receivedMs - sentMs < this.#clock.roundTripMs)
+    if (receivedMs - sentMs < this.#clock.roundTripMs) {
       this.#clock = {
         roundTripMs: receivedMs - sentMs,
         offsetMs: (sentMs + receivedMs) / 2 - report.nowMs,
       };
-    if (report.roundTripMs !== undefined)
+    }
+    if (report.roundTripMs !== undefined) {
       this.#peerRoundTripMs = Math.min(this.#peerRoundTripMs ?? Infinity, report.roundTripMs);
+    }
     this.#samples = this.#samples.concat(report.samples);
     // The generators limit the number of marked requests themselves.
     while (this.#request.samplesPerMillion > 1 && this.#samples.length >= sampledOperationsMax) {
@@ -199,14 +205,16 @@ export class MemberRecording {
       this.#samples = this.#samples.filter(({ id }) => id < samplesPerMillion);
     }
     this.#activities.push(...report.activities);
-    if (this.#activities.length > activitiesMax)
+    if (this.#activities.length > activitiesMax) {
       this.#activities.sort((a, b) => b.durationMs - a.durationMs).length = activitiesMax / 2;
+    }
   }
 }
 
 function evidenceOf(first: StagesReport, last: StagesReport): MemberEvidence {
   const change = (name: keyof StagesReport["thread"]): number | undefined => {
-    const [from, to] = [first.thread[name], last.thread[name]];
+    const from = first.thread[name];
+    const to = last.thread[name];
     return from === undefined || to === undefined ? undefined : to - from;
   };
   const per = (amount: number | undefined, whole = last.nowMs - first.nowMs) =>

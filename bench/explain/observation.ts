@@ -68,10 +68,11 @@ export class Observation {
     const { endpoints, profiler, generator } = this.#target;
     if (generator) this.#notes.add(`No stages: ${notQuorlet}.`);
     else await Promise.all(endpoints.map((endpoint) => this.#record(endpoint)));
-    if (profiler === undefined)
+    if (profiler === undefined) {
       this.#notes.add(
         "No CPU profile or compilations: only Quorlet members that the benchmark starts are profiled.",
       );
+    }
     await profiler?.start(samplingIntervalUs(this.#options.duration)).catch(this.#onProfilerError);
     await Promise.all([...this.#recordings.values()].map((one) => one.resetTotals()));
     this.#startMs = monotonicMs();
@@ -81,8 +82,9 @@ export class Observation {
     const members = await Promise.all(
       [...this.#recordings].map(async ([endpoint, recording]) => {
         const member = await recording.stop();
-        if (recording.failure !== undefined)
+        if (recording.failure !== undefined) {
           this.#notes.add(`The stages from ${endpoint} are incomplete: ${recording.failure}.`);
+        }
         return member ?? [];
       }),
     );
@@ -130,10 +132,12 @@ export class Observation {
     const stages = this.#forClient(breakDown(operations, surroundings), result);
     const limit = limitOf({ ...run, isAboveCapacity: started !== undefined, members, stages, cpu });
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
-    if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs)
+    if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs) {
       this.#notes.add("The members were still compiling their code; see --warmup-time.");
-    if (this.#options.peer !== undefined && (stages || cpu))
+    }
+    if (this.#options.peer !== undefined && (stages || cpu)) {
       this.#notes.add("Profiling and tracing slow this server, so compare without --explain.");
+    }
     const notes = [...this.#notes];
     const explanation = { limit, members, notes, ...(stages && { stages }), ...(cpu && { cpu }) };
     return { ...result, explanation };
@@ -153,11 +157,13 @@ export class Observation {
       this.#recordings.set(endpoint, await MemberRecording.start(endpoint, access, request));
     } catch (error) {
       const reason = errorMessage(error);
-      if (/permission denied|user name is empty/.test(reason))
+      if (/permission denied|user name is empty/.test(reason)) {
         this.#notes.add("No stages: they require a user with the role root.");
-      else if (/unknown (method|service)/.test(reason))
+      } else if (/unknown (method|service)/.test(reason)) {
         this.#notes.add(`No stages: ${notQuorlet}.`);
-      else this.#notes.add(`No stages from ${endpoint}: ${reason}.`);
+      } else {
+        this.#notes.add(`No stages from ${endpoint}: ${reason}.`);
+      }
     }
   }
 

@@ -134,13 +134,14 @@ function busyThread(evidence: Evidence): Limit | undefined {
     ({ cpuShare, isLeader }) => cpuShare + (isLeader ? 0.1 : 0),
   );
   const busiestShare = maxOf([0, ...members.map(({ cpuShare }) => cpuShare)]);
-  if (isSaturated(generator) && generator.cpuShare > (member?.cpuShare ?? 0))
+  if (isSaturated(generator) && generator.cpuShare > (member?.cpuShare ?? 0)) {
     return limit(
       "load generator",
       "the load generator",
       `its thread ${threadText(generator)}${busiestShare > 0 ? `, and the busiest member ran for ${percentText(busiestShare)}` : ""}`,
       "Add threads with --generators, or generate the load on other machines.",
     );
+  }
   if (member === undefined) return undefined;
   const role = member.isLeader === undefined ? "member" : member.isLeader ? "leader" : "follower";
   const advice = {
@@ -266,7 +267,7 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
   );
   const explains = (ms: number): boolean => ms >= slowMsMin && waitsPerWriteMax * ms >= latencyMs;
   const waited = `${subject} waited ${digits(waitShare * latencyMs)} of ${digits(latencyMs)} ms for`;
-  if (roundTripMs > syncMs && waitShare >= 0.5 && explains(roundTripMs))
+  if (roundTripMs > syncMs && waitShare >= 0.5 && explains(roundTripMs)) {
     return limit(
       "round trip",
       only
@@ -277,10 +278,11 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
         ? `Check the network of ${only}, or move its clients and the leadership to other members.`
         : "Place a majority of the members closer together, and connect to the leader. More clients raise the throughput, and serializable reads need no round trip.",
     );
+  }
   if (
     waitShare >= 0.3 &&
     (explains(syncMs) || (logShare >= saturatedShare && band === stages.median))
-  )
+  ) {
     return limit(
       "disk",
       only ? `the disk of ${only}` : "the disk",
@@ -289,6 +291,7 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
         ? `Give ${only} a disk with faster syncs, or connect the clients to other members.`
         : "Use a disk with faster syncs, such as a local SSD. More clients raise the throughput, because they share each sync.",
     );
+  }
   return undefined;
 }
 
@@ -324,23 +327,26 @@ export const hasReachedRate = ({ rate, perSec, targets }: Omit<Evidence, "member
 /** For a run without a bottleneck, which has missed no latency target. */
 export function spareCapacity(evidence: Question): Limit {
   const { rate, perSec, clients, medianMs, members, stages, generator, machine } = evidence;
-  if (hasReachedRate(evidence))
+  if (hasReachedRate(evidence)) {
     return limit(
       "requested rate",
       "the requested rate",
       `${rate} operations per second were reached (${usageText(evidence)})`,
       "Raise or omit --rate to find the cluster's limit, or use `bench capacity`.",
     );
-  if (members.every(({ isLeader }) => isLeader === undefined))
+  }
+  if (members.every(({ isLeader }) => isLeader === undefined)) {
     return unclear(
       `no observed thread was saturated, and the members reported no stages (${usageText(evidence)})`,
       "The notes say what could not be measured.",
     );
-  if (!members.some(({ isLeader }) => isLeader))
+  }
+  if (!members.some(({ isLeader }) => isLeader)) {
     return unclear(
       `the leader was not observed (${usageText(evidence)})`,
       "List all members in --endpoints.",
     );
+  }
   const latencyMs = stages?.median.latencyMs ?? medianMs;
   const busyShares = [
     generator.cpuShare,
@@ -348,11 +354,13 @@ export function spareCapacity(evidence: Question): Limit {
     ...members.map(({ cpuShare, activeShare }) => cpuShare ?? activeShare ?? 0),
   ];
   // With spare capacity everywhere, nothing accounts for a long wait.
-  if (maxOf(busyShares) >= relaxedShare || latencyMs > waitsPerWriteMax * slowMsMin)
+  if (maxOf(busyShares) >= relaxedShare || latencyMs > waitsPerWriteMax * slowMsMin) {
     return unexplained(evidence);
+  }
   // By Little's law, the clients were otherwise idle, or waited for much slower operations.
-  if ((perSec * latencyMs) / 1000 < clients / 3)
+  if ((perSec * latencyMs) / 1000 < clients / 3) {
     return unexplained({ ...evidence, band: stages?.slowest, subject: slowestSubject });
+  }
   return limit(
     "number of clients",
     "the number of clients",

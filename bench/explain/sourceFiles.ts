@@ -13,12 +13,13 @@ export function sourceIndexOf(sourceMap: string): SourceIndex {
   const { sources, mappings }: { sources: string[]; mappings: string } = JSON.parse(sourceMap);
   const index: [number, number, string][] = [];
   let current: number | undefined;
-  for (const [line, segments] of decode(mappings).entries())
+  for (const [line, segments] of decode(mappings).entries()) {
     for (const [column, source] of segments) {
       if (source === undefined || source === current) continue;
       current = source;
       index.push([line, column, shortPath(sources[source] ?? "")]);
     }
+  }
   return index;
 }
 

@@ -159,8 +159,9 @@ function coincidences(
       const fromMs = Math.max(startMs, activity.startMs);
       const toMs = Math.min(endMs, activity.startMs + activity.durationMs);
       if (toMs <= fromMs) continue;
-      if (member !== undefined && member !== surroundings.leader && !members.includes(member))
+      if (member !== undefined && member !== surroundings.leader && !members.includes(member)) {
         continue;
+      }
       overlapsMs.set(activity, (overlapsMs.get(activity) ?? 0) + toMs - fromMs);
       const newMs = toMs - Math.max(fromMs, countedToMs[kind] ?? fromMs);
       if (newMs <= 0) continue;

@@ -152,8 +152,9 @@ async function attachToMembers(session: Session): Promise<readonly { name: strin
   });
   session.on("NodeWorker.detachedFromWorker", ({ params }) => {
     members.delete(params.sessionId);
-    for (const { sessionId, settle } of waiting.values())
+    for (const { sessionId, settle } of waiting.values()) {
       if (sessionId === params.sessionId) settle(exited);
+    }
   });
   await session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
   const postTo =
@@ -180,8 +181,9 @@ async function traceCompilations(session: Session): Promise<() => Promise<readon
   session.on("NodeTracing.dataCollected", ({ params }) => {
     for (const event of params.value) {
       const { name = "", ts = 0, dur = 0 }: { name?: string; ts?: number; dur?: number } = event;
-      if (compilationEvent.test(name) && compilations.length < compilationsMax)
+      if (compilationEvent.test(name) && compilations.length < compilationsMax) {
         compilations.push({ startMs: ts / 1000, durationMs: dur / 1000 });
+      }
     }
   });
   const traceConfig = { includedCategories: ["disabled-by-default-v8.compile"] };

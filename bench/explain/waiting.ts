@@ -41,7 +41,8 @@ export function cpuTimesUs(
   stacks: readonly SampledStack[],
   { cpuMs, systemMs, runQueueMs }: KernelTimes,
 ): readonly number[] {
-  const [cpuUs, systemUs] = [1000 * cpuMs, 1000 * Math.min(systemShareMax * cpuMs, systemMs)];
+  const cpuUs = 1000 * cpuMs;
+  const systemUs = 1000 * Math.min(systemShareMax * cpuMs, systemMs);
   const parts = stacks.map(partOf);
   const ofKind = (...kinds: Part["kind"][]) => parts.filter(({ kind }) => kinds.includes(kind));
   const calls = ofKind("system call", "native call");
@@ -61,8 +62,9 @@ export function cpuTimesUs(
 
 function partOf({ frames, elapsedUs: us }: SampledStack): Part {
   const { name = "", file = "" } = frames.at(-1) ?? {};
-  if (ioModules.test(frames.findLast((frame) => frame.file !== "")?.file ?? ""))
+  if (ioModules.test(frames.findLast((frame) => frame.file !== "")?.file ?? "")) {
     return { name, us, kind: "system call" };
+  }
   const isNative = file === "" && name !== garbageCollection;
   return { name, us, kind: isNative ? "native call" : "computation" };
 }

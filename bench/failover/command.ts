@@ -75,8 +75,9 @@ async function run(names: readonly string[], options: Options, commandLine: stri
       // The load is light, so the servers run together. Neither starts while the other is observed.
       const started = await Promise.all(all.map((one) => one.start(library)));
       const running = all.filter((_, i) => started[i]);
-      if (running.length < all.length)
+      if (running.length < all.length) {
         console.error(`${fault} requires Linux 5.19, a C compiler and a dynamically linked server`);
+      }
       for (let i = 0; i < (options.repetitions ?? preset.repetitions); i++) {
         const observed = await runTrial(fault, running);
         // Ctrl-C also ends the servers, which is not the fault that the trial measures.
@@ -112,8 +113,9 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   partialReport[Symbol.dispose]();
   finish();
   if (trials.length === 0) throw new Error("FAIL: no fault was measured");
-  if (trials.some(({ lostWrites }) => lostWrites > 0))
+  if (trials.some(({ lostWrites }) => lostWrites > 0)) {
     throw new Error("FAIL: acknowledged writes were lost");
+  }
 }
 
 async function runTrial(

@@ -44,8 +44,9 @@ export class Experiment implements AsyncDisposable {
     const { program } = this;
     const { needs } = this.#fault;
     const executable = program.kind === "etcd" ? program.path : process.execPath;
-    if (needs === "disks" && !(diskLibrary && this.#disks.supports(executable, diskLibrary)))
+    if (needs === "disks" && !(diskLibrary && this.#disks.supports(executable, diskLibrary))) {
       return false;
+    }
     this.#started = await ProcessCluster.start({
       program,
       ...(needs === "network" && { peerProxy: this.#network.addProxy }),
@@ -106,14 +107,17 @@ export class Experiment implements AsyncDisposable {
     const cluster = this.#cluster;
     this.#network.heal();
     for (const at of cluster.all) this.#disks.setDelay(at, 0);
-    for (const at of cluster.all) if (cluster.pid(at) === 0) await cluster.run(at);
+    for (const at of cluster.all) {
+      if (cluster.pid(at) === 0) await cluster.run(at);
+    }
     const expected = [...this.#acknowledged];
     const lost = await Promise.all(
       cluster.endpoints.map((endpoint) =>
         whenHealthy(async () => {
           using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });
-          for (let i = 0; i < healthyPuts; i++)
+          for (let i = 0; i < healthyPuts; i++) {
             await Promise.all([this.#put(connection), delay(probeEveryMs)]);
+          }
           const { kvs } = await range(connection, { ...keysUnder("probe/"), keysOnly: true });
           const stored = new Set(kvs.map(({ key }) => utf8Text(key)));
           return expected.filter((key) => !stored.has(key)).length;

@@ -5,7 +5,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 /** Below the ephemeral range, from which any outgoing connection could take a port meanwhile. */
-const [portMin, portMax] = [23_000, 32_000];
+const portMin = 23_000;
+const portMax = 32_000;
 const attemptsMax = 100;
 
 export async function freePorts(count: number): Promise<readonly number[]> {

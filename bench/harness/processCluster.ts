@@ -150,8 +150,9 @@ export class ProcessCluster implements AsyncDisposable {
     const pattern = readyLines[this.#program.kind];
     const ready = await this.member(at).child?.line({ pattern, timeoutMs: startTimeoutMs });
     if (!this.#isThreaded) return;
-    for (const [i, endpoint] of ready?.[1]?.split(",").entries() ?? [])
+    for (const [i, endpoint] of ready?.[1]?.split(",").entries() ?? []) {
       this.member(i).endpoint = endpoint;
+    }
   }
 
   /** Reserves ports for another member. Call `run` after `member add`. */

@@ -69,13 +69,15 @@ export function addInterference(add: AddExperiment): void {
     ],
     run: (experiment, options, selected) => {
       const unknown = selected.find((name) => !names.includes(name));
-      if (unknown !== undefined)
+      if (unknown !== undefined) {
         throw new Error(`unknown request "${unknown}"; --help lists the names`);
+      }
       const unbounded = selected.find(
         (name) => isFlood(name) && requests[name]?.path === paths.put,
       );
-      if (unbounded !== undefined && options.endpoints.length > 0)
+      if (unbounded !== undefined && options.endpoints.length > 0) {
         throw new Error(`${unbounded} cannot be used with --endpoints: it could fill the store`);
+      }
       return run(experiment, measured(selected), options);
     },
   })
@@ -119,8 +121,9 @@ function requestsOf(names: readonly string[], { scope }: Target, options: Option
   const requests = heavyRequests(scope.prefix);
   return names.flatMap((name) => {
     const heavy = requests[name];
-    if (heavy?.path !== paths.compact || scope.mayCompact)
+    if (heavy?.path !== paths.compact || scope.mayCompact) {
       return Array(options.times).fill([name, heavy]);
+    }
     const requirement = options.users ? "the root role" : "--compact";
     console.error(`${name}: skipped, because it requires ${requirement}`);
     return [];

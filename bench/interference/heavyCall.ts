@@ -43,16 +43,18 @@ export async function makeHeavyCall(
   const { endpoint, access = {}, floodMs } = at;
   const callOf = (path: string, fields: Fields | Uint8Array): Call => {
     if (isUint8Array(fields)) return { path, message: fields };
-    if (protocol === "json")
+    if (protocol === "json") {
       return { path, message: Buffer.from(JSON.stringify(fields, base64Bytes)) };
+    }
     return { path, message: encodeRequest(path, fields) };
   };
   const call = callOf(heavy.path, typeof body === "function" ? body(state) : body);
   const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
   const watch =
     heavy.watch && callOf(protocol === "json" ? "/v3/watch" : paths.watch, { create_request });
-  if (protocol === "json")
+  if (protocol === "json") {
     return await timed(() => (watch ? postWatched(at, call, watch) : post(at, call)));
+  }
   const caller =
     protocol === "ws"
       ? openSockets([endpoint], access)

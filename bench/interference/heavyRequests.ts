@@ -58,7 +58,9 @@ const method =
     ...traits,
   });
 
-const [range, put, txn] = [method(paths.range), method(paths.put), method(paths.txn)];
+const range = method(paths.range);
+const put = method(paths.put);
+const txn = method(paths.txn);
 const remove = method(paths.delete, { consumes: true });
 const lease = (name: string) => method(`/etcdserverpb.Lease/Lease${name}`, { needs: "leasedKeys" });
 
@@ -68,7 +70,8 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     const { key, rangeEnd } = keysUnder(prefix + name);
     return { key, range_end: rangeEnd };
   };
-  const [all, large] = [under("scale/"), under("large/")];
+  const all = under("scale/");
+  const large = under("large/");
   const old = (fields: Fields) => (state: State) => ({
     ...all,
     ...fields,
@@ -76,10 +79,8 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
   });
   const sorted = { ...all, sort_order: SortOrder.ascend, sort_target: SortTarget.value };
   const few = { ...sorted, limit: 10 };
-  const [keysOnly, withPrevious] = [
-    { ...all, keys_only: true },
-    { ...all, prev_kv: true },
-  ];
+  const keysOnly = { ...all, keys_only: true };
+  const withPrevious = { ...all, prev_kv: true };
   const { key, value } = putOf(0, prefix);
   const putOp = { request_put: { key, value } };
   const reads = (fields: Fields, ...others: Fields[]) => ({

@@ -46,7 +46,8 @@ export class Preparation {
 
   /** Of the data that these requests need, in this order. */
   footprintOf(requests: readonly HeavyRequest[]): Footprint {
-    const [{ keys, leased, large }, { prefix }] = [this.#amounts, this.#scope];
+    const { keys, leased, large } = this.#amounts;
+    const { prefix } = this.#scope;
     const footprints = {
       keys: footprintOfPuts(keys + keys / rewrittenShare, keys, prefix),
       leasedKeys: footprintOfPuts(leased, leased, prefix),
@@ -67,7 +68,8 @@ export class Preparation {
     if (this.#prepared.has(needs)) return false;
     this.#prepared.add(needs);
     const { keys, leased, large, shuffled } = this.#amounts;
-    const [[caller], { prefix }] = [this.#callers, this.#scope];
+    const [caller] = this.#callers;
+    const { prefix } = this.#scope;
     const fill = (count: number, lease = noLease) =>
       fillKeys(this.#callers, { keys: count, lease, shuffled, prefix });
     if (needs === "keys") {
@@ -79,8 +81,9 @@ export class Preparation {
       await fill(leased, this.#lease);
     } else if (needs === "largeValues") {
       const value = Buffer.alloc(1 << 20, 7);
-      for (let i = 0; i < large; i++)
+      for (let i = 0; i < large; i++) {
         await callMethod(caller, paths.put, { key: largeKeyOf(i, prefix), value });
+      }
     } else {
       await inParallel(leased, 500, () => grantLease(caller, this.#scope));
     }

@@ -148,8 +148,9 @@ class Generator implements Recorder {
     } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
     if (gate !== undefined) await passGate(gate);
-    while (Date.now() < startAtMs && !isClosed(scope))
+    while (Date.now() < startAtMs && !isClosed(scope)) {
       await delay(Math.min(pollMs, startAtMs - Date.now()));
+    }
 
     const earlierStreamWaits = countStreamWaits(this.#callers);
     const before = sampleUsage(pids, related, device);
@@ -170,11 +171,12 @@ class Generator implements Recorder {
 
     const unsent = this.#total - this.#startedCount;
     if (unsent > 0 && unsent < Infinity && !this.#task.isWarmUp) this.fail(unsentReason, unsent);
-    if (this.#stopped === undefined)
+    if (this.#stopped === undefined) {
       await new Promise<void>((resolve, reject) => {
         this.#onEnd = resolve;
         Promise.resolve(this.#scenario.finish?.()).then(resolve, reject);
       });
+    }
     stopTimer();
 
     const elapsedMs = this.#clock.now() - this.#startedMs;
@@ -323,7 +325,8 @@ class UsageMonitor {
     this.#observer.disconnect();
     // The histogram holds whole timer periods.
     const delayMs = (periodNs: number): number => Math.max(0, periodNs / 1e6 - this.#resolutionMs);
-    const [before, after] = [this.#before, threadTotals()];
+    const before = this.#before;
+    const after = threadTotals();
     return {
       // Without Linux's count, busy time approximates CPU time.
       cpuMs: (after.cpuMs ?? after.activeMs) - (before.cpuMs ?? before.activeMs),

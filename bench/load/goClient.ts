@@ -25,10 +25,11 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
       "--client go requires --go-client PATH; build it from bench/load/etcdload in Quorlet's repository",
     );
   }
-  if (options.duration !== undefined || options.warmupTime !== undefined)
+  if (options.duration !== undefined || options.warmupTime !== undefined) {
     throw new Error(
       "the Go and ZooKeeper clients require --total and --warmup instead of durations",
     );
+  }
   if (options.startAt !== undefined) throw new Error("--start-at requires the built-in generator");
   const { scope } = target;
   // The requests of another process can only be charged in advance.
@@ -37,8 +38,9 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   if (rejection !== undefined) throw new Error(`${target.name}: ${rejection}`);
   const limits = { timeout: runMsMax, signal: interrupted };
   const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
-  if (scope.prefix !== "")
+  if (scope.prefix !== "") {
     where.push("-prefix", scope.prefix, "-first-lease", `${reserveLeases(scope, clients)}`);
+  }
   if (!plan.isFilled) {
     const fill = ["-mode", "range", "-prefill", "-clients", "1", "-total", "10"];
     await run(goClient, [...where, ...shapeOf(options), ...fill], limits);

@@ -184,8 +184,9 @@ export class GrpcConnection implements Caller {
   flush(): void {
     if (this.#waiting.size > 0) this.#startWaiting();
     if (this.#outBytes === 0) return;
-    if (this.#socket.writable)
+    if (this.#socket.writable) {
       this.#socket.write(Buffer.from(this.#out.subarray(0, this.#outBytes)));
+    }
     this.#outBytes = 0;
   }
 
@@ -210,8 +211,9 @@ export class GrpcConnection implements Caller {
         this.#onData(frame, stream);
         break;
       case FrameType.headers:
-        if (stream && flags & Flag.endStream)
+        if (stream && flags & Flag.endStream) {
           this.#end(stream, stream.parts.length > 0 ? undefined : this.#errorIn(frame));
+        }
         break;
       case FrameType.rstStream:
         if (stream) this.#end(stream, `stream reset with code ${bytes.readUInt32BE(from)}`);
@@ -340,8 +342,9 @@ export class GrpcConnection implements Caller {
   #frame(type: number, flags: number, id: number, payload: Uint8Array): void {
     const at = this.#outBytes;
     this.#outBytes += frameHeaderBytes + payload.length;
-    if (this.#outBytes > this.#out.length)
+    if (this.#outBytes > this.#out.length) {
       this.#out = Buffer.concat([this.#out], 2 * this.#outBytes);
+    }
     this.#out.writeUInt32BE(payload.length * 0x100 + type, at);
     this.#out[at + 4] = flags;
     this.#out.writeUInt32BE(id, at + 5);
@@ -430,7 +433,8 @@ export class GrpcConnection implements Caller {
 
   #applySettings(payload: Buffer): void {
     for (let at = 0; at + 6 <= payload.length; at += 6) {
-      const [name, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)];
+      const name = payload.readUInt16BE(at);
+      const value = payload.readUInt32BE(at + 2);
       if (name === Setting.headerTableSize) this.#headers.limit(value);
       if (name === Setting.maxConcurrentStreams) this.#streamsMax = value;
       if (name === Setting.initialWindowSize) this.#streamWindowBytes = value;
@@ -443,9 +447,11 @@ export class GrpcConnection implements Caller {
   #enforceTimeout(timeoutMs: number): void {
     const checks = 10;
     const timer = setInterval(() => {
-      for (const stream of this.#streams.values())
-        if (stream.age >= 0 && ++stream.age > checks)
+      for (const stream of this.#streams.values()) {
+        if (stream.age >= 0 && ++stream.age > checks) {
           this.#fail(`no response within ${timeoutMs} ms`);
+        }
+      }
 
       // Watches and lease renewals can occupy all streams for the whole run.
       const [next] = this.#waiting;
@@ -470,8 +476,9 @@ export function addressOf(
   { isSecure = false, proxy }: Access,
 ): { url: URL } & Pick<DialOptions, "socketPath" | "tunnel" | "proxy"> {
   const parsed = parseEndpoint(endpoint, isSecure);
-  if (parsed === undefined)
+  if (parsed === undefined) {
     throw new Error(`an endpoint must be HOST:PORT, a URL or unix:PATH; received "${endpoint}"`);
+  }
   const { origin, socketPath, tunnel } = parsed;
   return { url: new URL(origin), socketPath, tunnel, proxy };
 }

@@ -103,7 +103,8 @@ function quantileMs({ counts, count }: Latencies, share: number): number {
 /** The mean of the latencies from this quantile on. */
 export function meanAbove({ counts, count }: Latencies, share: number): number {
   const wanted = Math.max(1, count - Math.floor(count * share));
-  let [left, sumMs] = [wanted, 0];
+  let left = wanted;
+  let sumMs = 0;
   for (let at = counts.length - 1; at >= 0 && left > 0; at--) {
     const taken = Math.min(left, counts[at] ?? 0);
     sumMs += taken * middleMs(at);

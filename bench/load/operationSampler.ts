@@ -73,9 +73,11 @@ export class OperationSampler {
       caller: marking,
       onReply: (reply, reason) => {
         const latencyMs = performance.now() - dueMs;
-        const [startMs, requests] = [dueMs + this.#clockOffsetMs, marking.end()];
-        if (!isWarmUp && reply !== undefined && draw < this.#share)
+        const startMs = dueMs + this.#clockOffsetMs;
+        const requests = marking.end();
+        if (!isWarmUp && reply !== undefined && draw < this.#share) {
           this.#kept.push({ draw, startMs, latencyMs, delayMs, requests });
+        }
         const progress = Math.min(1, Math.max(progressMin, this.#options.progress()));
         if (this.#kept.length > progress * sampledOperationsMax) this.#halve();
         onReply(reply, reason);
@@ -122,7 +124,8 @@ class MarkingCaller implements Caller {
       this.#caller.call(path, message, onReply);
       return;
     }
-    const [id, sentMs] = [this.#nextId(), performance.now()];
+    const id = this.#nextId();
+    const sentMs = performance.now();
     const onTimedReply: OnReply = (reply, reason) => {
       this.#requests?.push({ id, latencyMs: performance.now() - sentMs });
       onReply(reply, reason);

@@ -46,8 +46,9 @@ export function closeScope({ counters }: Scope): void {
 /** Waits for the requests in flight, so that no write arrives after the cleanup. */
 export async function untilDrained({ counters }: Scope): Promise<void> {
   const deadlineMs = performance.now() + drainMsMax;
-  while (Atomics.load(counters, ScopeCounter.inFlight) > 0 && performance.now() < deadlineMs)
+  while (Atomics.load(counters, ScopeCounter.inFlight) > 0 && performance.now() < deadlineMs) {
     await delay(10);
+  }
 }
 
 export const isClosed = ({ counters }: Scope): boolean =>

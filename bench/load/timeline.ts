@@ -42,8 +42,9 @@ export class TimelineRecorder {
     for (const [i, count] of errors.entries()) increase(this.#errors, offset + i, count);
     if (latency === undefined) return;
     while (this.#histogramMs < latency.everyMs) this.#doubleIntervals();
-    for (const [i, packed] of latency.histograms.entries())
+    for (const [i, packed] of latency.histograms.entries()) {
       addPacked(this.#histogramAt(offsetMs + (i + 0.5) * latency.everyMs), packed);
+    }
   }
 
   end(elapsedMs: number): Timeline {

@@ -107,14 +107,20 @@ export class Watchers {
   /** Waits for outstanding events until none has arrived for `timeoutMs`. */
   async finish(timeoutMs: number): Promise<void> {
     this.#lastEventMs = performance.now();
-    while (this.#missing > 0 && !this.#failure && performance.now() - this.#lastEventMs < timeoutMs)
+    while (
+      this.#missing > 0 &&
+      !this.#failure &&
+      performance.now() - this.#lastEventMs < timeoutMs
+    ) {
       await delay(1);
+    }
     this.#isFinished = true;
-    if (this.#missing > 0)
+    if (this.#missing > 0) {
       this.#recorder.fail(
         this.#failure ?? `${verificationFailed}: missing watch event`,
         this.#missing,
       );
+    }
   }
 
   #onEvents({ events }: WatchResponse, watcher: Watcher): void {

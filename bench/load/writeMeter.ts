@@ -79,8 +79,9 @@ function chargePuts(
     sum = sum ? { ...plus(sum, put), revisions: 1 } : put;
   }
   const rejection = sum && spend(allowance, sum);
-  if (rejection === undefined)
+  if (rejection === undefined) {
     for (const hash of newHashes) Atomics.or(knownKeys, hash >>> 5, bitOf(hash));
+  }
   return rejection;
 }
 

@@ -9,7 +9,8 @@ const writtenSectorsField = 6;
 /** The directory in /sys of the disk or partition that holds a path; undefined if there is none. */
 export function blockDeviceOf(path: string): string | undefined {
   const { dev } = statSync(path, { bigint: true });
-  const [major, minor] = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)];
+  const major = (dev >> 8n) & 0xfffn;
+  const minor = (dev & 0xffn) | ((dev >> 12n) & 0xfff00n);
   const link = `/sys/dev/block/${major}:${minor}`;
   return existsSync(join(link, "stat")) ? realpathSync(link) : undefined;
 }

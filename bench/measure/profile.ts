@@ -76,8 +76,9 @@ async function record(pids: readonly number[], file: string): Promise<() => Prom
   });
   const ended = once(perf, "close").then(() => output, String);
   const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
-  if (failure !== undefined)
+  if (failure !== undefined) {
     throw new Error(`--profile needs Linux's perf, which --explain does not: ${failure.trim()}`);
+  }
   return () => {
     perf.stdin.end();
     return ended;

@@ -88,7 +88,9 @@ export const usageBetween = (before: ServerUsage, after: ServerUsage): ServerUsa
 });
 
 function statOf(pids: readonly number[]): ServerUsage {
-  let [userMs, systemMs, rssMiB] = [0, 0, 0];
+  let userMs = 0;
+  let systemMs = 0;
+  let rssMiB = 0;
   for (const pid of pids) {
     const stat = readText(`/proc/${pid}/stat`);
     // The name in parentheses may hold spaces; user and system time are fields 14 and 15, RSS is 24.

@@ -82,8 +82,9 @@ export class ApplyPath implements AsyncDisposable {
     };
     const wants = { prevKv, noPut: false, noDelete: false, fragment: false, progress: false };
     const spec = { ...keysUnder(directory), start: 0, wants, id: 0 };
-    for (let i = 0; i < watchers; i++)
+    for (let i = 0; i < watchers; i++) {
       if (typeof this.#hub.open(sink).create(spec) === "string") onCanceled();
+    }
   }
 
   /**
@@ -93,9 +94,12 @@ export class ApplyPath implements AsyncDisposable {
   async run(entries: Entries, { total, durationMs }: RunLength): Promise<Measurement> {
     const { batch, store } = this.#options;
     const applier = this.#parts.state.current;
-    const [latencies, timeline, startMs] = [newLatencies(), new TimelineRecorder(), now()];
+    const latencies = newLatencies();
+    const timeline = new TimelineRecorder();
+    const startMs = now();
     const eventsBefore = this.#hub.eventCount;
-    let [done, lastMs] = [0, startMs];
+    let done = 0;
+    let lastMs = startMs;
     await this.#takeTurns(() => {
       const count = Math.min(batch, total - done);
       const data = entries.next(count);

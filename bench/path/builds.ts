@@ -19,13 +19,16 @@ const typicalMs = { start: 1_000, run: 3_000 };
 
 export async function applyCommand(options: ApplyOptions, onResult: OnResult): Promise<void> {
   const { workload, store, batch, wanted, newKeys, peer, loadVariants } = options;
-  if (workload?.operations.every(({ type }) => readOnlyTypes.includes(type)))
+  if (workload?.operations.every(({ type }) => readOnlyTypes.includes(type))) {
     throw new Error(`--workload must have an operation that writes; ${workload.name} only reads`);
-  if (store === "none" && workload?.keys.some(({ watchers, prevKv }) => watchers > 0 && prevKv))
+  }
+  if (store === "none" && workload?.keys.some(({ watchers, prevKv }) => watchers > 0 && prevKv)) {
     throw new Error(`--store none cannot be used with ${workload.name}: its watchers need prevKv`);
+  }
   if (peer === undefined && loadVariants === undefined) {
-    for (let round = 0; round < options.rounds; round++)
+    for (let round = 0; round < options.rounds; round++) {
       onResult(await applyInThread(options, round));
+    }
     return;
   }
   const flags = { store, batch, wanted, newKeys, workload: options.workloadSource };

@@ -30,8 +30,9 @@ export async function runLayers(options: LayerOptions, onResult: OnResult): Prom
       plannedMs: startMs + (rounds + warmUp) * duration,
       run: async () => {
         const all = { ...load, ...flags, warmupTime: `${warmUp * duration}ms` };
-        for (const result of await resultsOfProcess(quorlet, command, all))
+        for (const result of await resultsOfProcess(quorlet, command, all)) {
           onResult({ ...result, name, row, section: "layers" });
+        }
       },
     })),
   );

@@ -120,8 +120,9 @@ class PipelineThread {
         event.kind === "peerConnected" &&
         unconnected.delete(event.peer) &&
         unconnected.size === 0
-      )
+      ) {
         post({ kind: "connected" });
+      }
     };
     this.#loop.startTicks(settings.timing.tickMs, () => {
       this.#peers.tick();
@@ -267,7 +268,8 @@ class Callers {
   }
 
   #end(): void {
-    const [done, elapsedMs] = [this.#latencies.count, performance.now() - this.#startedMs];
+    const done = this.#latencies.count;
+    const elapsedMs = performance.now() - this.#startedMs;
     this.#onDone({
       done,
       elapsedMs,

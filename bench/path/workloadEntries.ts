@@ -66,14 +66,21 @@ export class WorkloadEntries implements Entries {
   /** Adds the commands that the requests of workloads/operations.ts cause. */
   #add({ type, keys, ttlMs }: OperationSpec): void {
     const set = this.#sets.get(keys) ?? unreachable("the key set was validated");
-    if (type === "put" || type === "read-modify-write") this.#put(set, set.pick());
-    else if (type === "insert") this.#put(set, set.count);
-    else if (type === "compare-and-swap") this.#swap(set, set.pick());
-    else if (type === "create") this.#create(set, ttlMs !== undefined);
-    else if (type === "delete")
+    if (type === "put" || type === "read-modify-write") {
+      this.#put(set, set.pick());
+    } else if (type === "insert") {
+      this.#put(set, set.count);
+    } else if (type === "compare-and-swap") {
+      this.#swap(set, set.pick());
+    } else if (type === "create") {
+      this.#create(set, ttlMs !== undefined);
+    } else if (type === "delete") {
       this.#delete(set, set.deletable.pop() ?? this.#put(set, set.newTemporary()));
-    else if (type === "register") this.#register(set);
-    else this.#lock(set);
+    } else if (type === "register") {
+      this.#register(set);
+    } else {
+      this.#lock(set);
+    }
   }
 
   #create(set: KeySet, isLeased: boolean): void {
@@ -113,8 +120,9 @@ export class WorkloadEntries implements Entries {
   }
 
   #leaseForKey(): LeaseId {
-    if (this.#sharedLease === undefined || ++this.#sharedLease.keys > leaseReuse.keysMax)
+    if (this.#sharedLease === undefined || ++this.#sharedLease.keys > leaseReuse.keysMax) {
       this.#sharedLease = { id: this.#grant(), keys: 1 };
+    }
     return this.#sharedLease.id;
   }
 

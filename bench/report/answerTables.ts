@@ -59,15 +59,17 @@ function buildNote({ entries, pairs }: Question): string {
   if (runs[0]?.verb === "apply") {
     notes.push(`Latency is per entry${runs[0].section ? " in the first two layers" : ""}.`);
   }
-  if (entries.some(({ point }) => point.isDoubtful && !point.hasFailed))
+  if (entries.some(({ point }) => point.isDoubtful && !point.hasFailed)) {
     notes.push("! marks a warning.");
+  }
   return notes.join(" ");
 }
 
 function describeCluster(runs: Side): string {
   const [setup, ...others] = unique(runs.map((run) => run.setup && setupText(run.setup)));
-  if (setup && others.length === 0 && runs[0]?.setup?.clusterId === undefined)
+  if (setup && others.length === 0 && runs[0]?.setup?.clusterId === undefined) {
     return ` on ${setup}`;
+  }
 
   const areThreads = runs.every((run) => run.setup?.topology.includes("thread"));
   return areThreads ? ", with members as threads" : "";
@@ -122,8 +124,9 @@ function peerTable(question: Question): Table {
         (one) => one.point.row === row.row && one.point.name === row.second.name,
       );
       const figures = [...cells(point), ...cells(row.second)];
-      if (point.hasFailed)
+      if (point.hasFailed) {
         return [name, ...figures, peer?.point.hasFailed ? "both FAILED" : "FAILED"];
+      }
       if (peer?.point.hasFailed) return [name, ...figures, "peer FAILED"];
 
       const mark = row.hasWarnings || row.verdict ? " !" : "";

@@ -118,7 +118,8 @@ function overviewCharts(results: Side): readonly Chart[] {
     [`p99 ${latencyName(results)}, ms`, (run) => run.latencyMs.p99],
     ["CPU per operation, µs", ({ server }) => server?.cpuUs ?? 0],
   ];
-  const [points, hasRows] = [pointsOf(results), rowsOf(results).length > 1];
+  const points = pointsOf(results);
+  const hasRows = rowsOf(results).length > 1;
   const doubt = points.some(({ isDoubtful }) => isDoubtful) ? " (grey: warning)" : "";
   return figures.map(([title, figure]) => {
     const bars = points.map((point) => {

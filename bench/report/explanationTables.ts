@@ -104,8 +104,9 @@ export function latencyTables(run: ExplainedResult): readonly Table[] {
 }
 
 function coincidenceText({ mainActivity }: Band): string {
-  if (mainActivity === undefined)
+  if (mainActivity === undefined) {
     return "No collection, compilation or store commit was seen during the slowest.";
+  }
   const { kind, member, durationMs, startMs } = mainActivity;
   const when = `${(Math.max(0, startMs) / 1000).toFixed(1)} s into the run`;
   return `The slowest coincided most with a ${kind} of ${digits(durationMs)} ms${member ? ` on ${member}` : ""}, ${when}.`;

@@ -45,7 +45,8 @@ export function experimentTables(results: Side): readonly Table[] {
 const casesOf = (runs: Side): readonly Side[] => rowsOf(runs).flatMap(sidesOf);
 
 function tableOf(runs: Side, isTall: boolean): Table {
-  const [cases, names] = [casesOf(runs), namesOf(runs)];
+  const cases = casesOf(runs);
+  const names = namesOf(runs);
   const sides = unique(runs.map(({ name }) => name));
   const labelOf = ([run]: Side): string => `${sides.length > 1 ? `${run?.name}: ` : ""}${run?.row}`;
   const cell = (one: Side, name: string): string => {
@@ -88,7 +89,8 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
     better: "lower",
     ratios: rows.flatMap((runs) => {
       const ofRow = (side: Side): Side => side.filter((run) => runs.includes(run));
-      const [own, other] = [valuesIn(ofRow(first), cost), valuesIn(ofRow(second), cost)];
+      const own = valuesIn(ofRow(first), cost);
+      const other = valuesIn(ofRow(second), cost);
       // Memory can also shrink.
       const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
       return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];

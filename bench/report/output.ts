@@ -67,8 +67,9 @@ export class Output {
     this.#invocation = invocation;
     this.#options = options;
     if (report !== undefined) checkWritable("--report", report);
-    if (out !== undefined)
+    if (out !== undefined) {
       for (const type of outputTypes) checkWritable("--out", join(out, `${name}.${type}`));
+    }
     if (!json && !this.isAnswerOnly) console.log(machineLine(machine));
   }
 
@@ -104,8 +105,9 @@ export class Output {
       ...(charts.length > 0 && { svg: standaloneSvg(charts) }),
       ...(csv && { csv }),
     };
-    for (const [type, text] of Object.entries(files))
+    for (const [type, text] of Object.entries(files)) {
       writeOutput(join(out, `${name}.${type}`), text);
+    }
     console.error(`Wrote ${join(out, name)}.{${Object.keys(files)}}`);
   }
 }
@@ -116,8 +118,9 @@ export function checkWritable(flag: string, file: string): void {
     if (!existsSync(dirname(file))) mkdirSync(dirname(file), { recursive: true });
     if (existsSync(file)) {
       if (statSync(file).isDirectory()) throw new Error("it is a directory");
-      if (flag !== "--out" && file.endsWith(".jsonl"))
+      if (flag !== "--out" && file.endsWith(".jsonl")) {
         throw new Error("it would replace a file of results");
+      }
       accessSync(file, constants.W_OK);
     } else {
       writeFileSync(file, "");
@@ -138,8 +141,9 @@ export function failIfViolated(
   limits: Limits & OutputOptions,
 ): void {
   // Without --json, these lines are a part of the answer.
-  if (limits.json)
+  if (limits.json) {
     for (const text of inconclusivePasses(results, limits)) console.error(`PASS: ${text}`);
+  }
   // Requests that fail during the event of an experiment are one of its results.
   const checked = results.map((run) => (run.figures ? { ...run, errors: {} } : run));
   for (const violation of new Set(violations(checked, limits))) {
@@ -208,7 +212,8 @@ export async function reportResults(
     // Completed runs are kept even if a later one fails.
     finish(true);
   }
-  if (results.length === 0 && options.only !== undefined)
+  if (results.length === 0 && options.only !== undefined) {
     throw new Error(`--only must match a row; received "${options.only}"`);
+  }
   failIfViolated(results, options);
 }

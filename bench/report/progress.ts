@@ -61,7 +61,8 @@ export function showProgress(activity: string, load?: Load): Disposable {
   const startedMs = performance.now();
   let before = 0;
   const timer = setInterval(() => {
-    const [done, elapsedMs] = [load?.completed() ?? 0, performance.now() - startedMs];
+    const done = load?.completed() ?? 0;
+    const elapsedMs = performance.now() - startedMs;
     const { total = 0, durationMs = Infinity } = load ?? {};
     const leftMs = Math.min(
       durationMs - elapsedMs,

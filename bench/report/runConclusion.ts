@@ -128,7 +128,8 @@ function buildCase(row: RowComparison, figure: RatioName, runs: Side): readonly 
 }
 
 function compareCapacities(first: Side, second: Side): Outcome {
-  const [own, other] = [capacityOf(first), capacityOf(second)];
+  const own = capacityOf(first);
+  const other = capacityOf(second);
   const ratio = {
     name: "",
     ratio: own / other,

@@ -117,16 +117,18 @@ function costLine({ server, load, verb }: BenchResult): string {
   const servers = server
     ? `${digits(server.cpuUs)} µs (${digits(server.systemUs)} system)`
     : "unknown";
-  if (verb === "apply" || verb === "pipeline")
+  if (verb === "apply" || verb === "pipeline") {
     return `CPU per operation: ${servers}, including the load`;
+  }
   return `CPU per operation: servers ${servers}, load ${digits(load.cpuUs)} µs`;
 }
 
 function memoryLine({ server }: BenchResult): string {
   if (server === undefined) return "";
   const { rssMiB, anonMiB } = server;
-  if (anonMiB === undefined)
+  if (anonMiB === undefined) {
     return `memory: ${integerText(rssMiB)} MiB resident, including the mapped store`;
+  }
   return `memory: ${integerText(anonMiB)} MiB anonymous, and ${integerText(Math.max(0, rssMiB - anonMiB))} MiB of mapped files (store, program)`;
 }
 

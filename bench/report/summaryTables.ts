@@ -47,8 +47,11 @@ export function failureTables(results: readonly BenchResult[]): readonly Table[]
     return verdict ? [[runName(result, results), `${verdict}: ${text}`]] : [];
   });
   const partial = results.filter(({ isPartial }) => isPartial).map(({ name }) => name);
-  for (const name of new Set(partial.map((one) => (partial.length < results.length ? one : "all"))))
+  for (const name of new Set(
+    partial.map((one) => (partial.length < results.length ? one : "all")),
+  )) {
     rows.push([name, "PARTIAL: the command ended before it had completed every run"]);
+  }
   const title = "Failed or incomplete: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "failure"], isText: true, rows }]);
 }
@@ -348,23 +351,27 @@ export function capacityLimit(results: readonly BenchResult[]): {
   readonly isLowerBound: boolean;
   readonly note?: string;
 } {
-  if (results.some(({ isPartial }) => isPartial))
+  if (results.some(({ isPartial }) => isPartial)) {
     return { isLowerBound: true, note: "The search is incomplete." };
+  }
   const capacity = capacityOf(results);
   const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step;
-  if (limit === undefined)
+  if (limit === undefined) {
     return { isLowerBound: true, note: "Every rate met the target. Increase --steps." };
-  if (limit.outcome === "generator limit")
+  }
+  if (limit.outcome === "generator limit") {
     return {
       isLowerBound: true,
       note: "The load generator was the limit. Increase --generators or run it on another machine.",
     };
+  }
   if (limit.outcome === "stream limit") {
     return { isLowerBound: true, note: "The connections had no free stream. Increase --conns." };
   }
   // Rates are integers.
-  if (capacity > 0 && limit.rate > Math.max(capacity + 1, capacity * capacityResolution))
+  if (capacity > 0 && limit.rate > Math.max(capacity + 1, capacity * capacityResolution)) {
     return { isLowerBound: true, note: `The capacity is below ${limit.rate}. Increase --steps.` };
+  }
   return { isLowerBound: false };
 }
 

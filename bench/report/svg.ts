@@ -62,7 +62,8 @@ const lineHeight = 16;
 const charactersMax = 48;
 
 /** Each is legible on a light and on a dark background. */
-const [failureColour, neutralColour] = ["#ef4444", "#8b949e"];
+const failureColour = "#ef4444";
+const neutralColour = "#8b949e";
 const colours = [
   "#3b82f6",
   "#d97706",
@@ -120,8 +121,9 @@ export function lineChart(chart: LineChart): Chart {
     parts.push(`<path class="axis" d="M${left} ${y(value)}H${right}"/>`);
     parts.push(text(label, left - 6, y(value) + 4, "end"));
   }
-  for (const [value, label] of chart.x.ticks)
+  for (const [value, label] of chart.x.ticks) {
     parts.push(text(label, x(value), bottom + 18, "middle"));
+  }
 
   for (const one of series) {
     const stroke = one.side === undefined ? undefined : strokes[one.side];

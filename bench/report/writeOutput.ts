@@ -12,7 +12,8 @@ export const writeOutput = (file: string, text: string): void =>
 /** Moves the files of a command's last measurement to a subdirectory, which `DIR/*.jsonl` does not match. */
 export function keepEarlierOutput(out: string, name: string): void {
   const typesAt = (stem: string) => outputTypes.filter((type) => existsSync(`${stem}.${type}`));
-  const [from, folder] = [join(out, name), join(out, "earlier")];
+  const from = join(out, name);
+  const folder = join(out, "earlier");
   const types = typesAt(from);
   if (types.length === 0) return;
   let number = 1;

@@ -13,10 +13,11 @@ const idleTimes = 12;
 export const compaction: Measure = async ({ experiment, target, callers }, options) => {
   const { count, clients, ms } = options;
   const { prefix, mayCompact } = target.scope;
-  if (!mayCompact)
+  if (!mayCompact) {
     throw new Error(
       "scale-compaction removes the history of all keys; add --compact to allow that on an existing cluster",
     );
+  }
   await target.admit?.({ footprint: footprintOfPuts(count, 0, prefix), isOpenEnded: true });
   const conns = callers.length;
   await experiment.send(target, { total: count, sequential: true, conns, clients: 256 * conns });

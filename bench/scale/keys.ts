@@ -27,7 +27,7 @@ export function addKeys(add: AddExperiment): void {
     "scale-keys": "compare request cost with many keys and with few",
     "scale-history": "compare request cost with long and short history",
   };
-  for (const [name, description] of Object.entries(commands))
+  for (const [name, description] of Object.entries(commands)) {
     add<Options>({
       name,
       description,
@@ -43,6 +43,7 @@ export function addKeys(add: AddExperiment): void {
       ],
       run: (experiment, options) => run(experiment, options, name === "scale-keys"),
     });
+  }
 }
 
 async function run(experiment: Experiment, options: Options, isKeys: boolean): Promise<void> {
@@ -52,8 +53,9 @@ async function run(experiment: Experiment, options: Options, isKeys: boolean): P
   const baseline = { target: few, puts: base, keySpace: base, label: `baseline of ${base} keys` };
   const label = `${many} ${isKeys ? "keys" : "revisions"}`;
   const sides = [baseline, { target: large, puts: many, keySpace: isKeys ? many : base, label }];
-  for (const { target, puts, keySpace } of sides)
+  for (const { target, puts, keySpace } of sides) {
     await experiment.send(target, { ...bulkPuts(Math.max(puts, keySpace), keySpace), conns });
+  }
   for (const verb of ["put", "range"] as const) {
     const runs = new Map<string, BenchResult>();
     for (const [round, side] of alternating(sides, rounds + 1)) {

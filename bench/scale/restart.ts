@@ -43,8 +43,9 @@ export function addRestart(add: AddExperiment): void {
     run: async (experiment, options) => {
       const { maintenance, rounds, peer } = options;
       const measure = maintenance ? measureMaintenance : measureRestarts;
-      for (const [, program] of alternating(programsOf(peer), maintenance ? rounds : 1))
+      for (const [, program] of alternating(programsOf(peer), maintenance ? rounds : 1)) {
         await measure(experiment, program, options);
+      }
     },
   });
 }

@@ -9,7 +9,8 @@ const readWrite = 2;
 /** @returns a user with an ordinary role, since root would bypass the permission checks. Root has the same password. */
 export async function enableAuth(endpoint: string, access: Access): Promise<Credentials> {
   using connection = await GrpcConnection.open(endpoint, access);
-  const [user, password] = ["bench", crypto.randomUUID()];
+  const user = "bench";
+  const password = crypto.randomUUID();
   const perm = { permType: readWrite, key: "\0", range_end: "\0" };
   const steps = [
     ["UserAdd", { name: "root", password }],

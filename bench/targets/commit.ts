@@ -22,10 +22,11 @@ function attempt(args: readonly string[]): string | undefined {
 export function buildCommit(revision: string): Program {
   const root = attempt(["rev-parse", "--show-toplevel"]);
   // Another project's build scripts must not run.
-  if (!root || !/^ {2}"name": "quorlet"/m.test(attempt(["show", "HEAD:package.json"]) ?? ""))
+  if (!root || !/^ {2}"name": "quorlet"/m.test(attempt(["show", "HEAD:package.json"]) ?? "")) {
     throw new Error(
       `--peer commit must run in a clone of Quorlet, and ${process.cwd()} is not in one; use --peer build=DIR for a build elsewhere`,
     );
+  }
   const name = attempt(["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
   if (!name) throw new Error(`--peer commit must name a commit of ${root}; received "${revision}"`);
   const folder = join(root, ".build", "commits", name);
@@ -37,9 +38,11 @@ export function buildCommit(revision: string): Program {
     output("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
     output("tar", ["-xf", "tree.tar"], folder);
     // Another version of a dependency also changes its checksum, unlike one of Quorlet itself.
-    if (output("git", ["diff", '-I^ *"version": ', name, "--", "package-lock.json"], root) === "")
+    if (output("git", ["diff", '-I^ *"version": ', name, "--", "package-lock.json"], root) === "") {
       symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-    else output("npm", ["ci", "--silent"], folder);
+    } else {
+      output("npm", ["ci", "--silent"], folder);
+    }
     output("npm", ["run", "build"], folder);
     writeFileSync(mark, "");
   }

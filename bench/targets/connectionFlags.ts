@@ -52,14 +52,16 @@ export async function resolveConnection(command: Command): Promise<void> {
     const value: unknown = command.getOptionValue(key);
     if (value === undefined) continue;
     const problem = valueErrorOf(flag, `${value}`);
-    if (problem !== undefined)
+    if (problem !== undefined) {
       throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
+    }
     typed.set(name, `${value}`);
     // Results include the options, and must not include a password.
     command.setOptionValue(key, undefined);
   }
-  if (memberDir !== undefined && typed.has("credentials"))
+  if (memberDir !== undefined && typed.has("credentials")) {
     throw new Error("--data-dir cannot be used with --credentials");
+  }
   const given = withCredentials(typed);
   command.setOptionValue("endpoints", []);
   const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];

@@ -71,8 +71,9 @@ export async function existingTarget(
     const planned = isOpenEnded
       ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
       : amount;
-    if (planned !== announced && !isAnnounced)
+    if (planned !== announced && !isAnnounced) {
       console.error(wrap(`The run writes ${planned}; ${available}.`).join("\n"));
+    }
     if (warmUpBytes) console.error(`Its warm-up writes up to ${sizeText(warmUpBytes)} more.`);
     announced = planned;
   };

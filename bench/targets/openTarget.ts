@@ -83,8 +83,9 @@ export function programOf(peer: string): Program | undefined {
   if (kind !== "build") return undefined;
   const directory = resolve(path ?? "");
   const entry = resolve(directory, ".build/bundle/main.js");
-  if (!existsSync(entry))
+  if (!existsSync(entry)) {
     throw new Error(`--peer build=DIR requires a built Quorlet; ${entry} does not exist`);
+  }
   return { kind: "quorlet", name: `build ${basename(directory)}`, path: entry };
 }
 

@@ -97,7 +97,8 @@ export async function leaderFirst(
 function tlsSettings(): { flags: readonly string[]; access: Access } {
   const { cert, key } = makeCertificate(["127.0.0.1"], Date.now());
   const folder = tempDir();
-  const [certFile, keyFile] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  const certFile = join(folder, "cert.pem");
+  const keyFile = join(folder, "key.pem");
   writeFileSync(certFile, cert);
   writeFileSync(keyFile, key);
   return {

@@ -74,8 +74,9 @@ export async function leaderOnly(target: Target): Promise<Target> {
     using connection = await GrpcConnection.open(endpoint, access);
     const status = await callMethod(connection, paths.status);
     const leader = status.id("leader");
-    if (leader === status.part("header")?.id("member_id"))
+    if (leader === status.part("header")?.id("member_id")) {
       return { ...target, endpoints: [endpoint] };
+    }
     const members = (await callMethod(connection, paths.members)).parts("members");
     advertised ??= members.find((one) => one.id("ID") === leader)?.texts("clientURLs");
   }

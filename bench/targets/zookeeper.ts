@@ -23,10 +23,11 @@ const readyLine = /Peer state changed: \w+ - broadcast/;
 export async function startZooKeeper(members: number, path = "/usr/share/java"): Promise<Target> {
   const files = jars.map((name) => join(path, `${name}.jar`));
   const missing = [...files, generator].find((file) => !existsSync(file));
-  if (missing !== undefined)
+  if (missing !== undefined) {
     throw new Error(
       `no ${missing}: --peer zookeeper needs a checkout, a JDK and libzookeeper-java`,
     );
+  }
   const classPath = ["-cp", files.join(delimiter)];
   const ports = await freePorts(3 * members);
   const numbers = [...Array(members).keys()];

@@ -26,10 +26,11 @@ export function loadWorkload(nameOrFile: string): Workload {
   const text = builtInWorkloads.get(nameOrFile) ?? readText(nameOrFile);
   if (!isYcsbProperties(text)) return parseWorkload(text, nameOrFile);
   const { workload, ignored } = parseYcsbProperties(text, nameOrFile);
-  if (ignored.length > 0)
+  if (ignored.length > 0) {
     console.error(
       `${nameOrFile}: ignoring ${ignored.join(", ")}; --duration, --clients and --rate set the load`,
     );
+  }
   return { name: basename(nameOrFile, ".properties"), ...workload };
 }
 
@@ -41,10 +42,11 @@ function readText(file: string): string {
       `--workload must be a YAML file, a YCSB properties file or one of ${names}; received "${file}"`,
     );
   }
-  if (stats.size > fileBytesMax)
+  if (stats.size > fileBytesMax) {
     throw new Error(
       `${file}: a workload must be at most ${fileBytesMax} bytes; received ${stats.size}`,
     );
+  }
   return decodeText(
     namingFile("read", file, () => readFileSync(file)),
     "latin1",
@@ -58,14 +60,16 @@ export function parseWorkload(text: string, file: string): Workload {
   const reject = (problem: string, offset = 0): never => {
     throw new Error(`${file}:${lines.linePos(offset).line}: ${problem}`);
   };
-  if (error?.code === "MULTIPLE_DOCS")
+  if (error?.code === "MULTIPLE_DOCS") {
     reject('a workload must be one YAML document; remove this "---"', error.pos[0]);
+  }
   if (error) reject(error.message, error.pos[0]);
   visit(document, {
     Alias(_, alias, ancestors) {
       const anchor = alias.resolve(document);
-      if (anchor === undefined || ancestors.includes(anchor))
+      if (anchor === undefined || ancestors.includes(anchor)) {
         reject(`*${alias.source} must refer to an earlier, complete anchor`, alias.range?.[0]);
+      }
     },
   });
   const root = new Field({ file, document, lines }, [], document.toJS());
@@ -76,8 +80,9 @@ export function parseWorkload(text: string, file: string): Workload {
     .get("operations")
     .entries()
     .map((field) => operationOf(field, names));
-  if (operations.every(({ weight }) => weight === 0))
+  if (operations.every(({ weight }) => weight === 0)) {
     root.get("operations").reject("must include a weight above 0");
+  }
   return {
     name: basename(file).replace(/\.ya?ml$/, ""),
     description: `${root.get("description", "").value}`,
@@ -105,8 +110,9 @@ function keySetOf(field: Field): KeySetSpec {
 function operationOf(field: Field, keySets: readonly string[]): OperationSpec {
   const common = ["type", "keys", "weight", "p99"];
   // Reports a misspelled "type", or an operation that is not a mapping, as such.
-  if (field.get("type").value === undefined)
+  if (field.get("type").value === undefined) {
     field.allow([...new Set([...common, ...Object.values(operationFields).flat()])]);
+  }
   const type = field.get("type").oneOf(Object.keys(operationFields) as OperationType[]);
   field.allow([...common, ...operationFields[type]]);
   return {
@@ -201,8 +207,9 @@ class Field {
 
   #children(): readonly Field[] {
     const { value } = this;
-    if (typeof value !== "object" || value === null || Array.isArray(value))
+    if (typeof value !== "object" || value === null || Array.isArray(value)) {
       return this.#expected("a mapping");
+    }
     return Object.keys(value).map((name) => this.get(name));
   }
 

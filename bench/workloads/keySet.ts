@@ -103,8 +103,9 @@ export class KeySet {
     await callOnce(caller, paths.delete, encodeDeleteRangeRequest(writer, added));
     for (let from = 0; from < this.count; from += loadPageKeys) {
       const page = { key: this.key(from), rangeEnd: this.key(from + loadPageKeys), keysOnly: true };
-      for (const { key, modRevision } of (await range(caller, page)).kvs)
+      for (const { key, modRevision } of (await range(caller, page)).kvs) {
         this.observe(Number(asBuffer(key).subarray(-keyDigits).toString()), modRevision);
+      }
     }
     const width = Math.min(200, Math.ceil(loadBytesInFlight / this.#value.length));
     await inParallel(this.count, width, async (n) => {
@@ -153,7 +154,8 @@ export class KeySet {
   }
 
   async put(caller: Caller, n: number, lease?: LeaseId): Promise<void> {
-    const [sentMs, before] = [performance.now(), this.revision];
+    const sentMs = performance.now();
+    const before = this.revision;
     const revision = await this.#write(caller, n, lease);
     verify(revision > before, "a write did not advance the revision");
     this.acknowledge(n, revision, sentMs);

@@ -79,7 +79,9 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
       const { count, header } = page;
       let received = 0;
       for (;;) {
-        for (const kv of page.kvs) if (received++ < known) set.check(received - 1, kv);
+        for (const kv of page.kvs) {
+          if (received++ < known) set.check(received - 1, kv);
+        }
         const last = page.kvs.at(-1);
         if (!page.more || last === undefined || received > count) break;
         const key = Buffer.concat([last.key, Buffer.of(0)]);
@@ -100,7 +102,9 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
   "compare-and-swap"({ set }) {
     return async ({ caller }) => {
       const n = set.pick();
-      for (let i = 0; i < swapAttemptsMax; i++) if (await swap(caller, set, n)) return;
+      for (let i = 0; i < swapAttemptsMax; i++) {
+        if (await swap(caller, set, n)) return;
+      }
       throw new Error("too many conflicts");
     };
   },
@@ -125,7 +129,8 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
 
   register({ set, scope }) {
     return async ({ caller }) => {
-      const [n, lease] = [set.newTemporary(), await grantLease(caller, scope)];
+      const n = set.newTemporary();
+      const lease = await grantLease(caller, scope);
       await set.put(caller, n, lease);
       await set.delete(caller, n);
       await revokeLease(caller, lease);
@@ -143,8 +148,9 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
     return (client) =>
       writeWithLock(client, set).catch(async (error: Error) => {
         const { message } = error;
-        if (!message.startsWith(verificationFailed) && !isPersistent(message))
+        if (!message.startsWith(verificationFailed) && !isPersistent(message)) {
           await replaceSession(client, scope);
+        }
         throw error;
       });
   },
@@ -203,7 +209,8 @@ async function read(
 
 /** Writes key `n` if it has its last known revision, and otherwise reads it, as Kubernetes does. */
 async function swap(caller: Caller, set: KeySet, n: number, lease?: LeaseId): Promise<boolean> {
-  const [sentMs, expected] = [performance.now(), set.revisionOf(n)];
+  const sentMs = performance.now();
+  const expected = set.revisionOf(n);
   const reply = await callOnce(caller, paths.txn, encodeSwap(set.putRequest(n, lease), expected));
   const { succeeded, header, responses } = wellFormed(decodeTxnResponse(reply));
   if (succeeded) {

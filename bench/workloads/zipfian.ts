@@ -16,7 +16,8 @@ export const scrambledZipfian: Distribution = (uniform, count) =>
 
 /** Ranks the keys from the newest to the oldest. Their number may grow between calls. */
 export function latest(): Distribution {
-  let [summed, zeta] = [0, 0];
+  let summed = 0;
+  let zeta = 0;
   return (uniform, count) => {
     while (summed < count) zeta += (++summed) ** -theta;
     return count - 1 - rankOf(uniform, count, zeta);

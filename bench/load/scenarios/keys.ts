@@ -57,8 +57,9 @@ export class Template {
 
 export function offsetsOf(message: Buffer, mark: Uint8Array): readonly number[] {
   const offsets: number[] = [];
-  for (let at = message.indexOf(mark); at >= 0; at = message.indexOf(mark, at + 1))
+  for (let at = message.indexOf(mark); at >= 0; at = message.indexOf(mark, at + 1)) {
     offsets.push(at);
+  }
   return offsets;
 }
 

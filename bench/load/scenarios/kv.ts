@@ -21,7 +21,8 @@ export function kvScenario(parts: ScenarioParts): Scenario {
   if (scenario.givenRange) return givenReads(scenario.givenRange, scenario.serializable);
   if (verb === "range") return reads(parts);
   if (verb === "put" || verb === "txn-put") return writes(parts);
-  const [read, write] = [reads(parts), writes(parts)];
+  const read = reads(parts);
+  const write = writes(parts);
   let count = 0;
   return {
     run(client, caller, onReply, dueMs) {

@@ -195,8 +195,9 @@ test("compare pairs a rate with that of 0.11.0, and warns of the other definitio
     answer(sidesOfFiles(before, after)),
     /inconclusive.* Warning: the definitions of the rate differ/,
   );
-  for (const file of [before, after])
+  for (const file of [before, after]) {
     assert.doesNotMatch(answer(sidesOfFiles(file, file)), /definitions/);
+  }
 });
 
 test("the CSV file has no settings of a new cluster for an existing one", () => {
