@@ -153,8 +153,6 @@ export class PeerNetwork {
     connections?: OpenConnections,
     clientPort?: ClientPort,
   ): Promise<void> {
-    // `open` needs these for ws. They load faster now, while a server has V8's default flags.
-    for (const name of ["node:https", "node:zlib"]) process.getBuiltinModule(name);
     this.#requiresTls = enrollment !== undefined;
     this.#pki = enrollment && new PkiDirectory(enrollment.directory);
     const rejections = new RejectionLog(this.#log, undefined, this.#requiresTls);
