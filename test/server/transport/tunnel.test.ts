@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { copyFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -460,4 +461,21 @@ test("simultaneous handshakes each end their own deadline, without private field
     member.write("open");
     assert.equal(`${await once(member, "data")}`, "open");
   }
+});
+
+test("a new tunnel receives the member's renewed certificate", async (t) => {
+  const files = cluster.issue("expiring");
+  const renewed = cluster.issue("renewed");
+  const ownTls = new PeerTls({ certFile: files.cert, keyFile: files.key }, silentLog);
+  const url = `tunnel+http://${await listen(t, idle, { tls: ownTls })}`;
+  // This leaves an idle server with the old certificate.
+  await fetchMembers(url, tls);
+
+  copyFileSync(renewed.cert, files.cert);
+  copyFileSync(renewed.key, files.key);
+
+  const socket = await dialTunnel(url);
+  t.after(() => socket.destroy());
+  assert.ok(socket instanceof TLSSocket);
+  assert.equal(socket.getPeerCertificate().subject.CN, "renewed");
 });
