@@ -3,9 +3,15 @@
 //
 // Piscina does not fit, because it hides which thread runs a task. A member needs its own thread's
 // `unref`, exit event and resource limits, and the thread must be able to refuse further tasks.
+//
+// The pool outlives Jest's sandbox for a test file. Any function or object that this module creates
+// belongs to that sandbox, and would keep all of it in memory. So the pool and its idle threads
+// refer only to Node's own functions, bound with `bind`, and to values from `runInThisContext`.
 
+import { AsyncResource } from "node:async_hooks";
 import { EventEmitter } from "node:events";
 import { cachedDataVersionTag } from "node:v8";
+import { runInThisContext } from "node:vm";
 import { type MessagePort, Worker, type WorkerOptions } from "node:worker_threads";
 import { afterTurn, realTime } from "../client/platform.ts";
 import type { ToMember } from "../server/host/control.ts";
@@ -14,6 +20,9 @@ import type { FromReusableThread, ToReusableThread } from "../server/host/reusab
 /** Enough for a cluster of five and one of three. Beyond it, the thread that has been idle longest ends. */
 export const idleThreadsMax = 8;
 const idleMsMax = 30_000;
+
+/** A thread keeps the asynchronous context of its creation, in which Jest stores the current test. */
+const outsideTests = new AsyncResource("quorlet.threadPool");
 
 type ThreadOptions = Pick<
   WorkerOptions,
@@ -34,7 +43,9 @@ export class PooledThread extends EventEmitter {
     this.#pool = poolOf(file);
     // A thread copies the environment at its creation, and its compiled code depends on V8's flags.
     this.#conditions = JSON.stringify([options, process.env, cachedDataVersionTag()]);
-    const worker = take(this.#pool, this.#conditions) ?? newWorker(file, options);
+    const worker =
+      take(this.#pool, this.#conditions) ??
+      outsideTests.runInAsyncScope(() => newWorker(this.#pool, file, options));
     try {
       worker.postMessage(
         { kind: "assign", data: workerData } satisfies ToReusableThread,
@@ -44,8 +55,7 @@ export class PooledThread extends EventEmitter {
       void worker.terminate();
       throw error;
     }
-    // Listeners must not run in the asynchronous context of the test that created the thread.
-    const { AsyncResource } = process.getBuiltinModule("node:async_hooks");
+    // Listeners must run in the caller's asynchronous context, and not in that of the thread.
     this.emit = AsyncResource.bind(this.emit);
     this.#worker = worker;
     worker.on("message", this.#onMessage).on("error", this.#onError).on("exit", this.#onExit).ref();
@@ -96,12 +106,14 @@ export class PooledThread extends EventEmitter {
 interface IdleThread {
   /** What was fixed when the thread was created. */
   readonly conditions: string;
-  /** Removes the thread from the pool. */
-  take(): Worker;
+  readonly timer: NodeJS.Timeout;
 }
 
 /** In the order in which the threads became idle. */
-type Pool = Set<IdleThread>;
+type Pool = Map<Worker, IdleThread>;
+
+/** An event of an idle thread, which removes it from the pool and ends it. */
+const evicted = "evicted";
 
 /**
  * Jest loads this module again for each test file. The copies share the pool through Node's own class,
@@ -109,7 +121,9 @@ type Pool = Set<IdleThread>;
  */
 function poolOf(file: URL): Pool {
   const name = Symbol.for(`idle threads of ${file.href}`);
-  if (!Object.hasOwn(Worker, name)) Object.defineProperty(Worker, name, { value: new Set() });
+  if (!Object.hasOwn(Worker, name)) {
+    Object.defineProperty(Worker, name, { value: runInThisContext("new Map()") });
+  }
   return Reflect.get(Worker, name);
 }
 
@@ -118,40 +132,44 @@ function poolOf(file: URL): Pool {
  * environment would fill the pool with threads that nothing can use.
  */
 function take(pool: Pool, conditions: string): Worker | undefined {
-  const fitting = [...pool].findLast((idle) => idle.conditions === conditions);
-  if (fitting === undefined) endOldest(pool);
-  return fitting?.take();
+  const fitting = [...pool].findLast(([, idle]) => idle.conditions === conditions);
+  if (fitting === undefined) {
+    endOldest(pool);
+    return undefined;
+  }
+
+  const [worker, { timer }] = fitting;
+  pool.delete(worker);
+  realTime.stop(timer);
+  return worker;
 }
 
 function endOldest([oldest]: Pool): void {
-  void oldest?.take().on("error", ignore).terminate();
+  if (oldest === undefined) return;
+
+  const [worker, { timer }] = oldest;
+  realTime.stop(timer);
+  worker.emit(evicted);
 }
 
 function keep(pool: Pool, worker: Worker, conditions: string): void {
-  const end = (): void => void idle.take().on("error", ignore).terminate();
-  const timer = realTime.start(end, idleMsMax).unref();
-  const idle: IdleThread = {
-    conditions,
-    take: () => {
-      pool.delete(idle);
-      realTime.stop(timer);
-      return worker.off("error", end).off("exit", end);
-    },
-  };
-  worker.on("error", end).on("exit", end).unref();
-  pool.add(idle);
+  const timer = realTime.start(worker.emit.bind(worker, evicted), idleMsMax).unref();
+  const idle: IdleThread = { conditions, timer };
+  pool.set(worker, Object.assign(runInThisContext("({})"), idle));
+  worker.unref();
+
   if (pool.size > idleThreadsMax) endOldest(pool);
 }
 
-/** No member depends on an idle thread. */
-const ignore = (): void => {};
-
-function newWorker(file: URL, options: WorkerOptions): Worker {
+function newWorker(pool: Pool, file: URL, options: WorkerOptions): Worker {
   const worker = new Worker(file, { ...options, name: "member" });
+  for (const event of ["error", "exit", evicted]) worker.on(event, pool.delete.bind(pool, worker));
+  worker.on(evicted, worker.terminate.bind(worker));
+
   // Node's pipes would leave listeners on the streams of the process while the thread is idle.
   for (const name of ["stdout", "stderr"] as const) {
     worker[name].unpipe();
-    worker[name].on("data", (chunk: Buffer) => process[name].write(chunk)).resume();
+    worker[name].on("data", runInThisContext(`(chunk) => process.${name}.write(chunk)`)).resume();
   }
   return worker;
 }

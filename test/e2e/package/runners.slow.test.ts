@@ -52,6 +52,14 @@ test("a later cluster reuses the thread, and has none of its data", async (t) =>
   assert.equal((await second.client().getAll({ all: true })).count, 0);
 });`;
 
+const leakExample = `
+import { test } from "node:test";
+import { testCluster } from "quorlet/testing";
+
+test("a cluster leaves its thread in the pool", async (t) => {
+  await (await testCluster(t)).client().put("a", "1");
+});`;
+
 const guideExamples = guide.match(/(?<=```js\n).*?(?=```)/gs) ?? [];
 const examples = [...guideExamples, sandboxExample, reuseExample].map(asTest);
 /** These have all that depends on the sandbox, so the runs with jsdom need no others. */
@@ -132,6 +140,16 @@ suite("the packed package", { skip }, () => {
       assert.doesNotMatch(output, /did not exit|was not closed/);
     });
   }
+
+  test("leaves nothing of a test file in memory, as Jest's --detectLeaks checks", async () => {
+    for (const name of ["first", "second"]) {
+      writeFileSync(join(project, `${name}.leaks.test.js`), forCommonJsJest(leakExample));
+    }
+
+    const config = JSON.stringify({ rootDir: project, testTimeout: 60_000, transform: {} });
+    const args = ["leaks.test", "--runInBand", "--detectLeaks", "--config", config];
+    assert.match(await runTool("jest", args), /Test Suites: +2 passed, 2 total/);
+  });
 
   for (const [pool, environment] of [
     ["forks", "node"],
