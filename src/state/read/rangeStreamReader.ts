@@ -1,15 +1,26 @@
-// A range that is read in parts, all of which show one revision. Nothing is held between two parts,
-// so a slow client keeps neither memory nor history. As in etcd, a compaction of the revision ends
-// the stream.
-import { type EtcdError, errCompacted, errLeaderChanged } from "../../base/errors.ts";
+// A range that is read in parts, all of which show one revision. In the order of keys, nothing is
+// held between two parts, so a slow client keeps neither memory nor history. As in etcd, a
+// compaction of the revision ends the stream.
+import {
+  type EtcdError,
+  errCompacted,
+  errLeaderChanged,
+  errStreamOrder,
+} from "../../base/errors.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { withoutLease } from "../../protocol/proto/row.ts";
 import type { RangePart } from "../apply/outcome.ts";
 import type { Access } from "../auth/access.ts";
-import { Order, Target } from "../mvcc/queries/rangeQuery.ts";
+import { Target } from "../mvcc/queries/rangeQuery.ts";
 import type { RangeSteps } from "../mvcc/queries/rangeSteps.ts";
 import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
+
+/**
+ * The memory that a stream may keep for sorting while it waits for its client. A larger sort is
+ * rejected before its first row, with the error on which clients fall back to Range.
+ */
+export const streamSortBytesMax = 1 << 20;
 
 interface StartedRange {
   readonly store: Store;
@@ -24,7 +35,7 @@ export class RangeStreamReader {
   #started: StartedRange | undefined;
 
   constructor(request: RangeRequest) {
-    this.request = { ...request, sortOrder: Order.none, sortTarget: Target.key };
+    this.request = request;
   }
 
   authorize(access: Access): EtcdError | undefined {
@@ -33,7 +44,7 @@ export class RangeStreamReader {
 
   /**
    * @param store the current store.
-   * @throws {EtcdError} if the revision is compacted or in the future.
+   * @throws {EtcdError} if the revision is compacted or in the future, or a sort is too large.
    */
   step(store: Store, bounds: StepBounds): RangePart {
     this.#started ??= this.#begin(store);
@@ -43,6 +54,7 @@ export class RangeStreamReader {
     if (at < store.compactedRevision) throw errCompacted;
     const rows: Uint8Array[] = [];
     const hasMore = steps.step(bounds, rows);
+    if (steps.sortBytes > streamSortBytesMax) throw errStreamOrder;
     const end = hasMore ? undefined : { revision, more: steps.more, count: steps.count };
     return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
   }
@@ -54,7 +66,7 @@ export class RangeStreamReader {
     const at = this.request.revision > 0 ? this.request.revision : revision;
     const steps = store.read.steps(this.request, at);
     // Kubernetes stops at the part that fills its page, and takes the revision and count from it.
-    steps.endWithRow();
+    if (this.request.sortTarget === Target.key) steps.endWithRow();
     return { store, steps, readRevision: at, revision };
   }
 }

@@ -96,7 +96,9 @@ export const get = command(getCommandFlags, async ({ flags, words, ...call }) =>
   }
   const cluster = await call.cluster();
   const message = encodeRangeRequest(new Writer(), request);
-  const bytes = await readRange(cluster, message, flags.stream);
+  // etcd 3.7 sorts each part of a stream separately, and Quorlet up to 0.11.0 ignores the target.
+  const isStream = flags.stream && request.sortTarget === SortTarget.key;
+  const bytes = await readRange(cluster, message, isStream);
   const valueOnly = flags["print-value-only"];
   if (valueOnly && format !== "simple") {
     throw badArguments("print-value-only is only for `--write-out=simple`");

@@ -27,7 +27,7 @@ export const rangeStream = (context: ReadContext, call: StreamCall): StreamHandl
     if (request instanceof Malformed) throw errMalformed(request.reason);
     const rejection = rejectionOfStream(request);
     if (rejection !== undefined) throw rejection;
-    // Nothing is held between two parts, so each is queued as a small read of its own.
+    // Little is held between two parts, so each is queued as a small read of its own.
     read.keysToVisit = defaultReadBounds.step.keys;
     yield request.serializable ? "queue" : "quorum";
     const reader = new RangeStreamReader(request);

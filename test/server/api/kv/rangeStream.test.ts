@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../../../src/base/errors.ts";
+import { SortTarget } from "../../../../src/protocol/proto/kv.ts";
 import { Writer } from "../../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../../src/server/api/call.ts";
 import { Headers } from "../../../../src/server/api/header.ts";
 import { KvService } from "../../../../src/server/api/kv/kv.ts";
+import { streamSortBytesMax } from "../../../../src/state/read/rangeStreamReader.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { StoreHarness } from "../../../state/mvcc/support.ts";
 import { sendToStream } from "../../../support/lentMessages.ts";
@@ -101,6 +103,27 @@ test("a range stream reads one revision despite concurrent writes, and only its 
   assert.equal(last?.header?.revision, `${began}`);
   assert.equal(last?.count, `${count}`);
   for (const part of call.parts.slice(0, -1)) assert.deepEqual(Object.keys(part), ["kvs"]);
+});
+
+test("a range stream with a sort target but no order is sorted across its parts", () => {
+  const harness = new StoreHarness();
+  const length = 2 * defaultReadBounds.step.rows + 5;
+  const written = Array.from({ length }, (_, i) => `k${999_999 - i}`);
+  for (const key of written) harness.put(key);
+
+  const call = ask(harness, { ...all, sort_target: SortTarget.mod }).finish();
+  assert.equal(call.ending, "ok");
+  assert.ok(call.parts.length > 2);
+  assert.deepEqual(keysOf(call), written);
+});
+
+test("a range stream that is too large to sort is rejected before its first row", () => {
+  const harness = new StoreHarness();
+  for (const key of ["k1", "k2", "k3"]) harness.put(key, "v".repeat(streamSortBytesMax / 2));
+
+  const { ending, parts } = ask(harness, { ...all, sort_target: SortTarget.value }).finish();
+  assert.match(`${ending}`, /custom sort orders$/);
+  assert.deepEqual(parts, []);
 });
 
 test("a range stream's limit applies across all parts, and its count covers the entire range", () => {
