@@ -194,7 +194,7 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     },
     commandText: (...words) => commandTextOf(commandsOf("quorlet"), line, io.environment)(...words),
     print: async (report) => {
-      printer ??= printerFor(format(), { isAscii: isLinked });
+      printer ??= printerFor(format(), { isAscii: isLinked, hasGoNames: tool === "quorlet" });
       const output = (await printer)(report);
       if (output === undefined) throw unsupported(format());
       io.write(output);

@@ -18,6 +18,8 @@ export interface Line {
   /** A space-separated string, or an array. */
   readonly args: string | readonly string[];
   readonly input?: string;
+  /** Both tools must fail. Otherwise they must succeed, since equal errors can hide a wrong line. */
+  readonly fails?: boolean;
   /** Texts that etcd's tool takes from its library: only the exit code and the first line of stderr are compared. */
   readonly usage?: boolean;
   /** Both tools use the same cluster, so that ids match. Only for read-only commands. */
@@ -91,6 +93,12 @@ async function compareLines(
         input,
       }),
     ]);
+    assert.equal(
+      wanted.code !== 0,
+      line.fails === true,
+      `etcdctl ${words.join(" ")} exits with ${wanted.code}: ${wanted.stderr}`,
+    );
+
     if (line.usage || wanted.code === ExitCode.badArguments) rejectedLines.add(line);
     known.theirs.push(...idsIn(wanted.stdout));
     known.ours.push(...idsIn(got.stdout));

@@ -3,10 +3,14 @@
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { durationText } from "../../base/time/duration.ts";
-import { command } from "../command.ts";
+import { command, type Tool } from "../command.ts";
 import { alarmName, callMethod, headerOf, type MethodResult } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
-import { clusterFlag, endpointsOf } from "../connection/eachEndpoint.ts";
+import {
+  clusterFlag,
+  listCheckedEndpoints,
+  listMemberEndpoints,
+} from "../connection/eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
@@ -25,7 +29,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
   const found: Health[] = [];
   // In the order of the responses.
   await Promise.all(
-    (await endpointsOf(cluster, flags)).map(async (endpoint) => {
+    (await listCheckedEndpoints(cluster, flags)).map(async (endpoint) => {
       found.push(await healthOf(cluster, endpoint, call.tool === "quorlet"));
     }),
   );
@@ -107,10 +111,15 @@ interface EndpointResult extends MethodResult {
   readonly endpoint: string;
 }
 
+/** Scripts for etcdctl also use the exit codes of status and hashkv to check the advertised URLs. */
+const selectListing = (tool: Tool): typeof listMemberEndpoints =>
+  tool === "quorlet" ? listMemberEndpoints : listCheckedEndpoints;
+
 export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/Status";
-  const { found, failure } = await callEach(await endpointsOf(cluster, flags), async (endpoint) => {
+  const endpoints = await selectListing(call.tool)(cluster, flags);
+  const { found, failure } = await callEach(endpoints, async (endpoint) => {
     const member = cluster.at(endpoint);
     return await callMethod(member, path).finally(() => member.close());
   });
@@ -176,7 +185,8 @@ const hashFlags = {
 export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/HashKV";
-  const { found, failure } = await callEach(await endpointsOf(cluster, flags), async (endpoint) => {
+  const endpoints = await selectListing(call.tool)(cluster, flags);
+  const { found, failure } = await callEach(endpoints, async (endpoint) => {
     const member = cluster.at(endpoint);
     return await callMethod(member, path, { revision: flags.rev }).finally(() => member.close());
   });

@@ -3,7 +3,7 @@
 import { EtcdError } from "../../base/errors.ts";
 import { type Command, command } from "../command.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
-import { clusterFlag, endpointsOf } from "../connection/eachEndpoint.ts";
+import { clusterFlag, listMemberEndpoints } from "../connection/eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { resolveMember } from "../input/memberArgument.ts";
@@ -67,7 +67,7 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   const cluster = await call.cluster();
   let failures = 0;
   // One member at a time, since a member may not respond during a defragmentation.
-  for (const endpoint of await endpointsOf(cluster, flags)) {
+  for (const endpoint of await listMemberEndpoints(cluster, flags)) {
     const member = cluster.at(endpoint);
     try {
       const path = "/etcdserverpb.Maintenance/Defragment";

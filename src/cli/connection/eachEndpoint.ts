@@ -2,13 +2,27 @@
 
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import type { Message } from "../message.ts";
+import { callMethod } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 
 export const clusterFlag = {
   cluster: { kind: "bool", help: "use all members of the cluster as endpoints" },
 } as const satisfies FlagTable;
 
-export async function endpointsOf(
+/** For a command that checks addresses: with --cluster, the URLs that clients would discover. */
+export async function listCheckedEndpoints(
+  cluster: ClusterConnection,
+  { cluster: isAll }: { readonly cluster: boolean },
+): Promise<readonly string[]> {
+  if (!isAll) return cluster.endpoints;
+
+  const path = "/etcdserverpb.Cluster/MemberList";
+  const { message } = await callMethod(cluster, path, { linearizable: true });
+  return advertisedUrls(cluster, message);
+}
+
+/** For a command about the members themselves, which may reach one through a port forward. */
+export async function listMemberEndpoints(
   cluster: ClusterConnection,
   { cluster: isAll }: { readonly cluster: boolean },
 ): Promise<readonly string[]> {

@@ -9,16 +9,21 @@ import { Message, type Value } from "../message.ts";
 /** Values outside of messages: the structures of etcd's client, which include zeros. */
 export type Json = Value | null | readonly Json[] | { readonly [name: string]: Json | undefined };
 
+export interface JsonStyle {
+  /** Names the field of a oneof as etcdctl 3.4 does: ResponsePut instead of response_put. */
+  readonly hasGoNames: boolean;
+}
+
 /** Omits undefined properties. */
-export function jsonText(value: Json): string {
+export function jsonText(value: Json, style: JsonStyle): string {
   if (value === null) return "null";
   if (typeof value === "string") return textOf(value);
   if (isUint8Array(value)) return `"${asBuffer(value).toString("base64")}"`;
-  if (value instanceof Message) return messageText(value);
-  if (Array.isArray(value)) return `[${value.map(jsonText).join(",")}]`;
+  if (value instanceof Message) return messageText(value, style);
+  if (Array.isArray(value)) return `[${value.map((item) => jsonText(item, style)).join(",")}]`;
   if (typeof value !== "object") return String(value);
   const members = Object.entries(value).flatMap(([name, member]) =>
-    member === undefined ? [] : [`${textOf(name)}:${jsonText(member)}`],
+    member === undefined ? [] : [`${textOf(name)}:${jsonText(member, style)}`],
   );
   return `{${members.join(",")}}`;
 }
@@ -30,7 +35,7 @@ const textOf = (text: string): string =>
     (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 
-function messageText(message: Message): string {
+function messageText(message: Message, style: JsonStyle): string {
   const members: string[] = [];
   for (const field of message.type.fields) {
     const values = message.all(field.name);
@@ -38,14 +43,14 @@ function messageText(message: Message): string {
       // Go has one property for the oneof, which contains an object with the chosen field.
       const choice = goName(field.oneof.slice(field.oneof.lastIndexOf(".") + 1));
       const [value] = values;
-      if (value !== undefined)
-        members.push(`"${choice}":{"${goName(field.name)}":${jsonText(value)}}`);
+      const name = style.hasGoNames ? goName(field.name) : field.name;
+      if (value !== undefined) members.push(`"${choice}":{"${name}":${jsonText(value, style)}}`);
     } else if (field.repeated) {
-      if (values.length > 0) members.push(`"${field.name}":[${values.map(jsonText).join(",")}]`);
+      if (values.length > 0) members.push(`"${field.name}":${jsonText(values, style)}`);
     } else {
       const value = values.at(-1);
       if (value !== undefined && (field.kind === FieldKind.message || !isZero(value)))
-        members.push(`"${field.name}":${jsonText(value)}`);
+        members.push(`"${field.name}":${jsonText(value, style)}`);
     }
   }
   return `{${members.join(",")}}`;

@@ -1,5 +1,6 @@
 // Loads the printer for the selected output format, and no other.
 import { badFeature } from "../failure.ts";
+import type { JsonStyle } from "./json.ts";
 import type { Format, Report } from "./report.ts";
 import { printSimple } from "./simple.ts";
 
@@ -8,13 +9,15 @@ export type Printer = (report: Report) => string | Uint8Array | undefined;
 
 export async function printerFor(
   format: Format,
-  { isAscii }: { readonly isAscii: boolean },
+  { isAscii, hasGoNames }: JsonStyle & { readonly isAscii: boolean },
 ): Promise<Printer> {
   switch (format) {
     case "simple":
       return printSimple;
-    case "json":
-      return (await import("./jsonPrinter.ts")).printJson;
+    case "json": {
+      const { printJson } = await import("./jsonPrinter.ts");
+      return (report) => printJson(report, { hasGoNames });
+    }
     case "fields":
       return (await import("./fields.ts")).printFields;
     case "table": {

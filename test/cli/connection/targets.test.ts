@@ -70,7 +70,6 @@ function memberSeven(t: TestContext, cluster_id: bigint, clientURLs: readonly st
 const clusterCommands = [
   "top --count=1",
   "endpoint status --cluster",
-  "endpoint health --cluster",
   "endpoint hashkv --cluster",
   "defrag --cluster",
 ];
@@ -92,6 +91,44 @@ test("through a port forward, commands use the endpoint instead of the member's 
   const report = await outputOf("doctor", forwarded.url);
   assert.match(report, /m7 +leader/);
   assert.match(report, /on this host, it leads to\s+another\s+cluster/);
+});
+
+test("a check with --cluster fails for an advertised URL that does not lead to its member", async (t) => {
+  const other = await memberSeven(t, 2n);
+  const named = await memberSeven(t, 1n, [other.url]);
+
+  for (const [tool, check] of [
+    ["quorlet", "health"],
+    ["etcdctl", "health"],
+    ["etcdctl", "status"],
+    ["etcdctl", "hashkv"],
+  ] as const) {
+    const args = ["endpoint", check, "--cluster", "--endpoints", named.url, "--command-timeout=1m"];
+    const { code, stderr } = await ownCtl({ tool, args });
+    assert.equal(code, 1, `${tool} ${check}`);
+    assert.ok(stderr.includes(other.url), stderr);
+  }
+});
+
+test("get --stream does not let a server sort a stream, which etcd does only within each part", async (t) => {
+  const Range = encode("etcdserverpb.RangeResponse", { header: { revision: 1 } });
+  const member = await mockMember(t, (method) => ({ Range })[method]);
+  assert.equal(await outputOf("get a --prefix --stream --sort-by MODIFY", member.url), "");
+  assert.deepEqual(member.calls, ["Range"]);
+});
+
+test("txn -w json has the names of 3.5 as etcdctl, and those of 3.4 as quorlet", async (t) => {
+  const header = { revision: 2 };
+  const Txn = encode("etcdserverpb.TxnResponse", {
+    header,
+    responses: [{ response_put: { header } }],
+  });
+  const { url } = await mockMember(t, () => Txn);
+
+  const args = ["txn", "-w", "json", "--endpoints", url, "--command-timeout=1m"];
+  const call = { args, input: "\nput a 1\n\n\n" };
+  assert.match((await ownCtl({ ...call, tool: "etcdctl" })).stdout, /"Response":\{"response_put"/);
+  assert.match((await ownCtl({ ...call, tool: "quorlet" })).stdout, /"Response":\{"ResponsePut"/);
 });
 
 test("an advertised URL that leads to its member is preferred, as behind a load balancer", async (t) => {

@@ -85,11 +85,9 @@ test(`txn quotes and splits like etcdctl (seed ${seed})`, {
   }
   for (const invalid of String.raw`\N \X41 \x4 \400 \' \U0041 \U00110000`.split(" ")) {
     const input = `\nput d/ "${invalid}"\n\n\n`;
-    assert.equal(
-      (await ctl(["txn"], input)).code,
-      (await etcdctl({ binary, endpoints: server.endpoints, args: ["txn"], input })).code,
-      invalid,
-    );
+    const { code } = await etcdctl({ binary, endpoints: server.endpoints, args: ["txn"], input });
+    assert.notEqual(code, 0, invalid);
+    assert.equal((await ctl(["txn"], input)).code, code, invalid);
   }
 });
 
