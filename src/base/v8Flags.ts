@@ -45,3 +45,11 @@ export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
     setFlagsFromString("--bytecode-size-allowance-per-tick=1100");
   }
 }
+
+/**
+ * For the gateway. V8 would grow the young generation whenever many new connections survive a
+ * collection, which costs 15 MiB with 1,000 tunnels.
+ */
+export function keepYoungGenerationSmall(): void {
+  setFlagsFromString("--semi-space-growth-factor=1");
+}

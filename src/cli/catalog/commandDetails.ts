@@ -32,6 +32,10 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     'Every setting is off by default, and accepts the value off. History is a duration such as 72h or 7d, or a count such as "10000 revisions". Sizes are written as 500MB or 2GiB.',
     Object.entries(settingTable).map(([name, { help }]) => [name, help] as const),
   ],
+  "gateway start": [
+    "It forwards bytes and has no certificate, so clients need the same credentials as for a member. They must not take their endpoints from the member list.",
+    "The flags have no variables. The endpoints of a directory or of DNS are read once, at the start. SRV priorities apply, but weights do not.",
+  ],
   "quota set": [
     "A limit that is not given stays as it is. Quotas must not overlap. Over its quota, a prefix rejects puts, but still allows reads and deletions.",
   ],

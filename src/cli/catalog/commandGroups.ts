@@ -21,6 +21,7 @@ export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">>
     summary: "Inject faults into a cluster started with quorlet dev",
     topic: "Testing",
   },
+  gateway: { summary: "Run a TCP gateway for etcd's clients", topic: "Access" },
   lease: { summary: "Manage leases", topic: "Leases" },
   member: { summary: "Manage cluster membership", topic: "Members" },
   quota: { summary: "Manage the quotas of prefixes", topic: "Storage" },

@@ -2,6 +2,7 @@
 // not import its handler: serve/server.ts and setup/run.ts have one for each name.
 import type { CommandRow, CommandTable } from "../command.ts";
 import { setupCommands } from "../setup/commandTable.ts";
+import { gatewayFlags } from "../tcpGateway/flags.ts";
 
 export const serverCommands = {
   dev: {
@@ -22,6 +23,12 @@ export const serverCommands = {
     flags: {},
   },
   ...setupCommands,
+  "gateway start": {
+    syntax: "server",
+    summary: "Forward a local port to the members, also through tunnels",
+    example: "gateway start --credentials app",
+    flags: gatewayFlags,
+  },
   bench: {
     syntax: "delegated",
     usage: "COMMAND",

@@ -1,6 +1,7 @@
 // Provides the Unix socket on which the image's health check (.deploy/healthcheck) reads /health.
 // The check thus needs neither the member's addresses, nor a client certificate, nor Node.
 import { mkdtempSync, readlinkSync, rmSync } from "node:fs";
+import { createServer as createHttpServer } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -29,6 +30,15 @@ export function forwardHealthSocket(endpoint: string): void {
   const [path, address] = [newSocketPath(), parseAddress(endpoint)];
   if (path === undefined || address === undefined) return;
   createServer((check) => pipeline(check, connect(address), check, () => {}))
+    .listen(path)
+    .unref();
+}
+
+/** For the gateway, which is healthy while it responds: its restart would repair no member. */
+export function serveHealthSocket(): void {
+  const path = newSocketPath();
+  if (path === undefined) return;
+  createHttpServer((_, response) => response.end())
     .listen(path)
     .unref();
 }

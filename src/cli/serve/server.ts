@@ -351,13 +351,15 @@ export async function runServer(line: readonly string[]): Promise<void> {
   }
 }
 
+type FirstWord<Name> = Name extends `${infer Word} ${string}` ? Word : Name;
 type Handler = (args: readonly string[]) => Promise<void>;
 
 /** `serve` is selected by `serverCommand`, since its name is optional. */
 const handlers: Readonly<Record<string, Handler>> = {
   dev: (args) => runDev(devConfig(args, process.env)),
   bench: runBench,
-} satisfies Record<Exclude<keyof typeof serverCommands, SetupName | "serve">, Handler>;
+  gateway: async (args) => (await import("../tcpGateway/command.ts")).runGateway(args),
+} satisfies Record<FirstWord<Exclude<keyof typeof serverCommands, SetupName | "serve">>, Handler>;
 
 async function dispatch(args: readonly string[]): Promise<void> {
   const [word, ...rest] = args;

@@ -75,7 +75,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   }
   if (files.endpoints.split(",").some(isTunnelUrl))
     printWarning(
-      "etcd's clients cannot use the tunnel+ endpoints: give them a member's client port",
+      "etcd's clients cannot use the tunnel+ endpoints: give them a member's client port, or run quorlet gateway start",
     );
   printVariables(files.path);
 }

@@ -69,6 +69,20 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   });
 }
 
+/**
+ * Like `dial`, but without the server's TLS, for a caller that forwards the bytes of a client.
+ * It always uses `options.tunnel`, since only TLS could tell whether a fallback is needed.
+ */
+export async function dialBytes(url: URL, options: DialOptions): Promise<Socket | TunnelStream> {
+  if (options.tunnel !== undefined) return await openTunnel(options.tunnel, options);
+
+  return await openStream(url, options).catch((error: Error) => {
+    if (error === options.signal?.reason || options.socketPath) throw error;
+    const note = ignoredProxyNote(url, options.proxy ?? defaultProxy());
+    throw Object.assign(error, { message: withNote(error.message, note) });
+  });
+}
+
 /** A tunnel's own connection may have added it, or another caller of the same lookup. */
 const withNote = (text: string, note: string): string => (text.includes(note) ? text : text + note);
 

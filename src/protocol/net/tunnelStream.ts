@@ -64,6 +64,14 @@ export class TunnelStream extends Duplex {
     if (!this.destroyed && !this.push(bytes)) this.#webSocket.pause();
   }
 
+  /** Keeps a proxy from closing the tunnel, if the protocol inside it sends no pings itself. */
+  pingEvery(intervalMs: number): void {
+    const timer = setInterval(() => {
+      if (this.outer.writableLength === 0) this.#webSocket.ping();
+    }, intervalMs);
+    this.on("close", () => clearInterval(timer));
+  }
+
   override _read(): void {
     if (this.#webSocket.isPaused) this.#webSocket.resume();
   }

@@ -8,6 +8,7 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { commandDetails } from "../../../src/cli/catalog/commandDetails.ts";
 import { treeOf } from "../../../src/cli/catalog/commandTree.ts";
 import { overview } from "../../../src/cli/catalog/help.ts";
+import { serverCommands } from "../../../src/cli/catalog/serverCommands.ts";
 import { helpOf } from "../../../src/cli/serve/help.ts";
 import { setupCommands } from "../../../src/cli/setup/commandTable.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
@@ -54,7 +55,7 @@ test("the details of each command appear in its help, which fits 80 columns", as
     assert.ok(name in treeOf("quorlet"), name);
     const args = [...name.split(" "), "--help"];
     const help =
-      name in setupCommands ? helpOf(args) : (await ownCtl({ tool: "quorlet", args })).stdout;
+      name in serverCommands ? helpOf(args) : (await ownCtl({ tool: "quorlet", args })).stdout;
     assert.doesNotMatch(help, /^.{81}/m);
     for (const text of details.flat(2)) assert.ok(help.replace(/\s+/g, " ").includes(text), text);
   }

@@ -1,0 +1,95 @@
+// The command `gateway start`.
+import type { AddressInfo } from "node:net";
+import { errorMessage } from "../../base/builtins.ts";
+import { StartError } from "../../base/startError.ts";
+import { openFilesMax } from "../../base/system.ts";
+import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
+import { findServiceManager } from "../../cluster/serviceManager.ts";
+import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
+import { listenOn } from "../../protocol/net/listen.ts";
+import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
+import { type Address, addressText, parseAddress } from "../../server/host/listeners/address.ts";
+import { binding } from "../../server/host/listeners/bindError.ts";
+import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
+import { serveHealthSocket } from "../image/healthSocket.ts";
+import { proxyOf } from "../serve/httpProxy.ts";
+import { printWarning } from "../serve/print.ts";
+import { nameProcess } from "../serve/processName.ts";
+import { readLine, Settings } from "../serve/settings.ts";
+import { printVariables } from "../setup/loginVariables.ts";
+import { gatewayFlags } from "./flags.ts";
+import { Gateway } from "./gateway.ts";
+import { findUpstreams, isWildcard, rejectLoops } from "./upstreams.ts";
+
+/** @param args the arguments after "gateway". */
+export async function runGateway(args: readonly string[]): Promise<void> {
+  const settings = parseGatewayLine(args);
+  const address = parseListenAddress(settings);
+  const retryDelayMs = settings.durationMs("retry-delay");
+  const proxy = proxyOf(settings, process.env);
+
+  nameProcess();
+  keepYoungGenerationSmall();
+  setDefaultProxy(proxy);
+  const manager = findServiceManager(process.env, { onWarning: printWarning });
+  const shutdown = new GracefulShutdown(manager);
+
+  const upstreams = await findUpstreams(settings);
+  const filesMax = openFilesMax();
+  const { server } = new Gateway({ upstreams, retryDelayMs, proxy, filesMax, log: printWarning });
+  await binding(address, listenOn(server, address)).catch((cause) => {
+    throw new StartError(errorMessage(cause), { cause });
+  });
+  shutdown.closes(async () => void server.close());
+
+  const bound = server.address() as AddressInfo;
+  await rejectLoops(upstreams, bound);
+  serveHealthSocket();
+
+  if (settings.isSet("credentials")) {
+    const host = isWildcard(address.host) ? "127.0.0.1" : address.host;
+    printVariables(
+      settings.text("credentials"),
+      `https://${addressText({ host, port: bound.port })}`,
+    );
+  }
+
+  // Scripts for etcd wait for these words on standard error.
+  const status = `ready to proxy client requests on ${addressText({ ...address, port: bound.port })}`;
+  printWarning([`${status} to:`, ...upstreams.map(({ name }) => `  ${name}`)].join("\n"));
+  manager?.ready(status);
+}
+
+/**
+ * As in etcd, no flag has a variable. ETCDCTL_ENDPOINTS often names the gateway itself.
+ * @throws {ConfigError}
+ */
+export function parseGatewayLine(args: readonly string[]): Settings {
+  const { operands, flags } = splitOperands(args, gatewayFlags);
+  const given = parseLine(flags, gatewayFlags, printWarning);
+  if (operands.join(" ") !== "start") {
+    const received = ["gateway", ...operands].join(" ");
+    throw usageError(`the command must be "gateway start"; received "${received}"`);
+  }
+
+  // After an unset variable in a script, the default endpoint could lead to another cluster.
+  const sources = ["endpoints", "credentials", "discovery-srv"].filter((name) => given.has(name));
+  if (sources.length > 0 && sources.every((name) => given.get(name) === "")) {
+    throw usageError(`--${sources[0]} must not be empty`);
+  }
+  if (given.get("credentials") && given.get("discovery-srv")) {
+    throw usageError("--discovery-srv cannot be used with --credentials");
+  }
+
+  const settings = new Settings(gatewayFlags);
+  readLine(settings, given);
+  settings.validate();
+  for (const warning of settings.warnings) printWarning(warning);
+  return settings;
+}
+
+function parseListenAddress(settings: Settings): Address {
+  const address = parseAddress(settings.text("listen-addr").replace(/^:/, "0.0.0.0:"));
+  if (address === undefined) throw settings.invalid("listen-addr", "HOST:PORT");
+  return address;
+}

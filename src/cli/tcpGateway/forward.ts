@@ -1,0 +1,28 @@
+// Copies bytes between a client and a member. Each side is read only as fast as the other accepts.
+import { Socket } from "node:net";
+import type { Duplex } from "node:stream";
+
+/** After a socket has been sent the end of its data, it is closed if it is idle for this long. */
+const lingerMs = 10_000;
+
+export function forward(client: Duplex, member: Duplex): void {
+  copy(client, member);
+  copy(member, client);
+}
+
+function copy(source: Duplex, destination: Duplex): void {
+  source.pipe(destination);
+
+  source.on("close", () => {
+    if (!source.readableEnded) destination.destroy();
+    // Closing a socket with unread input would reset it, and discard its unsent output.
+    else destination.unpipe(source).resume();
+  });
+
+  destination.on("finish", () => {
+    if (destination instanceof Socket)
+      destination.setTimeout(lingerMs, () => destination.destroy());
+    // A WebSocket cannot be closed in only one direction.
+    else destination.destroy();
+  });
+}
