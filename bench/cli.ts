@@ -73,6 +73,7 @@ import {
   resolveConnection,
 } from "./targets/connectionFlags.ts";
 import { isBuild, usesExisting } from "./targets/openTarget.ts";
+import { addTunnel } from "./tunnel/command.ts";
 import { warmUpMsMax } from "./warmUp.ts";
 import { warnIfBusy } from "./warnings.ts";
 import { builtInWorkloads } from "./workloads/builtIn.ts";
@@ -302,8 +303,17 @@ export function benchCommand(commandLine: string): Command {
       "except on the rows of first calls and cost",
     ),
   );
-  for (const addCommands of [addInterference, addCatchUp, addBackup, addScale, addKeys, addRestart])
+  for (const addCommands of [
+    addInterference,
+    addCatchUp,
+    addBackup,
+    addTunnel,
+    addScale,
+    addKeys,
+    addRestart,
+  ]) {
     addCommands(experimentsOf(program, commandLine));
+  }
   const pipeline = add(
     "pipeline",
     "measure replication and storage without client connections",

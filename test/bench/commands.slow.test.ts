@@ -12,6 +12,7 @@ import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { type BenchOptions, flagOf } from "../../bench/options.ts";
 import { type BenchResult, ranAtOnce } from "../../bench/result.ts";
+import { findCaddyVersion } from "../../bench/tunnel/caddy.ts";
 import { noProc } from "../support/needs.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
@@ -245,6 +246,22 @@ test("the backup benchmark measures puts with and without a backup", async () =>
   );
   for (const row of ["without a backup", "with a backup"])
     assertFigures(results, row, "puts per second");
+});
+
+test("the tunnel benchmark measures each route and the gateway's memory", {
+  skip: noProc || (findCaddyVersion() === undefined && "no caddy on the path"),
+}, async () => {
+  const results = await experiments(
+    "tunnel --members 1 --ms 100 --rounds 1 --clients 2 --idle-conns 3".split(" "),
+  );
+  for (const row of ["direct TLS", "gateway", "tunnels", "gateway and tunnels"]) {
+    assertFigures(results, row, "requests per second");
+  }
+  assertFigures(
+    results,
+    "gateway and tunnels, 3 idle connections",
+    "gateway's resident memory, MiB",
+  );
 });
 
 test("the apply benchmark runs on each store engine", async () => {

@@ -38,6 +38,7 @@ const sources: Readonly<Record<string, string>> = {
   interference: "report/output interference/ targets/",
   "catch-up": "report/output catchUp/",
   backup: "report/output backup/",
+  tunnel: "report/output tunnel/",
   "scale-leases": `${scale} scale/leases`,
   "scale-expiry": `${scale} scale/leases`,
   "scale-watchers": `${scale} scale/watchers`,
