@@ -8,11 +8,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
+	"go.etcd.io/etcd/pkg/transport"
 	"google.golang.org/grpc"
 	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 )
@@ -20,6 +22,10 @@ import (
 func main() {
 	if os.Args[1] == "users" {
 		users(os.Args[2])
+		return
+	}
+	if os.Args[1] == "failover" {
+		failover(os.Args[2], os.Args[3])
 		return
 	}
 	config := clientv3.Config{Endpoints: []string{os.Args[1]}, DialTimeout: 30 * time.Second}
@@ -63,6 +69,42 @@ func main() {
 	must(err)
 	reflect(context, client.ActiveConnection())
 	fmt.Println("status", status.Version)
+}
+
+// Holds a lock and a watch until the key "signal" is written, and then saves a snapshot.
+func failover(endpoint string, credentials string) {
+	secure, err := transport.TLSInfo{
+		TrustedCAFile: credentials + "/ca.crt",
+		CertFile:      credentials + "/client.crt",
+		KeyFile:       credentials + "/client.key",
+	}.ClientConfig()
+	must(err)
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, TLS: secure})
+	must(err)
+	context := context.Background()
+
+	session, err := concurrency.NewSession(client)
+	must(err)
+	mutex := concurrency.NewMutex(session, "go-lock")
+	must(mutex.Lock(context))
+	watch := client.Watch(context, "signal", clientv3.WithCreatedNotify())
+	<-watch
+	fmt.Println("waiting")
+
+	fmt.Printf("event %s\n", (<-watch).Events[0].Kv.Value)
+	_, err = client.KeepAliveOnce(context, session.Lease())
+	must(err)
+	owned, err := client.Txn(context).If(mutex.IsOwner()).Commit()
+	must(err)
+	fmt.Println("owner", owned.Succeeded)
+	must(mutex.Unlock(context))
+
+	snapshot, err := client.Snapshot(context)
+	must(err)
+	file, err := os.Create(credentials + "/go.db")
+	must(err)
+	_, err = io.Copy(file, snapshot)
+	must(err)
 }
 
 // What each user is told by the member at this address.
