@@ -21,6 +21,7 @@ const local = "--data-dir /var/lib/quorlet";
 const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt";
 /** The words in capitals whose values the reader takes from an earlier command's output. */
 const printedValues = { TOKEN: /(qjt1\.\S+)/, ID: /^Cluster ID: +(\w+)/m };
+const isFullRun = Boolean(process.env.QUORLET_CI_FULL);
 const pollMs = 300;
 /** Ends with an error at the first write that fails. */
 const writerProgram = `
@@ -54,6 +55,7 @@ class Operator {
   readonly #tunnel: Tunnel | undefined;
   /** Copies that survive the loss of all hosts. */
   readonly #files = new Map<string, Buffer>();
+  #hasCheckedTunnel = false;
 
   constructor(hosts: Hosts, tunnel: Tunnel | undefined) {
     this.#tunnel = tunnel;
@@ -130,6 +132,7 @@ class Operator {
     assert.deepEqual(problems, ["host2 is unreachable", "host3 is unreachable"], report);
     assert.equal(report.match(/Its peers still reach it/g)?.length, 2, report);
     assert.match(report, /survive 0 more/);
+    this.#hasCheckedTunnel = true;
     return report;
   }
 
@@ -140,6 +143,9 @@ class Operator {
     const { header } = JSON.parse(await this.asClient("get /app/check -w json"));
     await assert.rejects(this.asClient("get /other"), /permission denied/);
     await this.#waitForMetric("max(quorlet_backup_revision)", header.revision);
+    // Doctor waits five seconds for the members behind NAT.
+    if (this.#hasCheckedTunnel && !isFullRun) return;
+
     await this.#waitForMetric("sum(up)", 2 * members.length);
     assert.equal((await this.#run(onMonitor)).match(/=> 3 @/g)?.length, 2);
     const report = this.#tunnel
@@ -170,7 +176,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     console.log(await hosts.logs());
     assert.fail(`"${title}" failed. The hosts' logs are printed above.`);
   };
-  const hasAllParts = tunnel === undefined || Boolean(process.env.QUORLET_CI_FULL);
+  const hasAllParts = tunnel === undefined || isFullRun;
   /** A part that opens no new connection between hosts, so only a full run repeats it. */
   const localPart = (title: string, run: () => Promise<unknown>): Promise<void> =>
     hasAllParts ? part(title, run) : Promise.resolve();
@@ -308,6 +314,8 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     await part("the tunnel gets a new URL, and the other members keep running", async () => {
       const before = await servicesOf("host2");
       await tunnel.leadTo("host1");
+      // Once it relays again, it would delay its shutdown for the other two.
+      await hosts.run("host1", "systemctl stop quorlet");
       await follow(newUrlSection);
 
       await write();
