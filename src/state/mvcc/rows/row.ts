@@ -16,7 +16,7 @@ import { Table } from "../../../storage/engine.ts";
 import { PackedRow } from "../../../storage/packedRow.ts";
 import { rowHeadBytes } from "../../../storage/tables.ts";
 import { revisionKeyBytes, writeKeyOf } from "../revision.ts";
-import { noSlab, Slab } from "./slab.ts";
+import { noSlab, Slab, type SpareBuffers } from "./slab.ts";
 
 export const RowFlag = { put: 1, tombstone: 2 } as const;
 export type RowFlag = (typeof RowFlag)[keyof typeof RowFlag];
@@ -57,6 +57,7 @@ const slabBytesMin = 8_192;
  */
 export class RowWriter implements RowPlace {
   readonly #slabBytes: number;
+  readonly #spares: SpareBuffers = [];
   /** Size of the next slab. Sizes grow, since most stores stay small. */
   #nextSlabBytes: number;
   /** The slab with free space, and where that starts. */
@@ -105,7 +106,9 @@ export class RowWriter implements RowPlace {
   #openNext(bytesMin: number): void {
     while (this.#nextSlabBytes < bytesMin) this.#nextSlabBytes *= 2;
     this.#currentSlab.close(this.#freeOffset);
-    this.#currentSlab = new Slab(this.#nextSlabBytes);
+
+    const isFullSize = this.#nextSlabBytes === this.#slabBytes;
+    this.#currentSlab = new Slab(this.#nextSlabBytes, isFullSize ? this.#spares : undefined);
     this.#freeOffset = 0;
     this.#nextSlabBytes = Math.min(2 * this.#nextSlabBytes, this.#slabBytes);
   }

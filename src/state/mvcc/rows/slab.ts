@@ -3,19 +3,30 @@
 // Recent rows live long enough that only a full garbage collection would free their memory. With values of
 // 10 kB, those collections take a quarter of a member's CPU time. A slab is therefore freed as soon as its
 // last row is evicted, unless a reader may still hold a view of it.
+//
+// Node 20 cannot free a buffer, so there the next slabs reuse the memory.
 import { freeBuffer } from "../../../base/bytes.ts";
 import type { RowMemory } from "../../../storage/packedRow.ts";
 
+/** This is more than one batch of the store evicts under load. */
+const spareBuffersMax = 16;
+const noBytes = Buffer.allocUnsafeSlow(0);
+
+/** Unused buffers of one length. They are held weakly, so that an idle member gives them back. */
+export type SpareBuffers = WeakRef<Buffer>[];
+
 export class Slab implements RowMemory {
   /** The bytes of a row are valid until it is evicted. Readers must use `view`. */
-  readonly bytes: Buffer;
-  readonly buffer: ArrayBufferLike;
+  bytes: Buffer = noBytes;
+  buffer: ArrayBufferLike = noBytes.buffer;
+  readonly #spares: SpareBuffers | undefined;
   /** The end of the last row; unknown while rows can be added. */
   #end = -1;
   #hasViews = false;
 
-  constructor(lengthBytes: number) {
-    this.bytes = Buffer.allocUnsafeSlow(lengthBytes);
+  constructor(lengthBytes: number, spares?: SpareBuffers) {
+    this.#spares = spares;
+    this.bytes = spares?.pop()?.deref() ?? Buffer.allocUnsafeSlow(lengthBytes);
     this.buffer = this.bytes.buffer;
   }
 
@@ -32,7 +43,19 @@ export class Slab implements RowMemory {
 
   /** The rows up to this offset are no longer needed. */
   evictUpTo(offset: number): void {
-    if (offset === this.#end && !this.#hasViews) freeBuffer(this.bytes);
+    if (offset === this.#end && !this.#hasViews) this.#release();
+  }
+
+  #release(): void {
+    const { bytes } = this;
+    this.bytes = noBytes;
+    this.buffer = noBytes.buffer;
+
+    freeBuffer(bytes);
+    const isFreed = bytes.length === 0;
+    if (!isFreed && this.#spares !== undefined && this.#spares.length < spareBuffersMax) {
+      this.#spares.push(new WeakRef(bytes));
+    }
   }
 }
 

@@ -12,7 +12,7 @@ import { scaled } from "../../../support/scale.ts";
 import { bytes } from "../support.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
-/** Node 20 leaves all memory to the garbage collector. */
+/** Node 20 cannot free a buffer. */
 const canFree = "transfer" in ArrayBuffer.prototype;
 
 /** Every fifth row gets a slab of its own. */
@@ -34,7 +34,24 @@ test("evicted rows that nobody has read are freed, except in the slab that takes
   recent.take(Number.POSITIVE_INFINITY, () => {});
   assert.equal(kept().length, slabs.size, "the batch still needs them");
   recent.flushed();
-  assert.deepEqual(kept(), canFree ? [writer.slab] : [...slabs]);
+  assert.deepEqual(kept(), [writer.slab]);
+});
+
+test("steady writes leave no slabs to the garbage collector", () => {
+  const recent = new RecentRows(2, 2_000);
+  const writer = new RowWriter(8_192);
+  const pair = pairOf(bytes("key"), Buffer.alloc(1_000));
+  const buffers = new Set<ArrayBufferLike>();
+
+  for (let main = 2; main < 200; main++) {
+    recent.append(main, 0, writer.put({ created: main, main, version: 1 }, pair, noLease));
+    buffers.add(writer.slab.buffer);
+    recent.take(Number.POSITIVE_INFINITY, () => {});
+    recent.flushed();
+  }
+
+  const allocated = [...buffers].filter(({ byteLength }) => byteLength > 0);
+  assert.equal(allocated.length, canFree ? 1 : 2);
 });
 
 test(`rows stay intact for their batch, and for readers after their eviction, seed ${seed}`, () => {
