@@ -202,12 +202,13 @@ export class Member {
     for (const entry of entries) {
       if (entry.kind === EntryKind.normal) this.#applyBatch(entry);
       else {
-        if (entry.kind === EntryKind.membership) membership.apply(entry);
-        else {
+        if (entry.kind === EntryKind.membership) {
+          membership.apply(entry);
+          store.writer.trickle.exemptNextBatch();
+        } else {
           state.current.skip(entry);
           this.#components.states.onBarrier();
         }
-        store.writer.trickle.exemptNextBatch();
         ports.requestTurn();
       }
     }

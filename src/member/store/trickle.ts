@@ -4,7 +4,7 @@
 /** A trickle begins after this many small batches, so that a short script never causes one. */
 export const trickleBatches = 32;
 /** The longest time between the commits of a trickle. */
-export const trickleDelayMs = 5_000;
+const trickleDelayMs = 5_000;
 /** Changes of this size are worth their own commit. */
 export const trickleBytesMax = 128 << 10;
 /** A batch of this size, or a pause of this length, ends the trickle. */

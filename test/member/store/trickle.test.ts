@@ -63,6 +63,15 @@ test("a trickle has one commit in five seconds, and ends with a long pause", () 
   assert.equal(fixture.write(5), 5);
 });
 
+test("the entries that record the time do not interrupt a trickle", () => {
+  const fixture = new Fixture({ release: "0.11.0", wallStartMs: () => 1_800_000_000_000 });
+  const { cluster, leader } = fixture;
+  const appliedBefore = cluster.appliedOf(leader.id);
+
+  assert.equal(fixture.write(40), 4);
+  assert.ok(cluster.appliedOf(leader.id) > appliedBefore + 40);
+});
+
 test("a large write is not postponed", () => {
   assert.equal(new Fixture().write(1, trickleBytesMax), 1);
 });
