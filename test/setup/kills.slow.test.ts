@@ -239,7 +239,7 @@ test("autojoin discards the data of a removed member, but only for its own clust
     { clusterId: "c2", historyId: "a1" },
     { clusterId, historyId: "a2" },
   ]) {
-    await assert.rejects(discard(other), /data of a different cluster/);
+    await assert.rejects(discard(other), /data of a different cluster.*snapshot save.*delete/);
     await checkData();
   }
   const run = (): Promise<void> => discard({ clusterId, historyId: "a1" });

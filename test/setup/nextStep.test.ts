@@ -53,7 +53,7 @@ test("a member restarts unless the platform records another cluster or history",
   }
   for (const text of ["cluster c2", "cluster c1 with history a2"]) {
     await one.group.platform.write("created", text);
-    await assert.rejects(nextStep(one), /belongs to another cluster/);
+    await assert.rejects(nextStep(one), /belongs to another cluster.*snapshot save.*delete/);
   }
   one.group.platform.read = () => Promise.reject(new Error("the API is down"));
   assert.deepEqual(await nextStep(one), { kind: "restart" });
@@ -61,7 +61,10 @@ test("a member restarts unless the platform records another cluster or history",
 
 test("a restored volume starts only when all other containers are empty", async () => {
   for (const state of [{ isEmpty: false }, { isEmpty: false, clusterId: "c1" }]) {
-    await assert.rejects(nextStep(await container("restored", state)), /m1, m2 still have data/);
+    await assert.rejects(
+      nextStep(await container("restored", state)),
+      /m1, m2 still have data.*snapshot save.*delete/,
+    );
   }
   const one = await container("restored");
   await one.group.platform.write("created", "cluster c2");

@@ -1,5 +1,6 @@
 // What the platform records about the cluster, outside the members' volumes: which cluster serves
 // here, and which recovery flags have been used (docs/guide/containers.md).
+import { saveCommand } from "../../protocol/agreementText.ts";
 import { type ClusterIds, idsText } from "../clusterIds.ts";
 import type { Platform } from "./platform.ts";
 
@@ -16,7 +17,7 @@ export const recordCluster = (platform: Platform, ids: ClusterIds): Promise<void
 export class OtherClusterError extends Error {
   constructor(platform: Platform, own: ClusterIds, recorded: ClusterIds) {
     super(
-      `this volume belongs to another cluster: it has ${idsText(own)}, but ${idsText(recorded)} serves here. Delete the volume to join that cluster. If that cluster is obsolete, stop its members and ${platform.deleteHint("created")}`,
+      `this volume belongs to another cluster: it has ${idsText(own)}, but ${idsText(recorded)} serves here. To join that cluster, save this volume's data with ${saveCommand}, and then delete the volume. If that cluster is obsolete, stop its members and ${platform.deleteHint("created")}`,
     );
   }
 }

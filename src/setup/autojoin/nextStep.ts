@@ -1,5 +1,6 @@
 // Decides from a container's volume, the other containers and the platform's records whether it
 // restarts its member, joins, or creates the cluster (docs/guide/containers.md).
+import { saveCommand } from "../../protocol/agreementText.ts";
 import { type Json, reasonOf, textField } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
@@ -115,7 +116,7 @@ async function checkNoOtherCluster(
   );
   if (others.length === 0) return;
   throw new Error(
-    `this volume holds a restored snapshot, which starts a new cluster, but ${others.map(([host]) => host).join(", ")} still have data: delete their volumes to use the snapshot, or this one to join their cluster`,
+    `this volume holds a restored snapshot, which starts a new cluster, but ${others.map(([host]) => host).join(", ")} still have data: save the side that you give up with ${saveCommand}. Then delete their volumes to use the snapshot, or this one to join their cluster`,
   );
 }
 

@@ -2,6 +2,7 @@
 import { rename, rm } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
+import { saveCommand } from "../../protocol/agreementText.ts";
 import type { Json } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir, nestedName } from "../../storage/directory/dataDir.ts";
 import { differ, idsIn } from "../clusterIds.ts";
@@ -52,7 +53,7 @@ export async function discardRemoved(
     const { historyId } = await local.record();
     if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed))) {
       throw new StartError(
-        `${dataDir} holds the data of a different cluster: delete this volume to join the running one`,
+        `${dataDir} holds the data of a different cluster: to join the running one, save the data with ${saveCommand}, and then delete this volume`,
       );
     }
     reporter.info("Deleting the data of the member that was removed.");
