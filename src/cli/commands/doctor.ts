@@ -5,7 +5,7 @@ import { type Call, command } from "../command.ts";
 import { agreementNotes, isComparing } from "../doctor/agreement.ts";
 import { authenticationNotes } from "../doctor/authentication.ts";
 import { backupNotes } from "../doctor/backup.ts";
-import { ClientWait, waitProblem } from "../doctor/clientWait.ts";
+import { ClientWait, waitProblems } from "../doctor/clientWait.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { Inquiry } from "../doctor/inquiry.ts";
@@ -56,7 +56,7 @@ export const doctor = command(flags, async (call) => {
 
 /** No endpoint lists the members. */
 async function reportWait(call: Call, { reasons }: ClientWait): Promise<void> {
-  const problems = [...reasons].map(([url, reason]) => waitProblem(url, reason));
+  const problems = waitProblems(reasons);
   await call.print({
     simple: () => problemLines(problems).slice(1),
     json: () => ({ members: [], failuresTolerated: -1, problems, notes: [], skipped: [] }),
@@ -68,7 +68,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const { skipped } = inquiry;
   const clusters = await surveyAfterComparison(inquiry);
   if (clusters.length > 1) {
-    const { report, problems } = diagnoseSeveral(clusters, skipped);
+    const { report, problems } = diagnoseSeveral(clusters, inquiry);
     await call.print(report);
     return failOn(problems);
   }
@@ -81,7 +81,8 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   ]);
   const isOfInit = await isFromInit(call);
   const found = diagnose(members, call.commandText, { space, isOfInit });
-  const diagnosis = { ...found, problems: [...found.problems, ...policies] };
+  const waits = waitProblems(inquiry.waitingEndpoints);
+  const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
     ...agreementNotes(members, call.commandText),

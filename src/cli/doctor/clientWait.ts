@@ -51,9 +51,13 @@ export async function unlessWaiting<T>(
 const conversionRemedy =
   'Keep this member and its data, and convert the other voters. If they are converted already, check that they run, and that their peer URLs can be reached. To undo the conversion, follow "Return to etcd" in the migration guide.';
 const catchUpRemedy =
-  "Keep it running. If it does not catch up, check that a majority of the voters runs, and that their peer URLs can be reached. Its log gives the reason for each failed connection.";
+  "Keep it running. If it does not catch up, check that a majority of the voters runs, that their peer URLs can be reached, and that it was configured for the same cluster. Its log gives the reason for each failed connection, such as a cluster ID mismatch.";
 
 export const waitProblem = (name: string, reason: string): Problem => ({
   problem: `${name} is ${reason}.`,
   remedy: isConversionWait(reason) ? conversionRemedy : catchUpRemedy,
 });
+
+/** @param reasons by URL: what its member waits for. */
+export const waitProblems = (reasons: ReadonlyMap<string, string>): readonly Problem[] =>
+  [...reasons].map(([url, reason]) => waitProblem(url, reason));

@@ -28,6 +28,8 @@ export class Inquiry {
   readonly skipped: Skipped[] = [];
   /** By URL: the advertised URLs that lead to a cluster that the user has not named. */
   readonly otherClusters = new Map<string, ClusterIds>();
+  /** By URL: what the endpoints wait for that could not be matched with a listed member. */
+  readonly waitingEndpoints = new Map<string, string>();
   readonly #requestMs: number;
   readonly #endMs: number;
   readonly #connections = new Map<string, ClusterConnection>();

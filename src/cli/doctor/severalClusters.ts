@@ -6,15 +6,16 @@ import { idsText } from "../../setup/clusterIds.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";
 import { agreementProblems } from "./agreement.ts";
+import { waitProblems } from "./clientWait.ts";
 import type { Problem } from "./comparison.ts";
 import { diagnose, isDrill } from "./diagnosis.ts";
-import type { Skipped } from "./inquiry.ts";
+import type { Inquiry } from "./inquiry.ts";
 import { memberTable, problemLines, skippedLines } from "./report.ts";
 import type { SurveyedCluster } from "./survey.ts";
 
 export function diagnoseSeveral(
   clusters: readonly SurveyedCluster[],
-  skipped: readonly Skipped[],
+  { skipped, waitingEndpoints }: Inquiry,
 ): {
   readonly report: Report;
   readonly problems: readonly Problem[];
@@ -23,9 +24,10 @@ export function diagnoseSeveral(
     {
       problem: `The endpoints lead to ${clusters.length} different clusters, which do not share their writes.`,
       remedy:
-        "If an endpoint or an advertised URL belongs to an unrelated cluster, correct --endpoints or --advertise-client-urls. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster, and stop the one whose data you do not want. Then move the contents of its data directories aside, and add its hosts to the other cluster.",
+        'If an endpoint or an advertised URL belongs to an unrelated cluster, correct --endpoints or --advertise-client-urls. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster with "quorlet snapshot save FILE --endpoints URL", and stop the one whose data you do not want. Then move the contents of its data directories aside, and add its hosts to the other cluster.',
     },
     ...agreementProblems(clusters.flatMap(({ members }) => members)),
+    ...waitProblems(waitingEndpoints),
   ];
   const all = clusters.map((cluster) => {
     const { failuresTolerated } = diagnose(cluster.members);

@@ -105,12 +105,14 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     members.every((one) => one.status || one.isArbiter),
   );
   const errors = clusters.flatMap(({ members }) => members.map(({ error }) => error));
+  inquiry.waitingEndpoints.clear();
   for (const url of cluster.endpoints) {
     const sample = samples.get(url);
     if (!(sample instanceof Failure)) continue;
 
-    const isUnreportedWait = sample instanceof ClientWait && !errors.includes(sample.message);
-    if (haveAllResponded || isUnreportedWait) {
+    if (sample instanceof ClientWait && !errors.includes(sample.message)) {
+      inquiry.waitingEndpoints.set(url, sample.message);
+    } else if (haveAllResponded) {
       skipped.push({ checks: `the endpoint ${url}`, reason: sample.message });
     }
   }

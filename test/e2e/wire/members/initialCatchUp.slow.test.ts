@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { connect } from "../../../../src/client/connect.ts";
+import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { numberOf, parseMetrics } from "../../../support/metricsPage.ts";
 import { initialClusterFlag, type MemberProcess } from "../../../support/servers/memberProcess.ts";
 import { retryTransient } from "../../../support/turns.ts";
@@ -147,4 +148,17 @@ test("a late initial member, and one that has lost its store, wait for a leader 
   await Promise.all(hosts.map((host) => host.kill()));
   deleteStore(third);
   await Promise.all([expectData(third), startThirdFirst(/until a leader has repaired its store/)]);
+});
+
+test("doctor fails for a waiting endpoint beside a healthy cluster that does not list it", async (t) => {
+  const [first, second] = await createHosts(t);
+  second.launch([...second.serverFlags, initialClusterFlag([first, second])]);
+  await first.run([...first.serverFlags, initialClusterFlag([first])]);
+  await second.says(/until it has received the cluster's data/);
+
+  const args = ["doctor", `--endpoints=${first.endpoint},${second.endpoint}`];
+  const { code, stdout } = await ownCtl({ tool: "quorlet", args });
+
+  assert.equal(code, 1);
+  assert.ok(stdout.includes(`Problem: ${second.endpoint} is serving no clients`), stdout);
 });
