@@ -19,7 +19,7 @@ import type { Origin } from "./verdict.ts";
 const confirmationTimeouts = 3;
 const repeatLogMs = 60_000;
 /** Further peers are not tracked, since those that fill the list already cause the report. */
-export const conflictingPeersMax = 64;
+const conflictingPeersMax = 64;
 
 /** A series of reports by one peer that its history has a leader. */
 interface PeerReports {

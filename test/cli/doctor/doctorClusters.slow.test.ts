@@ -44,7 +44,7 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   await loseMembers(cluster, "3");
 });
 
-test("a member of a new cluster without a quorum is not shown as an arbiter", async () => {
+test("doctor names the voters for which the members of a new cluster wait", async () => {
   const endpoints = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   await using cluster = await MemberProcesses.unstarted(4, (i) => ({
     endpoint: endpoints[i] ?? "",
@@ -53,7 +53,9 @@ test("a member of a new cluster without a quorum is not shown as an arbiter", as
   await retryTransient(async () => {
     const args = ["doctor", `--endpoints=${endpoints.slice(0, 2)}`];
     const { stdout } = await ownCtl({ tool: "quorlet", args });
-    assert.match(stdout, /^m1 +follower .*\nm2 +follower /m);
+    const waits = stdout.replace(/\s+/g, " ").match(/waiting for (m3, m4|m4, m3)\./g);
+    assert.equal(waits?.length, 2, stdout);
+    assert.doesNotMatch(stdout, /arbiter/);
   }, "both members");
 });
 
