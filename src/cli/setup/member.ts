@@ -59,9 +59,9 @@ export async function finishSetup(
 export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const { settings } = line;
   const timeoutMs = lifetimeMs(settings, "join-timeout");
-  const servers = parseServers(settings);
   const isRestart = (await local.actionFor("join")) === "restart";
   const token = await joinTokenOf(local, line);
+  const servers = selectServers(settings);
   if (!isRestart && settings.bool("force-new-cluster")) {
     throw usageError("--force-new-cluster requires a member that has already joined");
   }
@@ -101,18 +101,26 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
   if (!text)
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
   const token = parseToken(text);
-  const urls = parseServers(settings).flatMap(expandServer);
-  return urls.length > 0 ? { ...token, urls } : token;
-}
-
-export function parseServers(settings: SetupLine["settings"]): readonly string[] {
   const servers = settings.list("server");
-  const isValid = (text: string): boolean =>
-    isHttpsUrl(parseAddress(text) ? `https://${text}` : text);
-  if (!servers.every(isValid)) {
+  if (!servers.every(isServerAddress)) {
     throw settings.invalid("server", "a list of HOST:PORT or https URLs");
   }
-  return servers;
+  return servers.length > 0 ? { ...token, urls: servers.flatMap(expandServer) } : token;
+}
+
+const isServerAddress = (text: string): boolean =>
+  isHttpsUrl(parseAddress(text) ? `https://${text}` : text);
+
+/** A restart does not depend on --server, which a script may build from a variable that is now unset. */
+export function selectServers(
+  settings: SetupLine["settings"],
+  warn = printWarning,
+): readonly string[] {
+  const servers = settings.list("server");
+  for (const text of servers.filter((one) => !isServerAddress(one))) {
+    warn(`ignoring --server "${redactTokens(text)}", which must be HOST:PORT or an https URL`);
+  }
+  return servers.filter(isServerAddress);
 }
 
 /** Windows PowerShell redirects output as UTF-16. */

@@ -27,7 +27,7 @@ import {
   initMember,
   joinMember,
   joinTokenOf,
-  parseServers,
+  selectServers,
   validateFlags,
 } from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
@@ -58,7 +58,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   else lifetimeMs(line.settings, "join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
 
-  const servers = name === "join" ? parseServers(line.settings) : [];
+  const servers = name === "join" ? selectServers(line.settings, () => {}) : [];
   const token = name === "join" ? await joinTokenOf(local, line, () => {}) : undefined;
   if (name === "join") await checkJoin(local, token);
   const urls = [...member.peerUrls, ...(token?.urls ?? servers.flatMap(expandServer))];
@@ -78,7 +78,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   }
   const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
   const command = isCurrent ? undefined : await stopAndPrepare(name, local, line);
-  if (isCurrent && name === "join") await saveServers(local.pki, servers);
+  if (isCurrent && name === "join") await saveServers(local.pki, selectServers(line.settings));
 
   await mkdir(path.dirname(dropIn), { recursive: true });
   await syncParent(path.dirname(dropIn));

@@ -47,7 +47,8 @@ async function createMember(context: TestContext, name: string): Promise<TestMem
 }
 
 test("a wrong tunnel is reported, and direct endpoints precede it", async (t) => {
-  const proxy = createServer((_, response) => response.writeHead(404).end());
+  let status = 404;
+  const proxy = createServer((_, response) => response.writeHead(status).end());
   t.after(() => proxy.close());
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}/mistyped`;
@@ -63,12 +64,33 @@ test("a wrong tunnel is reported, and direct endpoints precede it", async (t) =>
   assert.match(exportedVariables(output).ETCDCTL_ENDPOINTS ?? "", /^'?https:\S+,tunnel\+/);
   assert.match(member.output, /^ready ETCDCTL_ENDPOINTS=https:\S+,tunnel\+/m);
 
+  const assertSkipped = async (): Promise<void> => {
+    const doctor = host.quorlet(["doctor"]);
+    await doctor.ended({ timeoutMs });
+    assert.match(doctor.output, /^Skipped: the tunnel of a/m);
+    assert.doesNotMatch(doctor.output, /Problem: a is running/);
+  };
+
+  // A rate limit says nothing about the route.
+  status = 429;
+  await assertSkipped();
+
   // The host may be unable to reach its own public name.
   proxy.close().closeAllConnections();
-  const doctor = host.quorlet(["doctor"]);
-  await doctor.ended({ timeoutMs });
-  assert.match(doctor.output, /^Skipped: the tunnel of a/m);
-  assert.doesNotMatch(doctor.output, /Problem: a is running/);
+  await assertSkipped();
+});
+
+test("an invalid --server prevents a join, but not a restart", async (t) => {
+  const a = await createMember(t, "a");
+  const b = await createMember(t, "b");
+  const flags = ["--advertise=127.0.0.1", "--server=:2380"];
+
+  const first = await ready(a.run("init", "--advertise=127.0.0.1"));
+  await fails(b.run("join", printedToken(first), ...flags), /a list of HOST:PORT/);
+  await first.stop();
+
+  const restarted = await ready(a.run("join", ...flags));
+  await restarted.line({ pattern: /ignoring --server ":2380"/, timeoutMs });
 });
 
 test("one address in --server suffices when all tunnels get new URLs", async (t) => {
