@@ -14,13 +14,9 @@ import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./s
  */
 export function sidesOfFiles(first: string, second: string, warn?: (text: string) => void): Side {
   const contents = [first, second].map((file) => readResults(file));
-  const sizedRows = new Set(
-    contents
-      .flat()
-      .filter(hasSizedClients)
-      .map(({ row }) => row),
+  const files = contents.map((runs) =>
+    sidesOf(separateBySettings(matchRows(runs, contents.flat()))),
   );
-  const files = contents.map((runs) => sidesOf(separateBySettings(matchRows(runs, sizedRows))));
 
   const isLayers = files.flat(2).every(({ section }) => section === "layers");
   const [a = [], b = []] = files.map((sides) =>
@@ -71,11 +67,17 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   return pairs.flatMap(([after, before]) => [...named(after, two), ...named(before, one)]);
 }
 
-/** Rows with sized clients do not name them, but up to 0.11.0 the same command had 100. */
-function matchRows(runs: Side, sizedRows: ReadonlySet<string>): Side {
+/**
+ * Rows with sized clients do not name them, but a single rate has 100, as lists had up to 0.11.0.
+ * Such runs get the same names if `all` has their load with sized clients.
+ */
+export function matchRows(runs: Side, all = runs): Side {
+  const omitRate = (row: string): string => row.replace(/\d+\/s$/, "/s");
+  const sizedLoads = new Set(all.filter(hasSizedClients).map(({ row }) => omitRate(row)));
+
   return runs.map((run) => {
     const row = run.row.replace(/ × 100$/, "");
-    return sizedRows.has(row) ? { ...run, row } : run;
+    return sizedLoads.has(omitRate(row)) ? { ...run, row } : run;
   });
 }
 

@@ -1,5 +1,5 @@
 // bench draw: writes the report or the chart of saved results.
-import { isResult, readRecords } from "./compare.ts";
+import { isResult, matchRows, readRecords } from "./compare.ts";
 import { isTrial, reportSavedTrials, type Trial } from "./failover/report.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable } from "./report/output.ts";
@@ -23,7 +23,7 @@ export function drawFiles(files: readonly string[], { report, picture }: DrawOpt
 
   const records = files.flatMap((file) => readRecords(file, isRecord));
   const trials = records.filter(isTrial);
-  const results = separateBySettings(records.filter(isResult));
+  const results = separateBySettings(matchRows(records.filter(isResult)));
   if (trials.length > 0 && results.length > 0) {
     throw new Error(
       "the results of failover must be drawn separately from those of other commands",

@@ -40,7 +40,7 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
     ...settingsOf(result, hasSetups),
     // The rate and the clients of a capacity search are its result.
     ...(step && { "--rate": undefined, "--clients": undefined, "--p99": `${step.targetMs}ms` }),
-    ...(hasSizedClients(result) && { "--clients": undefined }),
+    ...(hasSizedClients(result) && { "--clients": "as needed" }),
     // It can select another disk.
     "--data-dir": Reflect.get(result.options, "dataDir") ?? "unset",
     version: setup?.version,

@@ -14,7 +14,14 @@ import {
   usageOf,
 } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import { type BenchResult, type OperationResult, rowName, type ServerFigures } from "./result.ts";
+import {
+  type BenchResult,
+  type OperationResult,
+  offeredRate,
+  rateShareMin,
+  rowName,
+  type ServerFigures,
+} from "./result.ts";
 import type { Target } from "./targets/target.ts";
 import { warningsOf } from "./warnings.ts";
 
@@ -71,7 +78,7 @@ export function summarize(
     clients: options.clients,
     conns: options.conns,
     errors: sumOfErrors(results.flatMap(({ errors }) => [...errors])),
-    perSec: combineRates(results, options.rate > 0),
+    perSec: combineRates(results, offeredRate(plan)),
     excludesFinalWait: true,
     latencyMs: latencyMs(latencies),
     operations: operationsOf(results.flatMap(({ operations }) => [...operations])),
@@ -110,8 +117,11 @@ export function summarize(
   return { ...result, warnings: warningsOf(result, options) };
 }
 
-/** In a closed loop, a generator that ends early leaves its share of the server to the others. */
-function combineRates(results: readonly LoadResult[], isOpenLoop: boolean): number {
+/**
+ * The rates add up only if each generator kept its schedule. Otherwise, one that ends early leaves
+ * its share of the server to the others.
+ */
+function combineRates(results: readonly LoadResult[], offered: number): number {
   let sum = 0;
   let done = 0;
   let longestSec = 0;
@@ -120,7 +130,10 @@ function combineRates(results: readonly LoadResult[], isOpenLoop: boolean): numb
     done += latencies.count;
     if (perSec > 0) longestSec = Math.max(longestSec, latencies.count / perSec);
   }
-  return isOpenLoop || longestSec === 0 ? sum : done / longestSec;
+
+  const perSecMin = (rateShareMin * offered) / results.length;
+  const isOnSchedule = offered > 0 && results.every(({ perSec }) => perSec >= perSecMin);
+  return isOnSchedule || longestSec === 0 ? sum : done / longestSec;
 }
 
 const union = (a: UsageWindow, b: UsageWindow): UsageWindow => ({

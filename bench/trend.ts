@@ -93,7 +93,9 @@ function findTrend(points: readonly Point[], axis: Setting): Finding | undefined
   if (keptUp && axis !== "rate" && change !== "rose") return undefined;
 
   const limit = keptUp ? undefined : findLimit(last, points);
-  if (limit !== undefined) return { kind: limit, detail: name(last) };
+  // Too few clients or streams can stop a rise, but cannot cause a fall.
+  const isExplained = change !== "fell" || limit === "generator";
+  if (limit !== undefined && isExplained) return { kind: limit, detail: name(last) };
 
   if (change === "rose") {
     // The limit of the server lies between the last two rates.

@@ -6,7 +6,7 @@ import { sizeClients } from "../../../bench/clients.ts";
 import { failedShareOf, stallsOf } from "../../../bench/failures.ts";
 import { mergeResults } from "../../../bench/merge.ts";
 import { type Behaviour, ServerModel } from "./server.ts";
-import { buildTask, type Load, measure, runVirtually } from "./virtualRun.ts";
+import { buildTask, type Load, measure, runVirtually, summarizeVirtually } from "./virtualRun.ts";
 
 function assertNear(actual: number, expected: number, tolerance = 0.02): void {
   assert.ok(
@@ -102,6 +102,19 @@ test("generators send in turn, whenever each becomes ready", async () => {
     await runVirtually(model, task, startMs);
   }
   assert.deepEqual(model.arrivalsMs, [0, 100, 25, 125, 50, 150, 175, 275]);
+});
+
+test("the rate of generators that are served one after the other is the capacity", async () => {
+  const model = new ServerModel({ capacityPerSec: 100 });
+  const task = buildTask({ rate: 200, total: 300 });
+  const generators = [await runVirtually(model, task), await runVirtually(model, task)];
+  assertNear(summarizeVirtually(generators, { rate: 400, total: 600 }).perSec, 100);
+});
+
+test("generators that keep their schedules reach the rate, also with unequal totals", async () => {
+  const model = () => new ServerModel({ delayMs: 500 });
+  const running = [2, 3].map((total) => runVirtually(model(), buildTask({ rate: 5, total })));
+  assertNear(summarizeVirtually(await Promise.all(running), { rate: 10, total: 5 }).perSec, 10);
 });
 
 test("a merged rate also excludes the final wait", async () => {

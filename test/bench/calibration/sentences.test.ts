@@ -45,6 +45,7 @@ const byRate = (clients: number): readonly Load[] =>
 const limited = { delayMs: 40, capacityPerSec: 100 };
 const collapsing = { delayMs: 50, collapse: { above: 12, capacityPerSec: 40 } };
 const saturated = await sweep(limited, byClients(2, 10, 20));
+const collapsed = await sweep(collapsing, byClients(2, 10, 30));
 const failing = await sweep({ delayMs: 500, errorShare: 1 }, byClients(40));
 
 const claims =
@@ -55,9 +56,10 @@ const trends: Readonly<Record<string, readonly [Side, RegExp]>> = {
     /fastest with 20 clients: 100 per second .* still rose/,
   ],
   "a server at its capacity": [saturated, /Beyond 10 clients, more load only added latency/],
-  "a collapse": [
-    await sweep(collapsing, byClients(2, 10, 30)),
-    /fastest with 10 clients.* fell by 7\d% from 10 clients to 30 clients/,
+  "a collapse": [collapsed, /fastest with 10 clients.* fell by 7\d% from 10 clients to 30 clients/],
+  "a collapse that occupies all streams": [
+    change(collapsed, { load: { cpuUs: 1, busy: 0, reachedStreamLimit: true } }),
+    /fell by 7\d%/,
   ],
   "a gain within noise": [
     await sweep({ delayMs: 200 }, byClients(10, 12), 0.2),
@@ -198,6 +200,25 @@ test("compare pairs a rate with that of 0.11.0, and warns of the other definitio
   for (const file of [before, after]) {
     assert.doesNotMatch(answer(sidesOfFiles(file, file)), /definitions/);
   }
+});
+
+test("draw adds a single rate to the curve of a list of rates", async () => {
+  const runs: BenchResult[] = [await measure({}, { rate: 30 })];
+  for (const rate of [10, 20]) {
+    const run = await measure({}, { rate });
+    runs.push({ ...run, row: `put ${rate}/s`, options: { ...run.options, clientsForRate: rate } });
+  }
+  const file = join(tempDir(), "put.jsonl");
+  const report = join(tempDir(), "put.html");
+  writeFileSync(file, JSON.stringify(runs));
+
+  drawFiles([file], { report });
+  assert.match(readFileSync(report, "utf8"), /fastest with 30\/s.* still rose/);
+
+  // At the same rate, runs with given and with sized clients are not rounds of one point.
+  writeFileSync(file, JSON.stringify([...runs, await measure({}, { rate: 20 })]));
+  drawFiles([file], { report });
+  assert.match(readFileSync(report, "utf8"), /--clients as needed/);
 });
 
 test("the CSV file has no settings of a new cluster for an existing one", () => {

@@ -85,18 +85,25 @@ export async function runVirtually(
   return await running;
 }
 
-/** The result has none of the figures of the real machine. */
 export async function measure(behaviour: Behaviour, load: Load): Promise<BenchResult> {
   const result = await runVirtually(new ServerModel(behaviour), buildTask(load));
-  const { before } = result.window;
+  return summarizeVirtually([result], load);
+}
+
+/** The result has none of the figures of the real machine. */
+export function summarizeVirtually(generators: readonly LoadResult[], load: Load): BenchResult {
   const usage = { cpuMs: 0, runQueueMs: 0, gcMs: 0, loopDelayP99Ms: 0 };
-  const window = { before, after: { ...before, atMs: before.atMs + result.elapsedMs } };
+  const results = generators.map((result) => {
+    const { before } = result.window;
+    const window = { before, after: { ...before, atMs: before.atMs + result.elapsedMs } };
+    return { ...result, usage, window };
+  });
 
   const setup = { version: "model", topology: "existing cluster", settings: "", clusterId: "1" };
   const target = { name: "model", pids: [], setup } as unknown as Target;
   const summary = summarize(
     { verb: "put", options: { ...defaults, ...load }, target, round: 0 },
-    [{ ...result, usage, window }],
+    results,
     { before: undefined, after: undefined },
   );
   return { ...summary, machine: resultOf().machine };
