@@ -22,6 +22,13 @@ const seriesGapMs = 100;
 const seriesBytesMax = flushBytes / 4;
 
 /**
+ * A postponed batch is written when no entry is applied for this time. The log records a commit
+ * index only with the next entry, so a restart without a quorum finds the last write only in the
+ * store.
+ */
+const trickleGapMs = 1_000;
+
+/**
  * On a disk with limited bandwidth, the log's syncs wait behind a whole batch. A smaller batch is
  * therefore written early, if enough rows and time share the fixed cost of its commit.
  */
@@ -72,8 +79,9 @@ export class StoreWriter {
   readonly #mayPostpone: () => boolean;
   /** The applied index when the source was last asked for a batch. */
   #batchedIndex = 0;
-  /** The applied index, and when its series ends. */
+  /** The applied index, when it last advanced, and when its series ends. */
   #appliedIndex = 0;
+  #lastAppliedMs = Number.NEGATIVE_INFINITY;
   #seriesEndMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = 0;
   /** Unwritten bytes when the last batch was taken. */
@@ -197,7 +205,10 @@ export class StoreWriter {
     if (rows >= flushRows / 2) return waitedMs >= halfDelayMs;
     const { appliedIndex } = this.#log;
     const entries = appliedIndex - this.#appliedIndex;
-    if (entries > 0) this.#seriesEndMs = nowMs + Math.min(entries, 2) * seriesGapMs;
+    if (entries > 0) {
+      this.#lastAppliedMs = nowMs;
+      this.#seriesEndMs = nowMs + Math.min(entries, 2) * seriesGapMs;
+    }
     this.#appliedIndex = appliedIndex;
     const isSeries = nowMs < this.#seriesEndMs && bytes < seriesBytesMax;
     if (waitedMs < flushDelayMs) return false;
@@ -207,6 +218,7 @@ export class StoreWriter {
   #shouldPostpone(nowMs: number): boolean {
     const { unflushedBytes, isPartlyWritten } = this.#source;
     if (isPartlyWritten || this.#log.appliedIndex === this.#batchedIndex) return false;
+    if (nowMs - this.#lastAppliedMs >= trickleGapMs) return false;
 
     return (
       this.trickle.shouldWait(nowMs, unflushedBytes) && !this.#isAwaited() && this.#mayPostpone()

@@ -178,3 +178,17 @@ test("postponed changes survive a crash of all members", () => {
 
   assert.equal(cluster.leader().service.status().revision, revision);
 });
+
+// A member that restarts without a quorum knows only from its store that this write was committed.
+test("every store has the last write after a second's pause, and the trickle continues", () => {
+  const fixture = new Fixture();
+  const { cluster, leader } = fixture;
+
+  cluster.tick(8);
+  for (const id of cluster.ids) {
+    const { store } = cluster.member(id).internals.applier;
+    assert.equal(store.savedApplied.index, cluster.appliedOf(leader.id));
+  }
+
+  assert.equal(fixture.write(5), 0);
+});
