@@ -121,10 +121,10 @@ test("a learner is unhealthy, and so is a member without a quorum", { skip }, as
   const [alone, c] = [new Container(t), await newMember()];
   const pair = `--initial-cluster=c=${c.peerUrl},d=${absent.peerUrl}`;
   await alone.run(["--name=c", ...c.flags, pair], /Waiting for a leader/);
-  assert.match(await alone.check(), /NO LEADER/);
+  assert.match(await alone.check(), /WAITING: .*waiting for d/);
   // A second member in the container does not hide the first.
   await alone.run((await newMember()).flags, /^ready /, "second");
-  assert.match(await alone.check(), /NO LEADER/);
+  assert.match(await alone.check(), /WAITING: .*waiting for d/);
 });
 
 test("quorlet dev is checked on any port, and names --host", { skip }, async (t) => {
