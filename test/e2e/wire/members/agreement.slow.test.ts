@@ -178,7 +178,7 @@ test("members that import again after losing their disks give way to the one tha
   cluster.spawn(2);
   for (const at of [0, 1]) {
     assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
-    await logged(cluster, at, /different data directory.*The majority.*snapshot save/);
+    await logged(cluster, at, /different data directory.*snapshot save.*The majority/);
   }
   await expect(cluster, 2, "get setting --consistency=s", /current/);
 });
