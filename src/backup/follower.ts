@@ -178,7 +178,8 @@ export class Follower {
       const abort = (): void => stream.abort();
       signal.addEventListener("abort", abort);
       this.#stream = stream;
-      const [startMs, startRevision] = [this.#runtime.uptimeMs(), this.#buffer.revision];
+      const startMs = this.#runtime.uptimeMs();
+      const startRevision = this.#buffer.revision;
       let failure: EtcdError | undefined;
       try {
         this.#streamHistoryId = (await this.#readHead(signal)).historyId;

@@ -302,7 +302,8 @@ export class BackupRunner {
 
   async #startPeriod(writer: ArchiveWriter, start: PeriodStart): Promise<void> {
     await writer.commit(withNewPeriod(writer.manifest.periods, start));
-    this.#manifest = this.#written = writer.manifest;
+    this.#written = writer.manifest;
+    this.#manifest = this.#written;
     const reason = writer.period.gapReason;
     if (reason === "") return;
     this.#gaps++;

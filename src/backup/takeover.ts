@@ -324,7 +324,8 @@ function isWriterGone(state: TakeoverState, seen: ClusterObservation, nowMs: num
 }
 
 function onFinalBackup(before: TakeoverState, state: TakeoverState): Transition {
-  const [compared, current] = [backupOf(before), backupOf(state)];
+  const compared = backupOf(before);
+  const current = backupOf(state);
   const gap = gapOf(state.standing);
   const isReclaim = state.writer === "successor";
   // The writer from which the destination is taken back is still writing.

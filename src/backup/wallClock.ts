@@ -44,7 +44,8 @@ export class WallClock {
         correctedOffsetMs: isCorrected ? latestOffsetMs : span.offsetMs,
       };
     });
-    let [agreeingMs, otherMs] = [0, 0];
+    let agreeingMs = 0;
+    let otherMs = 0;
     for (const { startMs, endMs, offsetMs } of this.#spans) {
       const durationMs = Math.max(0, endMs - Math.max(startMs, firstMs));
       if (offsetMs === latestOffsetMs) agreeingMs += durationMs;

@@ -44,7 +44,10 @@ export function suggestName(name: string, names: readonly string[]): string | un
   let least = given.length > 5 ? 3 : 2;
   for (const candidate of names) {
     const edits = editDistance(given, normalized(candidate), least);
-    if (edits < least) [best, least] = [candidate, edits];
+    if (edits < least) {
+      best = candidate;
+      least = edits;
+    }
   }
   const isSimilar = (valid: string): boolean =>
     letters(valid) === letters(given) ||

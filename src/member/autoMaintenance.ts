@@ -115,7 +115,8 @@ export class AutoMaintenance {
   #followSettings(): void {
     const { effective, state } = this.#context;
     const { version, values } = state.current.config;
-    const [wanted, minimum] = [effective.autoCompaction, values.retentionMin];
+    const wanted = effective.autoCompaction;
+    const minimum = values.retentionMin;
     const [kept = "", keptMin = ""] = [wanted, minimum].map((one) => one && retention.format(one));
     if (kept !== this.#followed.kept) this.compactor = wanted && this.#newAutoCompactor(wanted);
     if (keptMin !== this.#followed.keptMin) {
@@ -184,7 +185,8 @@ export class AutoMaintenance {
 
   #newMemoryAlarm(): MemoryAlarm {
     const { identity, limits, ports, raft, state } = this.#context;
-    const [self, kind] = [identity.id, AlarmKind.noSpace];
+    const self = identity.id;
+    const kind = AlarmKind.noSpace;
     return new MemoryAlarm({
       self,
       clock: ports.clock,

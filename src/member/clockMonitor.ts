@@ -46,7 +46,8 @@ export class ClockMonitor {
     const { wallClock, clock, steadyClock = clock } = this.#context.ports;
     if (wallClock === undefined) return;
     const previous = this.#previous;
-    const [wallMs, steadyMs] = [wallClock.nowMs(), steadyClock.nowMs()];
+    const wallMs = wallClock.nowMs();
+    const steadyMs = steadyClock.nowMs();
     this.#previous = { wallMs, steadyMs };
     if (previous === undefined) return;
     const stepMs = wallMs - previous.wallMs - (steadyMs - previous.steadyMs);

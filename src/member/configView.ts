@@ -19,7 +19,8 @@ export const configViewOf = ({
   history() {
     const { store, revisionTimes } = state.current;
     const oldest = Math.max(1, store.compactedRevision);
-    const [timeMs, nowMs] = [revisionTimes.timeOf(oldest), ports.wallClock?.nowMs()];
+    const timeMs = revisionTimes.timeOf(oldest);
+    const nowMs = ports.wallClock?.nowMs();
     return {
       historyRevisions: store.revision - oldest,
       historyMs: timeMs && nowMs ? Math.max(1, Math.round(nowMs - timeMs)) : 0,

@@ -113,7 +113,8 @@ export class Member {
     const { settings, ports, turns, raft, admission, scheduler, pump, store } = this.#components;
     if (admission.isStopped) return;
     const isFullTurn = turns.isFullTurnDue;
-    turns.isFullTurnDue = this.#hasProgress = false;
+    turns.isFullTurnDue = false;
+    this.#hasProgress = false;
     // 1. Give Raft the time before it checks its lease: a blocked thread has counted too few ticks.
     if (settings.leaseReads) raft.setTime(ports.clock.nowMs() / settings.timing.tickMs);
     if (isFullTurn) this.#collectProposals();

@@ -141,7 +141,8 @@ export class Stalls {
     const wait = this.#waits[file];
     const before = wait.ticks;
     wait.tick(work);
-    const [wasStalled, isStalled] = [before >= ticksMax, wait.ticks >= ticksMax];
+    const wasStalled = before >= ticksMax;
+    const isStalled = wait.ticks >= ticksMax;
     if (isStalled === wasStalled) return;
     const fields = { file, took: `${(before + 1) * this.#timing.tickMs}ms` };
     if (wait.ticks === 0) this.#log.info("disk recovered", fields);

@@ -108,7 +108,9 @@ export function etcdCommandOf(
   leaseTtlSecMin = defaultLeaseTtlSecMin,
 ): EtcdCommand | undefined {
   const reader = new Reader(request);
-  let [field, message, header] = [0, emptyBytes, emptyBytes];
+  let field = 0;
+  let message = emptyBytes;
+  let header = emptyBytes;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     const number = tag >>> 3;
     // A request of version 2 may also stand alone. Its own field 2 then comes before all others.
@@ -134,7 +136,8 @@ export function etcdCommandOf(
 
 function callerOf(header: Uint8Array): Caller {
   const reader = new Reader(header);
-  let [user, authRevision] = ["", 0];
+  let user = "";
+  let authRevision = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x12) user = reader.string();
     else if (tag === 0x18) authRevision = reader.uint64();

@@ -103,7 +103,8 @@ export class EtcdLog {
       if (record.type === EtcdRecordType.entry) {
         const [type, term, index] = numbers;
         const memberChange = type === normalEntry ? undefined : copyBytes(data);
-        const [at, length] = [data.byteOffset - bytes.byteOffset, memberChange ? 0 : data.length];
+        const at = data.byteOffset - bytes.byteOffset;
+        const length = memberChange ? 0 : data.length;
         this.#add(index, { term, file, at, length, memberChange });
       } else if (record.type === EtcdRecordType.state) {
         [this.term, , this.committed] = numbers;

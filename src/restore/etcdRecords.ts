@@ -78,7 +78,9 @@ function valuesIn<T>(message: Uint8Array, wanted: number, read: (reader: Reader)
 
 function recordOf(bytes: Uint8Array): EtcdRecord | undefined {
   const reader = new Reader(bytes);
-  let [type, checksum, data] = [0, 0, emptyBytes];
+  let type = 0;
+  let checksum = 0;
+  let data = emptyBytes;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) type = reader.int64();
     else if (tag === 0x10) checksum = reader.uint32();

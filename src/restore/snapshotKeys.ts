@@ -113,7 +113,8 @@ export class SnapshotKeys {
       const at = (this.#offsets.get(row.buffer) ?? 0) + row.byteOffset;
       places.add(key, isDeletion ? undefined : { at, bytes: row.length });
     }
-    const [file, latest] = [this.#file, places.latest()];
+    const file = this.#file;
+    const latest = places.latest();
     return {
       *[Symbol.iterator]() {
         for (const { at, bytes } of latest) yield decode(file.read(at, bytes));

@@ -118,7 +118,8 @@ async function begin<Command extends "init" | "join">(
   // Rejects the inner directory of another member.
   await isSecured(local.dataDir);
   await local.lock();
-  const [action, found] = [await local.actionFor(command), await local.inspect()];
+  const action = await local.actionFor(command);
+  const found = await local.inspect();
   const { peerUrls: stored = urls.peerUrls, config: previous } = await local.record();
   const isMoving = found.kind !== "empty" && stored.join() !== urls.peerUrls.join();
   if (isMoving) await checkStoppedAt(local, stored);

@@ -55,7 +55,8 @@ export function isConfig(value: unknown): boolean {
 
 /** The member whose data the first start creates; undefined until `init` or `join` has finished. */
 export function plannedIn({ firstStart, joinId, config }: SetupRecord): PlannedMember | undefined {
-  const [seed, name] = [parseMembers(firstStart), config?.flags.name];
+  const seed = parseMembers(firstStart);
+  const name = config?.flags.name;
   const id = joinId === undefined ? seed?.members[0]?.id : MemberId(BigInt(`0x${joinId}`));
   const self = seed?.members.find((member) => member.id === id);
   if (seed === undefined || self === undefined || name === undefined) return undefined;

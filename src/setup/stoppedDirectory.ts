@@ -167,7 +167,8 @@ export function lastEntryOf(
   log: ReadOnlyLog,
   state: Applier | undefined,
 ): NonNullable<StoppedMember["lastEntry"]> {
-  const [{ repair }, lastIndex] = [log.initialState(), log.lastIndex()];
+  const { repair } = log.initialState();
+  const lastIndex = log.lastIndex();
   if (repair !== undefined) {
     throw new IncompleteError(
       `a leader has not yet repaired the log, which must reach entry ${repair.index} of term ${repair.term}`,

@@ -125,7 +125,8 @@ function newestOf(sources: readonly Source[]): Source {
     }
   };
   return sources.reduce((newest, source) => {
-    const [a, b] = [endOf(newest), endOf(source)];
+    const a = endOf(newest);
+    const b = endOf(source);
     return (b.term - a.term || b.index - a.index) > 0 ? source : newest;
   });
 }
@@ -174,7 +175,8 @@ async function applyRest(
   log: ReadOnlyLog,
   { state, copy, onProgress }: { state: Applier; copy: Engine; onProgress: OnProgress },
 ): Promise<void> {
-  const [base, lastIndex] = [log.base(), log.lastIndex()];
+  const base = log.base();
+  const lastIndex = log.lastIndex();
   if (state.applied < base.index) {
     const { applied } = state;
     throw new LogFault({ kind: "unlikeStore", firstIndex: base.index + 1, lastIndex, applied });

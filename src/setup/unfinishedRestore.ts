@@ -17,7 +17,8 @@ export async function discardUnfinishedRestore(
   dataDir: string,
   walDir: string | undefined,
 ): Promise<void> {
-  const [staging, target] = [path.join(dataDir, restoringName), path.join(dataDir, nestedName)];
+  const staging = path.join(dataDir, restoringName);
+  const target = path.join(dataDir, nestedName);
   try {
     const isStaged = existsSync(path.join(staging, markerName));
     for (const { id } of isStaged ? (await readMarker(staging)).marker.members : []) {

@@ -77,7 +77,8 @@ function sceneMemberOf(
   { id: number, member, isPaused }: SimMember,
   before: Step | undefined,
 ): SceneMember {
-  const [id, name] = [number.toString(16), `m${number}`];
+  const id = number.toString(16);
+  const name = `m${number}`;
   const known = before?.members.find((each) => each.id === id);
   if (member === undefined) return shared(known, { id, name, health: "down", raft: known?.raft });
   return shared(known, { id, name, health: isPaused ? "paused" : "up", raft: raftViewOf(member) });

@@ -43,9 +43,11 @@ test("a writer that was suspended until its next number is free again is superse
 });
 
 test("a writer removes its manifest from a backup that was mounted directly before it", async () => {
-  const [own, mounted] = [await newDestination(), await newDestination()];
+  const own = await newDestination();
+  const mounted = await newDestination();
   await startWriter(mounted);
-  let [current, mounts] = [own, false];
+  let current = own;
+  let mounts = false;
   const writer = await startWriter({
     location: own.location,
     list: (prefix) => current.list(prefix),
@@ -104,7 +106,8 @@ test("a writer does not continue another backup whose manifest has the same numb
 });
 
 test("a writer that has stored nothing removes no manifest because of a foreign one", async () => {
-  const [real, foreign] = [await newDestination(), await newDestination()];
+  const real = await newDestination();
+  const foreign = await newDestination();
   await startWriter(foreign);
   await (await startWriter(real)).commit([]);
   await real.remove(manifestName(1));

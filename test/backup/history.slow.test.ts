@@ -196,7 +196,8 @@ describe("the history of a backup", { concurrency: 4 }, () => {
   });
 
   test("a process that lacks the new key does not continue from an older manifest", async () => {
-    const [older, newer] = [await generateIdentity(), await generateIdentity()];
+    const older = await generateIdentity();
+    const newer = await generateIdentity();
     const backup = new TestBackup();
     const keyFlag = (...keys: string[]): string => {
       const file = join(tempDir(), "key.txt");
@@ -316,7 +317,8 @@ describe("the history of a backup", { concurrency: 4 }, () => {
 
   test("a writer whose destination is replaced by another backup ends without changing it", async () => {
     await using cluster = await startCluster("a");
-    const [share, mountPoint] = [new TestBackup(), new TestBackup()];
+    const share = new TestBackup();
+    const mountPoint = new TestBackup();
     await using first = await startRunner(share, cluster.endpoints);
     await share.caughtUp();
     await first.stop();

@@ -36,8 +36,10 @@ async function startBackup(...flags: string[]) {
 
 test("an encrypted backup is restored with its key, and cannot be continued without it", async () => {
   await using cluster = await startCluster({ members: 1 });
-  const [directory, folder] = [tempDir(), tempDir()];
-  const [key, out] = [join(folder, "key.txt"), join(folder, "state.db")];
+  const directory = tempDir();
+  const folder = tempDir();
+  const key = join(folder, "key.txt");
+  const out = join(folder, "state.db");
   writeFileSync(key, await generateIdentity());
   const where = [`--to=${directory}`, `--endpoints=${cluster.endpoints}`];
   {
@@ -77,7 +79,8 @@ test("the age metric stays low in an idle cluster, and grows when the cluster st
 test("a running backup uses certificate files that were replaced", {
   skip: !hasOpenssl() && noOpensslReason,
 }, async () => {
-  const [own, other] = [new CertificateFolder(), new CertificateFolder()];
+  const own = new CertificateFolder();
+  const other = new CertificateFolder();
   const { cert, key } = own.issue("member");
   await using cluster = await startCluster({ members: 1, tls: { certFile: cert, keyFile: key } });
   const where = [`--to=${tempDir()}`, `--endpoints=${cluster.endpoints}`];

@@ -37,7 +37,8 @@ after(() => idle.close());
 describe("a running backup", { concurrency: 4 }, () => {
   test("a copy is restorable if the newest manifests disappear after the files were listed", async () => {
     await using cluster = await Cluster.start({ members: 1 });
-    const [backup, copy] = [new TestBackup(), new TestBackup()];
+    const backup = new TestBackup();
+    const copy = new TestBackup();
     await using _ = await startRunner(backup, cluster.endpoints);
     for (const key of ["a", "b", "c"]) {
       await backup.caughtUp();
@@ -166,7 +167,8 @@ describe("a running backup", { concurrency: 4 }, () => {
   });
 
   test("--out does not replace a file of a backup or of a member, or the key", async () => {
-    const [backup, folder] = [new TestBackup(), tempDir()];
+    const backup = new TestBackup();
+    const folder = tempDir();
     mkdirSync(join(folder, "etcd/member/wal"), { recursive: true });
     const key = join(folder, "key.txt");
     const files = [

@@ -137,7 +137,8 @@ test("restored leases have their latest TTL, or a default if they ended too earl
   await backup.record("f=1@9 g=1@8");
   leases.delete(3);
   await backup.record("h=1@3");
-  const [early, late] = [await backup.restore({ revision: 3 }), await backup.restore()];
+  const early = await backup.restore({ revision: 3 });
+  const late = await backup.restore();
   assert.deepEqual([early.leases, early.warnings], ["1:10 2:20 3:30 4:44 5:50 6:66", ""]);
   assert.equal(late.leases, `${early.leases} 8:60 9:90`);
   assert.match(late.warnings, /TTL of 60 s \(1 in this file/);
@@ -245,7 +246,8 @@ for (const failing of ["create", "created"]) {
 }
 
 test("a segment that another process has stored is not recorded as this one's", async () => {
-  const [backup, other] = [await start(), await start()];
+  const backup = await start();
+  const other = await start();
   await other.record("z=1");
   const name = segmentName(1, 1);
   backup.destination.files.set(name, other.destination.files.get(name) ?? assert.fail());
@@ -490,7 +492,8 @@ test("a backup whose newest manifest is damaged is continued", async () => {
 
 test("an intact segment of another backup, period or revision is rejected", async () => {
   const backup = await twoSnapshots();
-  const [{ files }, name] = [backup.destination, segmentName(1, 2)];
+  const { files } = backup.destination;
+  const name = segmentName(1, 2);
   const { header, body } = decodeFile<object>(name, files.get(name) ?? assert.fail());
   for (const [change, error] of [
     [{ backupId: "other" }, /belongs to another backup/],

@@ -78,7 +78,8 @@ for (const [release, commit] of Object.entries({
   "0.10.0": "0a17e514",
 }))
   test(`a backup of ${release} is verified and restored`, async () => {
-    const [backup, folder] = [new TestBackup(), join(releases, commit)];
+    const backup = new TestBackup();
+    const folder = join(releases, commit);
     const archive = join(folder, "backup.tgz");
     execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
     assert.equal((await backup.command("verify")).code, 0);

@@ -113,11 +113,13 @@ test("a replaced snapshot stays for the grace time, even if only one is to be ke
 });
 
 test("a release is removed once it is applied, and a bundle once it is no longer recorded", () => {
-  const [recorded, replaced] = [bundleName(1, randomUUID()), bundleName(1, randomUUID())];
+  const recorded = bundleName(1, randomUUID());
+  const replaced = bundleName(1, randomUUID());
   const periods = periodsOf([1, 1, 1]).map((one, at) =>
     at === 0 ? { ...one, heldRevision: 1, bundles: [recorded] } : one,
   );
-  const [pending, applied] = [releaseName(1, backupId), releaseName(2, backupId)];
+  const pending = releaseName(1, backupId);
+  const applied = releaseName(2, backupId);
   const names = [recorded, replaced, pending, applied, releaseName(2, randomUUID())];
   assert.deepEqual(unneededFiles({ backupId, periods }, names), [replaced, applied]);
 });

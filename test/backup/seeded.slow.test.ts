@@ -192,7 +192,8 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
   const client = connect(cluster.endpoints, { retryForMs: 30_000 });
   t.after(() => client.close());
   const backup = new TestBackup();
-  const [dataDir, clone] = [cluster.dataDir(0), `${cluster.dataDir(0)}.clone`];
+  const dataDir = cluster.dataDir(0);
+  const clone = `${cluster.dataDir(0)}.clone`;
   let shiftMs = 0;
   const start = () =>
     startRunner(backup, cluster.endpoints, {

@@ -95,7 +95,8 @@ export class VirtualHost implements Runtime {
 
   constructor(world: VirtualWorld, name: string, skewMs: number) {
     this.#world = world;
-    this.host = this.scope = name;
+    this.host = name;
+    this.scope = name;
     this.#skewMs = skewMs;
     this.pid = world.hosts.push(this);
   }

@@ -32,7 +32,7 @@ test("a line that cannot be written is dropped, and later lines are written", ()
       return bytes.length;
     });
     write("first\n");
-    const [first] = [tries];
+    const first = tries;
     write("second\n");
     assert.equal(tries, first + 1, `${code}: nobody waits twice for one reader`);
     isBroken = false;

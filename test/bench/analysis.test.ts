@@ -27,7 +27,8 @@ test("the search finds the capacity within 5% from either side", async () => {
 });
 
 test("one pause at a low rate does not limit the search", async () => {
-  let [best, runs] = [0, 0];
+  let best = 0;
+  let runs = 0;
   await searchRate(900, 10, async (rate) => {
     const passes = ++runs > 1 && rate <= 7_777;
     if (passes) best = rate;
@@ -147,7 +148,8 @@ test("a run that hangs is reported with the time at which progress stopped, befo
 
 test("merged percentiles come from the histograms, and the timelines are aligned", () => {
   const part = (count: number, ms: number, second: string, changes = {}) => {
-    const [latencies, timeline] = [newLatencies(), new TimelineRecorder()];
+    const latencies = newLatencies();
+    const timeline = new TimelineRecorder();
     for (let i = 0; i < count; i++) timeline.record((20_000 * i) / count, recordMs(latencies, ms));
     const result = resultOf({
       startedAt: `2026-01-01T10:00:${second}Z`,

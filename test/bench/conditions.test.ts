@@ -58,7 +58,8 @@ test("a cell is marked if its rounds disagree or its runs were disturbed", () =>
 });
 
 test("a ratio is that of the two figures beside it", () => {
-  const [own, peer] = [side("quorlet", [100, 200, 400]), side("old", [50, 400, 160])];
+  const own = side("quorlet", [100, 200, 400]);
+  const peer = side("old", [50, 400, 160]);
   const [speed] = conditionTables([cell("gets", own, peer)]);
   assert.deepEqual(speed?.rows[0]?.slice(2), ["200/s", "160/s", "1.25 ~"]);
   assert.equal(comparisons(own.runs, peer.runs)[0]?.perSec?.estimate, 1.25);
@@ -76,7 +77,8 @@ async function keptRates(
   results: readonly Partial<BenchResult>[],
   deadlineMs = 9,
 ): Promise<readonly number[]> {
-  const [own, peer] = [side("quorlet", []), side("old", [])];
+  const own = side("quorlet", []);
+  const peer = side("old", []);
   let now = 0;
   const measure = async (round: number): Promise<void> => {
     own.runs[round] = resultOf({ perSec: 100, ...results[now++] });
@@ -163,7 +165,8 @@ test("Quorlet's failed requests and an empty comparison fail the command, and a 
 });
 
 test("the table starts with the worst cells, explains the missing ones and fits 80 columns", () => {
-  const [own, etcd] = [side("quorlet", [100, 100]), side("etcd 3.5.30", [50, 50])];
+  const own = side("quorlet", [100, 100]);
+  const etcd = side("etcd 3.5.30", [50, 50]);
   const none = (name: string): Side => side(name, []);
   const tables = conditionTables([
     cell(

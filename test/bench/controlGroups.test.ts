@@ -121,7 +121,8 @@ test("a memory limit also disables swap, in both versions", () => {
 });
 
 test("a shared, read-only or missing group makes the limit unavailable, and nothing changes", () => {
-  const [shared, readOnly] = [version2(), version1()];
+  const shared = version2();
+  const readOnly = version1();
   shared.processes.set("0", scope);
   readOnly.isWritable = false;
   for (const [kernel, reason] of [

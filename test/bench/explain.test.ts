@@ -237,7 +237,8 @@ test("the stages add up to the latency, and activities are attributed to the ope
 
 test("the sample of operations is limited, and covers the whole run", () => {
   const total = 20 * sampledOperationsMax;
-  let [done, marked] = [0, 0];
+  let done = 0;
+  let marked = 0;
   const options = { recording: "r", generator: 1, generators: 2, progress: () => done / total };
   const sampler = new OperationSampler(options);
   const call: Caller["call"] = (_path, message, onReply, mark) => {

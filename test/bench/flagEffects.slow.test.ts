@@ -163,7 +163,8 @@ test("every flag of every command acts, is rejected, or causes a warning", async
       const argument = argumentFor(flag);
       const { warned, options } = await parse(`${base} ${argument}`);
       if (options === undefined || defaults === undefined) continue;
-      const [key, isWarned] = [flag.attributeName(), warned.includes(`${flag.long}`)];
+      const key = flag.attributeName();
+      const isWarned = warned.includes(`${flag.long}`);
       let acts = isWarned ? false : new RegExp(`\\b${key}\\b`).test(code);
       if (name in requestCommands && ofRequests.includes(flag.name())) {
         const verb = name as keyof typeof requestCommands;

@@ -35,11 +35,13 @@ test("the headroom ends a tenth below the size at which a server acts", () => {
 
 test("a ceiling follows other clients and compactions, but not a stalled or silent member", async () => {
   const allowance = newAllowance();
-  let [page, nowMs] = ["", 0];
+  let page = "";
+  let nowMs = 0;
   const source = { call: () => Promise.resolve(undefined), metrics: () => Promise.resolve(page) };
   const member = new MemberCeilings(source, scope, allowance);
   const ceilingAt = async (text: string): Promise<number | undefined> => {
-    [page, nowMs] = [text, nowMs + 2_000];
+    page = text;
+    nowMs = nowMs + 2_000;
     await member.update(nowMs, false);
     return member.ceilings.get("storage");
   };

@@ -32,7 +32,8 @@ test("the directory of a member from init selects its cluster", () => {
 });
 
 test("the directory of a server without keys is rejected, unless a flag asks for a new cluster", () => {
-  const [served, etcd] = [tempDir(), tempDir()];
+  const served = tempDir();
+  const etcd = tempDir();
   writeFileSync(join(served, "quorlet.json"), "{}");
   mkdirSync(join(etcd, "member", "snap"), { recursive: true });
   for (const [line, dataDir, reason] of [

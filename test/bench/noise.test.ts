@@ -63,7 +63,8 @@ interface Machine {
 async function simulate(random: Prng, machine: Machine, slowdown: number) {
   const noise = noiseOf(random);
   const results: BenchResult[] = [];
-  let [nowMs, speed] = [0, 1];
+  let nowMs = 0;
+  let speed = 1;
   await measureUntilDecided(
     { rounds: machine.rounds, lossMax: 5, timeLimit: 180_000 },
     (result) => results.push(result),
@@ -100,11 +101,9 @@ test("with repeated looks, an equal build rarely fails and a loss of 12% rarely 
         failures.push((await simulate(random, machine, slowdown)).failure);
       return failures.filter(Boolean);
     };
-    const [equal, slower, atLimit] = [
-      await failuresOf(1),
-      await failuresOf(1.12),
-      await failuresOf(1.05),
-    ];
+    const equal = await failuresOf(1);
+    const slower = await failuresOf(1.12);
+    const atLimit = await failuresOf(1.05);
     const claimed = atLimit.filter((text) => !text.includes("inconclusive"));
     const counts = `${name}: ${equal.length}, ${slower.length} and ${claimed.length} of 200, seed ${seed}`;
     assert.ok(equal.length <= 10 && slower.length >= 180 && claimed.length <= 14, counts);

@@ -17,7 +17,8 @@ import { CommandKind, forEachCommand } from "../../src/state/apply/command.ts";
 
 /** A generator that completes an operation every `everyMs`. */
 function steady(everyMs: number, elapsedMs: number): LoadResult {
-  const [latencies, timeline] = [newLatencies(), new TimelineRecorder()];
+  const latencies = newLatencies();
+  const timeline = new TimelineRecorder();
   for (let atMs = 0; atMs < elapsedMs; atMs += everyMs)
     timeline.record(atMs, recordMs(latencies, 1));
   const sample = sampleUsage([]);

@@ -84,7 +84,8 @@ test("a generator that waits for a processor causes a warning for an existing cl
     });
     return { ...result, warnings: warningsOf(result, { total: 1, rate: 0 }) };
   };
-  const [idle, starved] = [runOf(0.1, { clusterId: "1" }), runOf(0.7, { clusterId: "1" }, 1)];
+  const idle = runOf(0.1, { clusterId: "1" });
+  const starved = runOf(0.7, { clusterId: "1" }, 1);
   assert.deepEqual([idle.warnings, runOf(0.7, {}).warnings], [[], []]);
   const merged = mergeResults([
     { file: "a", result: idle },

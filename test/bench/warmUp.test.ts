@@ -24,7 +24,8 @@ const server =
     const latencyMs = { ...resultOf().latencyMs, p50: 1 / (length + 1) };
     return resultOf({ perSec, latencyMs, done: Math.min(left, perSec), elapsedSec: 1 });
   };
-const [constant, rising] = [server(() => 100), server((second) => 100 * second)];
+const constant = server(() => 100);
+const rising = server((second) => 100 * second);
 
 async function outcomes(
   targets: readonly RunInterval[],

@@ -154,7 +154,8 @@ test("an open loop charges a stall to every operation that was due during it", a
 test("every operation type continues and passes verification after its connection is lost", async (t) => {
   const types = Object.keys(operationFields).map((type) => `  ${type}: { type: ${type} }`);
   const text = `keys:\n  k: { count: 3, watchers: 2 }\noperations:\n${types.join("\n")}`;
-  const [losses, opened]: [number, GrpcConnection[]] = [4, []];
+  const losses: number = 4;
+  const opened: GrpcConnection[] = [];
   const caller = await ReconnectingCaller.open([server.endpoint], async (endpoint) => {
     opened.unshift(await GrpcConnection.open(endpoint));
     return opened[0] as GrpcConnection;

@@ -203,7 +203,8 @@ test("only root manages settings and quotas, and a user's limit applies at once"
     config: { "storage-quota": "1GB" },
     prefixQuotas: { "ann/": { keys: 5 }, "bob/": { keys: 5 } },
   });
-  const [root, ann] = [kit.client(), kit.client({ user: "ann", password: "secret" })];
+  const root = kit.client();
+  const ann = kit.client({ user: "ann", password: "secret" });
   assert.equal(await root.config.get("storage-quota"), "1GB");
   const denied = { code: StatusCode.permissionDenied };
   await assert.rejects(ann.config.list(), denied);

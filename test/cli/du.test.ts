@@ -35,7 +35,8 @@ async function fill(client: Client): Promise<void> {
 async function countByWatch(client: Client, prefix: string): Promise<UsageResult["total"]> {
   const { header } = await client.put("~end", "");
   const live = new Map<string, number>();
-  let [allBytes, revisions] = [0, 0];
+  let allBytes = 0;
+  let revisions = 0;
   for await (const { kind, pair } of client.watch({ all: true }, { from: 1 })) {
     if (pair.keyText().startsWith(prefix)) {
       const size = pair.key.length + pair.value.length;
@@ -97,7 +98,8 @@ test("du counts the live keys of etcd, and the history in its snapshot", {
   t.after(() => etcd.stop());
   await using other = connect(etcd.endpoints);
   await fill(other);
-  const [file, at] = [join(folder, "etcd.db"), `--endpoints=${etcd.endpoints}`];
+  const file = join(folder, "etcd.db");
+  const at = `--endpoints=${etcd.endpoints}`;
   await quorlet("snapshot", "save", file, at);
   const saved = await du("--from-snapshot", file, "--depth=2");
   const live = await du(at);
@@ -144,8 +146,10 @@ test("a user sees only the keys that it may read", async () => {
     "auth enable",
   ])
     assert.equal((await quorlet(...line.split(" "), where)).code, 0, line);
-  const [ann, root] = ["--user=ann:secret", "--user=root:secret"];
-  const [seen, own] = [await du(where, ann, "--depth=2"), await du("a/4/", where, ann)];
+  const ann = "--user=ann:secret";
+  const root = "--user=root:secret";
+  const seen = await du(where, ann, "--depth=2");
+  const own = await du("a/4/", where, ann);
   assert.deepEqual([seen.isPartial, own.isPartial], [true, false]);
   assert.deepEqual(seen.total, (await du("a/4/", where, root)).total);
   assert.deepEqual(
@@ -159,7 +163,8 @@ test("a user sees only the keys that it may read", async () => {
 
 test("under NOSPACE, doctor names the largest prefix and a step that clears the alarm", async () => {
   await using full = await Cluster.start({ members: 1, quota: { bytes: 4 << 20 } });
-  const [writer, at] = [full.client(), `--endpoints=${full.endpoints}`];
+  const writer = full.client();
+  const at = `--endpoints=${full.endpoints}`;
   const advice = async (keyOf: (i: number) => string): Promise<string> => {
     await assert.rejects(async () => {
       for (let i = 0; i < 1_000; i++) await writer.put(keyOf(i), "x".repeat(50_000));
@@ -190,7 +195,8 @@ function reportOf(keys: readonly string[]) {
 }
 
 test("the advice covers keys without a prefix, sparse pages and a partial count", () => {
-  const [report, formats] = [reportOf(["flat"]), { size: String, name: String }];
+  const report = reportOf(["flat"]);
+  const formats = { size: String, name: String };
   const store = { usedBytes: 1e11, quotaBytes: 1e11 };
   assert.match(spaceAdvice(report, store, formats).text, /largest key is flat.*Defragmentation/);
   assert.equal(spaceAdvice({ ...report, isPartial: true }, store, formats).step, "unknown");

@@ -22,11 +22,9 @@ const compacted = (revision: number): readonly Row[] => [
   ["finishedCompactRev", revisionOf(revision)],
   ["scheduledCompactRev", revisionOf(revision)],
 ];
-const [first, second, other] = [
-  put("a", "1", [2, 2, 1]),
-  put("a", "2", [2, 3, 2]),
-  put("b", "1", [4, 4, 1]),
-];
+const first = put("a", "1", [2, 2, 1]);
+const second = put("a", "2", [2, 3, 2]);
+const other = put("b", "1", [4, 4, 1]);
 
 test("hashkv matches etcd's hashes before and after compactions", async () => {
   const folder = tempDir();

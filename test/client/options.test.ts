@@ -28,7 +28,9 @@ const values: Readonly<Record<string, unknown>> = {
 };
 
 async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Subject[]> {
-  const [range, run, urls] = [{ prefix: "k" }, () => undefined, ["http://127.0.0.1:1"]];
+  const range = { prefix: "k" };
+  const run = () => undefined;
+  const urls = ["http://127.0.0.1:1"];
   const election = client.election("election");
   const deletion = "dryRun limit maxModRevision";
   const plain: Row = [[]];

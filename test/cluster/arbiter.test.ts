@@ -7,7 +7,8 @@ import { retryTransient } from "../support/turns.ts";
 
 test("an arbiter votes, but is neither offered to clients nor made the leader", async () => {
   await using cluster = await Cluster.start({ members: 3, arbiter: true });
-  const [client, arbiter] = [cluster.client(), cluster.member(2)];
+  const client = cluster.client();
+  const arbiter = cluster.member(2);
   const ctl = async (...args: string[]): Promise<string> => {
     const endpoints = `--endpoints=${cluster.endpoints.join()}`;
     const { stdout, stderr } = await ownCtl({ tool: "quorlet", args: [endpoints, ...args] });

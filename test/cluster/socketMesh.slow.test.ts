@@ -73,7 +73,8 @@ test("a restarted member has a new port, keeps its partition, and gets a snapsho
 });
 
 test("a data directory changes its transport, and a running copy stays a separate cluster", async () => {
-  const [dataDir, copyDir] = [tempDir(), tempDir()];
+  const dataDir = tempDir();
+  const copyDir = tempDir();
   const timing = stableTiming;
   {
     await using first = await Cluster.start({ members: 2, dataDir, timing });

@@ -95,7 +95,8 @@ test("a thread ends after a data directory, a failed start or much data", async 
   await assert.rejects(withCluster({ tls: { certFile: "missing", keyFile: "missing" } }));
   assert.equal(runningCount(), 0);
   await withCluster({}, async (run) => {
-    const [client, value] = [run.client(), new Uint8Array(1 << 20)];
+    const client = run.client();
+    const value = new Uint8Array(1 << 20);
     for (let i = 0; i * value.length <= idleBytesMax; i++) await client.put(`${i}`, value);
   });
   assert.deepEqual([created.length, runningCount()], [3, 0]);

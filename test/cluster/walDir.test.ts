@@ -11,7 +11,8 @@ import { stableTiming as timing } from "../support/timing.ts";
 const folder = tempDir();
 
 test("each member keeps its log in its own directory under walDir and remembers the location", async () => {
-  const [dataDir, walDir] = [join(folder, "data"), join(folder, "fast")];
+  const dataDir = join(folder, "data");
+  const walDir = join(folder, "fast");
   const first = await Cluster.start({ timing, members: 3, dataDir, walDir });
   const client = first.client();
   await client.put("kept", "yes");

@@ -86,7 +86,8 @@ test("the status tells whether the store or the log has caused a repair", () => 
     const { isRepairing, hasLostStore } = boot(log, storeAt(applied)).service.status();
     return isRepairing ? (hasLostStore ? "store" : "log") : "none";
   };
-  const [intact, damaged] = [new MemoryLog({ membership }), new MemoryLog({ membership })];
+  const intact = new MemoryLog({ membership });
+  const damaged = new MemoryLog({ membership });
   intact.save({ entries: [], snapshot: base }, true, () => {});
   damaged.restart(base, { index: LogIndex(9), term: Term(1) });
   assert.equal(causeOf(intact, 4), "none");

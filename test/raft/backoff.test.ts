@@ -5,7 +5,9 @@ import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { ManualCluster } from "./manualCluster.ts";
 
-const [leader, healthy, follower] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+const leader = MemberId(1n);
+const healthy = MemberId(2n);
+const follower = MemberId(3n);
 const megabyte = 1 << 20;
 
 type Filter = (message: Message) => boolean;

@@ -5,7 +5,9 @@ import { MemberId, Term } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";
 import { ManualCluster, type StartState } from "./manualCluster.ts";
 
-const [a, b, c] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+const a = MemberId(1n);
+const b = MemberId(2n);
+const c = MemberId(3n);
 
 function newCluster(
   config: Partial<RaftConfig> = {},

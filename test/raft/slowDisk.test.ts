@@ -16,7 +16,8 @@ test("a write that completes together with a slow one does not make the disk cou
 test("a disk counts as fast after one fast write, even if writes always overlap", () => {
   const durability = new Durability(state);
   const begin = (tick: number): number => durability.begin({ ...state, tick });
-  const [slow, overlapping] = [begin(0), begin(3)];
+  const slow = begin(0);
+  const overlapping = begin(3);
   durability.complete(slow, 3);
   const fast = begin(3);
   durability.complete(overlapping, 3);

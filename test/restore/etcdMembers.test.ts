@@ -7,7 +7,10 @@ import { etcdMemberOf, publicationIn } from "../../src/restore/etcdAttributes.ts
 import { EtcdMembers } from "../../src/restore/etcdMembers.ts";
 import type { MemberAttributes } from "../../src/state/apply/memberRecord.ts";
 
-const [addVoter, remove, update, addLearner] = [0, 1, 2, 3];
+const addVoter = 0;
+const remove = 1;
+const update = 2;
+const addLearner = 3;
 const json = (peerURLs?: readonly string[]): Buffer => Buffer.from(JSON.stringify({ peerURLs }));
 
 const described = (id: number, url = `${id}`): MemberAttributes =>

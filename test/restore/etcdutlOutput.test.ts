@@ -25,7 +25,8 @@ const skip = binary === undefined && noEtcdReason;
 
 test("an import keeps the IDs and the original, and resumes after a crash", { skip }, async (t) => {
   assert.ok(binary);
-  const [dataDir, file] = [join(tempDir(), "data"), join(tempDir(), "snapshot.db")];
+  const dataDir = join(tempDir(), "data");
+  const file = join(tempDir(), "snapshot.db");
   const at = (name: string): string => join(dataDir, name);
   await using etcd = await Etcd.start({ binary });
   await ownCtl({ args: [`--endpoints=${etcd.endpoints}`, "snapshot", "save", file] });
@@ -72,7 +73,9 @@ test("a snapshot has one fingerprint, whichever program has raised its revision"
   skip,
 }, async () => {
   assert.ok(binary);
-  const [own, theirs, file] = [tempDir(), join(tempDir(), "data"), join(tempDir(), "snapshot.db")];
+  const own = tempDir();
+  const theirs = join(tempDir(), "data");
+  const file = join(tempDir(), "snapshot.db");
   await using etcd = await Etcd.start({ binary });
   for (const line of [
     "put a 1",

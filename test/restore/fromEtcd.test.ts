@@ -28,11 +28,9 @@ test("members imported from different states never form one cluster", async () =
     assert.ok(state.kind === "ours" && state.complete);
     return state.marker.clusterId;
   };
-  const [one, same, other] = [
-    await clusterOf(5, "m1"),
-    await clusterOf(5, "m2"),
-    await clusterOf(6, "m2"),
-  ];
+  const one = await clusterOf(5, "m1");
+  const same = await clusterOf(5, "m2");
+  const other = await clusterOf(6, "m2");
   assert.equal(one, same);
   assert.notEqual(one, other);
   const unlike: readonly Record<string, readonly Row[]>[] = [
@@ -74,7 +72,8 @@ test("an imported NOSPACE alarm is cleared if there is free space", {
 
 test("every reader rejects a snapshot whose checksum is truncated, wrong or not at the end", async () => {
   const folder = tempDir();
-  const [source, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
+  const source = join(folder, "snapshot.db");
+  const dataDir = join(folder, "data");
   const options = { source, dataDir, name: "m1", members, token: "t" };
   writeWithSum(source, etcdFileOf({ key: [[revisionOf(5), ""]] }));
   const intact = readFileSync(source);

@@ -297,7 +297,8 @@ test("a failed restore keeps a directory that it did not create", async () => {
 });
 
 test("a restore keeps a member that another process has created meanwhile", async (t) => {
-  const [other, dataDir] = [await restore({}), place()];
+  const other = await restore({});
+  const dataDir = place();
   const { mock } = t.mock.method(promises, "mkdir");
   mock.mockImplementationOnce(async () => void cpSync(other.dataDir, dataDir, { recursive: true }));
   syncBuiltinESMExports();

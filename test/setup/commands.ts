@@ -39,7 +39,8 @@ mock.method(reporter, "warn", () => {});
 
 const [client, peer] = await freePorts(2);
 const ports = [`--client-port=${client}`, `--peer-port=${peer}`];
-const [backup, files] = [tempDir(), tempDir()];
+const backup = tempDir();
+const files = tempDir();
 const keyFile = join(files, "key.txt");
 export const snapshotFile = join(files, "snapshot.db");
 export const source = [`--from-backup=${backup}`, `--key-file=${keyFile}`];

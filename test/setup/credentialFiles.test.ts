@@ -67,7 +67,8 @@ test("the files keep their mode, and old keys are removed", needsLinks, async ()
 });
 
 test("a copy that followed the links can be renewed", needsLinks, async () => {
-  const [files, copy] = [await written(), await written()];
+  const files = await written();
+  const copy = await written();
   await files.replace(version(2));
   await fs.cp(join(files.path, ".current/"), join(copy.path, ".current"), {
     recursive: true,
@@ -94,7 +95,8 @@ test(
 
 /** Replaces programs with shell scripts until the test ends. */
 function replacePrograms(t: TestContext, scripts: Readonly<Record<string, string>>): void {
-  const [{ PATH }, directory] = [process.env, tempDir()];
+  const { PATH } = process.env;
+  const directory = tempDir();
   t.after(() => Object.assign(process.env, { PATH }));
   for (const [name, script] of Object.entries(scripts))
     writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
@@ -131,7 +133,9 @@ const needsAcls = {
     (process.platform !== "linux" && "needs Linux") ||
     (!setfacl("-m", "u:1:r", tempDir()) && "needs setfacl"),
 };
-const [app, other, group] = [1234, 1235, 4321];
+const app = 1234;
+const other = 1235;
+const group = 4321;
 
 async function shared(): Promise<CredentialFiles> {
   const files = await written();

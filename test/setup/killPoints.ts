@@ -41,7 +41,8 @@ const withoutLocks = (tree: Tree): Tree =>
   new Map([...tree].filter(([name]) => !name.endsWith(".quorlet.lock")));
 
 function isSame(a: Tree, b: Tree): boolean {
-  const [first, second] = [withoutLocks(a), withoutLocks(b)];
+  const first = withoutLocks(a);
+  const second = withoutLocks(b);
   const isEqual = ([name, bytes]: [string, Buffer | undefined]): boolean =>
     second.has(name) && (bytes === undefined || second.get(name)?.equals(bytes) === true);
   return first.size === second.size && [...first].every(isEqual);

@@ -20,9 +20,11 @@ import {
 } from "../support/servers/setupHost.ts";
 import { contentsOf, stoppedReport } from "./support.ts";
 
-const [a, b] = [new SetupHost(), new SetupHost()];
+const a = new SetupHost();
+const b = new SetupHost();
 after(() => Promise.all([a.kill(), b.kill()]));
-const [first, second] = [new LocalMember(a.dataDir), new LocalMember(b.dataDir)];
+const first = new LocalMember(a.dataDir);
+const second = new LocalMember(b.dataDir);
 const ports = await freePorts(5);
 const at = (n: number): readonly string[] =>
   `--advertise=127.0.0.1 --name=m${n} --client-port=${ports[2 * n]} --peer-port=${ports[2 * n + 1]}`.split(

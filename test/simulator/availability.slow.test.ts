@@ -57,7 +57,8 @@ test("transfers become rare if the links of every new leader turn slow", () => {
     cluster.run(1_000_000);
     return cluster.members[0]?.member?.service.term;
   });
-  const [early, late] = [new Set(terms.slice(0, 100)).size, new Set(terms.slice(200)).size];
+  const early = new Set(terms.slice(0, 100)).size;
+  const late = new Set(terms.slice(200)).size;
   assert.ok(early > 4 && late <= 4, `seed ${seedFirst}: ${early} terms at first, ${late} later`);
 });
 

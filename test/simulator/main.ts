@@ -47,7 +47,9 @@ async function main(): Promise<number> {
     return 0;
   }
   const seeds = values.seeds ?? (values.mutants ? mutantSeedsMax : standardSeeds);
-  const [count, from, jobs] = [Number(seeds), Number(values.from), Number(values.jobs)];
+  const count = Number(seeds);
+  const from = Number(values.from);
+  const jobs = Number(values.jobs);
   const budgetSec = Number(values.budget);
   const one = values.seed === undefined ? from : Number(values.seed);
   const numbers = [count, from, jobs, one, budgetSec];

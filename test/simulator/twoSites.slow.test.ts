@@ -70,7 +70,9 @@ class TwoSites {
   lose(site: 0 | 1): { writesMs: number; leaderMs: number; hasArbiterLed: boolean } {
     const survivors = this.sites[site === 0 ? 1 : 0];
     for (const member of this.sites[site]) this.cluster.faults.partial.partition(member);
-    let [leaderMs, hasArbiterLed, elapsedMs] = [0, false, 0];
+    let leaderMs = 0;
+    let hasArbiterLed = false;
+    let elapsedMs = 0;
     const writes = this.write(survivors, 6 * electionMs, () => {
       elapsedMs += writeGapMs;
       if (!survivors.some(leads)) leaderMs = elapsedMs + writeGapMs;

@@ -135,7 +135,8 @@ onEachEngine(
 );
 
 test("a restored and a defragmented data directory are durable", async (t) => {
-  const [root, file] = [tempDir(), join(tempDir(), "backup")];
+  const root = tempDir();
+  const file = join(tempDir(), "backup");
   writeWithSum(file, etcdFileOf({ key: [] }));
   const unsynced = trackUnsynced(t, root);
   const dataDir = join(root, "a/b/data");
@@ -147,7 +148,8 @@ test("a restored and a defragmented data directory are durable", async (t) => {
 });
 
 test("a restore with the log in member/wal moves the marker after the other files are durable", async (t) => {
-  const [root, file] = [tempDir(), join(tempDir(), "backup")];
+  const root = tempDir();
+  const file = join(tempDir(), "backup");
   writeWithSum(file, etcdFileOf({ key: [] }));
   let beforeMarker: string[] | undefined;
   const unsynced = trackUnsynced(t, root, (published) => {

@@ -11,7 +11,8 @@ test("directories are synced on every platform except Windows", async () => {
   await syncDirectoryAsync(folder);
   rmdirSync(folder);
   // One that cannot be opened stands for those of Windows.
-  const [linux, windows] = [{ platform: "linux" }, { platform: "win32" }];
+  const linux = { platform: "linux" };
+  const windows = { platform: "win32" };
   assert.throws(() => syncDirectory(folder, linux), { code: "ENOENT" });
   await assert.rejects(syncDirectoryAsync(folder, linux), { code: "ENOENT" });
   syncDirectory(folder, windows);

@@ -92,7 +92,8 @@ async function move(tx: Transaction, id: string): Promise<void> {
   const [source = assert.fail()] = accounts.splice(pick(accounts.length), 1);
   const opens = accounts.length < accountsMax && pick(3) === 0;
   const target = opens ? undefined : accounts[pick(accounts.length)];
-  const [from, to] = [source.keyText(), target?.keyText() ?? `accounts/${id}`];
+  const from = source.keyText();
+  const to = target?.keyText() ?? `accounts/${id}`;
   const closes = pick(4) === 0;
   const amount = closes ? source.as(balance) : pick(source.as(balance));
   if (closes) tx.delete(from);

@@ -166,7 +166,8 @@ function leafEntries(page: Buffer): readonly Entry[] {
 
 function inOrder(entries: readonly Entry[]): void {
   for (let i = 1; i < entries.length; i++) {
-    const [before, after] = [entries[i - 1], entries[i]];
+    const before = entries[i - 1];
+    const after = entries[i];
     assert.ok(before && after && Buffer.compare(before.key, after.key) < 0, "keys ascend");
   }
 }

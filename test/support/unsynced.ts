@@ -44,7 +44,8 @@ class Disk {
   /** @returns the function that completes the sync. It covers nothing that was written meanwhile. */
   beginSync(fd: number): () => void {
     const stats = fs.fstatSync(fd, { bigint: true });
-    const [id, all] = [idOf(stats), pathsBelow(this.#root)];
+    const id = idOf(stats);
+    const all = pathsBelow(this.#root);
     const state = stats.isDirectory()
       ? all.filter((file) => idAt(path.dirname(file)) === id).map(entryOf)
       : all.filter((file) => idAt(file) === id).map(digestOf);

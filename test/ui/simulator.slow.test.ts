@@ -53,7 +53,8 @@ const failedRun = (recorder?: Recorder) =>
   );
 
 test("a recording over the size limit keeps its most recent steps", () => {
-  const [whole, cut] = [failedRun(), failedRun(new Recorder(20))];
+  const whole = failedRun();
+  const cut = failedRun(new Recorder(20));
   assert.match(whole.failure ?? "", /throws Error: planted/);
   assert.ok(cut.steps.length <= 20 && cut.droppedSteps > 0);
   assert.deepEqual(cut.steps, whole.steps.slice(cut.droppedSteps));

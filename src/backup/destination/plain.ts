@@ -17,7 +17,8 @@ export async function* withHead(
       head = Buffer.concat([head, chunk]);
       if (head.length < ageHead.length) continue;
       check(head);
-      [chunk, head] = [head, undefined];
+      chunk = head;
+      head = undefined;
     }
     yield chunk;
   }

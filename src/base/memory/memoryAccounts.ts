@@ -48,7 +48,8 @@ export class MemoryAccounts {
 
   /** Call it in every turn that can change the use. */
   update(): void {
-    const [use, last] = [this.#use, this.#lastUse];
+    const use = this.#use;
+    const last = this.#lastUse;
     for (const meter of this.#meters) meter(use);
     const changedBytes =
       Math.abs(use.watcherBytes - last.watcherBytes) +

@@ -75,7 +75,8 @@ export class MemberEndpoints {
     limit: { readonly timeoutMs?: number },
   ): Promise<ServerIds | undefined> {
     if (this.#servers.has(address)) return this.#servers.get(address);
-    const [anonymous, confirmed] = [this.#cluster.anonymousAt(address), this.#cluster.at(address)];
+    const anonymous = this.#cluster.anonymousAt(address);
+    const confirmed = this.#cluster.at(address);
     let server: ServerIds | undefined;
     try {
       server = await within(

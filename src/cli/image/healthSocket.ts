@@ -27,7 +27,8 @@ export function admittingCheck<T extends Pick<ClientListeners, "hostWhitelist">>
 
 /** For `quorlet dev`, whose members have no TLS. */
 export function forwardHealthSocket(endpoint: string): void {
-  const [path, address] = [newSocketPath(), parseAddress(endpoint)];
+  const path = newSocketPath();
+  const address = parseAddress(endpoint);
   if (path === undefined || address === undefined) return;
   createServer((check) => pipeline(check, connect(address), check, () => {}))
     .listen(path)

@@ -95,7 +95,10 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
   const { Lexer, Parser } = loadYaml();
   const parser = new Parser();
   const tokens: CST.Token[] = [];
-  let [batchStart, entryStart, entrySize, entries] = [0, 0, 0, 0];
+  let batchStart = 0;
+  let entryStart = 0;
+  let entrySize = 0;
+  let entries = 0;
   let hasDocument = false;
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) {
@@ -128,7 +131,9 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
       yield [...before, { ...document, value: takeBatch(map) }];
       batchStart = parser.offset;
     }
-    [entryStart, entrySize, entries] = [parser.offset, 0, map.items.length];
+    entryStart = parser.offset;
+    entrySize = 0;
+    entries = map.items.length;
   }
   yield [...tokens, ...parser.end()];
 }

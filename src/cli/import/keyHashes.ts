@@ -35,7 +35,8 @@ export class KeyHashes {
 
 /** 53 bits from two variants of FNV-1a. */
 function hashOf(key: Uint8Array): number {
-  let [low, high] = [0x811c9dc5, 0x811c9dc5];
+  let low = 0x811c9dc5;
+  let high = 0x811c9dc5;
   for (const byte of key) {
     low = Math.imul(low ^ byte, 0x01000193);
     high = Math.imul(high ^ byte, 0x5bd1e995);

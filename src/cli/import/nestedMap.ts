@@ -78,7 +78,8 @@ class Flattener {
         this.add(child, [...path, `${name}`], node.flow === true);
       return;
     }
-    const [key, value] = [path.join("/"), this.#textOf(node, isInBraces)];
+    const key = path.join("/");
+    const value = this.#textOf(node, isInBraces);
     this.#spend(key.length + value.length);
     this.pairs.push(
       located(

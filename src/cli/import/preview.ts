@@ -15,7 +15,8 @@ export async function* previewPairs(
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
   async function lineOf({ key, value }: FilePair): Promise<string> {
-    const [name, shown] = [quoted(key), shownValue(value)];
+    const name = quoted(key);
+    const shown = shownValue(value);
     const current = await client.get(key, { keysOnly: !overwrites }).catch((error) => {
       // A user who may only write can still overwrite.
       const isDenied = error instanceof EtcdError && error.code === StatusCode.permissionDenied;

@@ -36,7 +36,8 @@ function jwtSettings(options: readonly string[]): JwtSettings {
   if (unknown !== undefined) throw invalid(`has no option ${unknown}`);
   const method = given.get("sign-method") ?? "";
   if (!isMethod(method)) throw invalid(`needs sign-method, one of ${jwtMethods.join(", ")}`);
-  const [publicKeyFile, privateKeyFile] = [given.get("pub-key"), given.get("priv-key")];
+  const publicKeyFile = given.get("pub-key");
+  const privateKeyFile = given.get("priv-key");
   const isSecret = method.startsWith("HS");
   if (privateKeyFile === undefined && (isSecret || publicKeyFile === undefined)) {
     throw invalid(

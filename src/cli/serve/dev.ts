@@ -50,7 +50,8 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const inMemory = hasStorageFlag ? settings.bool("memory") : isTemporary;
   const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
-  const [members, host] = [settings.integer("members"), settings.text("host")];
+  const members = settings.integer("members");
+  const host = settings.text("host");
   if (isImage(environment) && !isTemporary && !settings.isSet("host"))
     settings.warnings.push(devOnLoopback);
   const defaultUi = isLoopback(host) ? "write" : "off";

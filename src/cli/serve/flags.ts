@@ -18,7 +18,8 @@ import { type FormatName, formatNames } from "../import/formatNames.ts";
 const experimental = { experimental: true } as const;
 const uint64 = [0, 2 ** 64] as const;
 const { txnOpsMax, requestBytesMax } = defaultRequestLimits;
-const [clientUrl, peerUrl] = ["http://localhost:2379", "http://localhost:2380"];
+const clientUrl = "http://localhost:2379";
+const peerUrl = "http://localhost:2380";
 /** etcd's limit. */
 export const electionMsMax = 50_000;
 

@@ -34,7 +34,8 @@ export class TrimSchedule {
   #checksSinceTrim = 0;
 
   constructor(initialBytes: number) {
-    this.#initialBytes = this.#lowestBytes = initialBytes;
+    this.#initialBytes = initialBytes;
+    this.#lowestBytes = initialBytes;
   }
 
   /** Call it once per check. */

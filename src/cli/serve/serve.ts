@@ -96,7 +96,8 @@ export function serveConfig(
 }
 
 function accessLog(settings: Settings): AccessLogSettings | undefined {
-  const [to, hasReads] = [settings.text("access-log"), settings.bool("access-log-reads")];
+  const to = settings.text("access-log");
+  const hasReads = settings.bool("access-log-reads");
   if (to !== "") return { to, hasReads };
   if (hasReads) throw new ConfigError("--access-log-reads needs --access-log");
   return undefined;

@@ -46,7 +46,8 @@ const nsPerMs = 1_000_000;
 /** As in etcd, a duration in revision mode counts as its number of nanoseconds. */
 function autoCompactionOf(settings: Settings): AutoCompaction | undefined {
   const flag = "auto-compaction-retention";
-  const [mode, retention] = [settings.text("auto-compaction-mode"), settings.text(flag)];
+  const mode = settings.text("auto-compaction-mode");
+  const retention = settings.text(flag);
   if (mode !== "periodic" && mode !== "revision") {
     throw new ConfigError(
       `unknown auto-compaction-mode "${mode}": it must be periodic or revision`,

@@ -19,7 +19,8 @@ export function tlsLimits(settings: Settings): TlsLimits {
   const maxVersion = versionOf(settings, "tls-max-version");
   const cipherSuites = settings.list("cipher-suites");
   if (minVersion !== undefined && maxVersion !== undefined && minVersion > maxVersion) {
-    const [min, max] = [settings.text("tls-min-version"), settings.text("tls-max-version")];
+    const min = settings.text("tls-min-version");
+    const max = settings.text("tls-max-version");
     throw new ConfigError(
       `--tls-min-version and --tls-max-version: min version (${min}) is greater than max version (${max})`,
     );

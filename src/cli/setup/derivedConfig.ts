@@ -21,7 +21,9 @@ const addressOf = (url: string): Address => parseServerUrl("initial-cluster", ur
 export async function derivedConfig(local: LocalMember, marker: DataMarker): Promise<MemberConfig> {
   const { peerUrls = [], clientUrls: advertised = [], localUrl = "" } = await local.record();
   const clientUrls = advertised.filter(isHttpsUrl);
-  const [[own], [peerUrl], [clientUrl]] = [marker.members, peerUrls, clientUrls];
+  const [own] = marker.members;
+  const [peerUrl] = peerUrls;
+  const [clientUrl] = clientUrls;
   if (!own || !peerUrl || !clientUrl || !isHttpsUrl(localUrl)) {
     throw new StartError(
       `${local.pki.file("member.json")} lacks the member's https:// addresses: run its init or join command once to store them`,
@@ -56,7 +58,8 @@ export function derivedConfigWarning(
   { members: [own] }: DataMarker,
 ): string {
   const first = (flag: string): Address => addressOf(flags[flag]?.split(",")[0] ?? "");
-  const [client, peer] = [first("advertise-client-urls"), first("initial-advertise-peer-urls")];
+  const client = first("advertise-client-urls");
+  const peer = first("initial-advertise-peer-urls");
   const names = tlsSans.filter((name) => ![peer.host, ...localNames].includes(name));
   const hasDefaultTtl = certTtlMs === parseDuration(setupCommands.init.flags["cert-ttl"].fallback);
   const words = [

@@ -9,7 +9,8 @@ import { required } from "./setupLine.ts";
 export function groupOf(settings: Settings): Group {
   const pattern = required(settings, "hosts");
   if (!pattern.includes("{}")) throw settings.invalid("hosts", "a host name that contains {}");
-  const [hosts, host] = [numberedHosts(pattern), canonical(required(settings, "advertise"))];
+  const hosts = numberedHosts(pattern);
+  const host = canonical(required(settings, "advertise"));
   if (!hosts.includes(host)) {
     throw settings.invalid("advertise", `${pattern} with a number below ${sizeMax} for {}`);
   }

@@ -74,7 +74,8 @@ function defaults(settings: Settings): Flags {
   const host = isDirect
     ? checkHost(settings, "advertise", required(settings, "advertise"))
     : tunnel.host;
-  const [client, peer] = [settings.integer("client-port"), settings.integer("peer-port")];
+  const client = settings.integer("client-port");
+  const peer = settings.integer("peer-port");
   if (client === peer) throw settings.invalid("peer-port", "different from --client-port");
   const name = settings.isChanged("peer-port") ? `${host}-${peer}` : host;
   return {

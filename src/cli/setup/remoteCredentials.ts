@@ -95,7 +95,8 @@ export class RemoteCredentials {
     const publicKey = `${createPublicKey(key).export({ type: "spki", format: "pem" })}`;
     const proof = sign("sha256", provenBytes(publicKey), ownKey).toString("base64");
     const response = await this.call(method, { ...fields, publicKey, proof });
-    const [cert, ca] = [`${response.cert}`, `${response.ca}`];
+    const cert = `${response.cert}`;
+    const ca = `${response.ca}`;
     if (!new X509Certificate(cert).checkPrivateKey(key)) {
       throw new Failure("the member sent a certificate for another key");
     }

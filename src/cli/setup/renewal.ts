@@ -86,7 +86,8 @@ class Holder {
     await this.#files.checkReplaceable();
     const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
     const renewed = new X509Certificate(credentials.cert);
-    const [fromMs, expiresMs] = [Date.parse(renewed.validFrom), expiresMsOf(renewed)];
+    const fromMs = Date.parse(renewed.validFrom);
+    const expiresMs = expiresMsOf(renewed);
     if (Date.now() < fromMs || expiresMs <= Date.now()) {
       throw new StartError(
         `the new certificate would be valid only from ${timeText(fromMs)} to ${timeText(expiresMs)}: correct the clock of this host or of the member`,

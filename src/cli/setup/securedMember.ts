@@ -51,7 +51,8 @@ export class SecuredMember {
   static async open(dataDir: string, settings: Settings): Promise<SecuredMember> {
     const local = new LocalMember(dataDir);
     const action = await local.actionFor("serve");
-    const [record, found] = [await local.record(), await local.inspect()];
+    const record = await local.record();
+    const found = await local.inspect();
     const planned = action === "firstStart" ? plannedIn(record) : undefined;
     const incomplete = new StartError(unfinished(dataDir));
     if (action === "firstStart" && planned === undefined) throw incomplete;
@@ -155,9 +156,11 @@ export class SecuredMember {
 /** A copy that only listens elsewhere would still send its clients and new members to the original. */
 function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
   const flag = "listen-peer-urls";
-  const [stored, current] = [partsOf(flags[flag] ?? ""), settings.list(flag)];
+  const stored = partsOf(flags[flag] ?? "");
+  const current = settings.list(flag);
   const overlaps = (a: string, b: string): boolean => {
-    const [one, other] = [parseServerUrl(flag, a).address, parseServerUrl(flag, b).address];
+    const one = parseServerUrl(flag, a).address;
+    const other = parseServerUrl(flag, b).address;
     return one.port === other.port && (one.host === other.host || [a, b].some(isWildcardUrl));
   };
   if (stored.length === 0 || stored.some((a) => current.some((b) => overlaps(a, b)))) return;

@@ -31,7 +31,8 @@ export function warnIfConvertedTwice(codec: object, rewrite: Rewrite): void {
 
 /** All paths begin with "value". @throws if a text is not JSON, or cannot be decoded. */
 function findConvertedTwice({ before, after, value, decode }: Rewrite): Path | undefined {
-  const [stored, written] = [{ value: JSON.parse(before) }, { value: JSON.parse(after) }];
+  const stored = { value: JSON.parse(before) };
+  const written = { value: JSON.parse(after) };
   const isAsGivenIn = (root: unknown) => (path: Path) =>
     fieldAt({ value: root }, path) === fieldAt({ value }, path);
   const repeated = changedFields(stored, written, [])

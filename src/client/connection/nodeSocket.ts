@@ -16,7 +16,8 @@ export const dialNode =
   (tls: TlsOptions | undefined, proxy?: ProxyRules): Dial =>
   async (address, listener) => {
     try {
-      const [url, tunnel] = [innerUrl(address), tunnelTo("client", address)];
+      const url = innerUrl(address);
+      const tunnel = tunnelTo("client", address);
       const isWebSocketOnly = url.startsWith("ws");
       const { openWebSocket } = await import("./nodeWebSocket.ts");
       const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, {

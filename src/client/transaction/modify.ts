@@ -81,7 +81,8 @@ export function modification(
 const checkerOfJson =
   (pair: KeyValue, codec: Codec<unknown, never>) =>
   (value: unknown, encoded: Uint8Array): void => {
-    const [before, after] = [pair.text(), utf8Text(encoded)];
+    const before = pair.text();
+    const after = utf8Text(encoded);
     checkRounding(pair.key, before, after);
     const decode = (json: string): unknown => codec.decode(utf8Bytes(json));
     warnIfConvertedTwice(codec, { before, after, value, decode });

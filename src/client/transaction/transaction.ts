@@ -178,7 +178,8 @@ export class Transaction {
    */
   keyChangedSince(earlier: Transaction): string | undefined {
     return [...earlier.#readKeys.keys(), ...this.#readKeys.keys()].find((key) => {
-      const [before, now] = [earlier.#modRevisionOf(key), this.#modRevisionOf(key)];
+      const before = earlier.#modRevisionOf(key);
+      const now = this.#modRevisionOf(key);
       return before !== undefined && now !== undefined && before !== now;
     });
   }

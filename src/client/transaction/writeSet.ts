@@ -12,7 +12,8 @@ export const after = (key: string): string => `${key}\0`;
 
 export function intervalOf(range: KeyRange): Interval {
   const { key, rangeEnd } = rangeOf(range);
-  const [from, to] = [toLatin1(key), toLatin1(rangeEnd)];
+  const from = toLatin1(key);
+  const to = toLatin1(rangeEnd);
   if (to === "") return { from, to: after(from) };
   return { from, to: to === "\0" ? undefined : to };
 }

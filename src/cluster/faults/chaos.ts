@@ -47,7 +47,8 @@ export function* chaosSchedule(
   proxies: () => readonly string[] = () => [],
 ): Generator<ChaosStep, never> {
   // Proxies do not change the member faults of a seed.
-  const [random, clientRandom] = [new Prng(seed), new Prng(seed + 1)];
+  const random = new Prng(seed);
+  const clientRandom = new Prng(seed + 1);
   // A single member has no links.
   const memberKinds = members.length > 1 ? kinds : kinds.slice(0, kinds.indexOf("partition"));
   for (;;) {

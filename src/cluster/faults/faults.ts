@@ -218,7 +218,8 @@ export class Faults {
     direction: PartitionDirection,
     fault = "a link fault",
   ): readonly DirectedLink[] {
-    const [a, b] = [this.#find(from), this.#find(to)];
+    const a = this.#find(from);
+    const b = this.#find(to);
     if (a === b)
       throw new RangeError(
         `${fault} requires two different members; received ${describe(from)} twice`,

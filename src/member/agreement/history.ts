@@ -115,7 +115,8 @@ export class History {
   }
 
   #firstIndexOf(term: number, { from, last }: { from: number; last: number }): number {
-    let [low, high] = [from, last];
+    let low = from;
+    let high = last;
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       if (this.#termAt(middle) < term) low = middle + 1;

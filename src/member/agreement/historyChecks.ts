@@ -297,7 +297,8 @@ export class HistoryChecks {
   }
 
   #compareAppend(peer: Peer, append: AppendMessage): boolean {
-    const [own, summary] = [this.#history(), summaryOfAppend(append)];
+    const own = this.#history();
+    const summary = summaryOfAppend(append);
     const index = firstDifference(own, summary);
     if (index !== undefined) this.#onDifference(peer, { index, isLeader: true });
     if (index !== undefined || !hasCommittedEntries(own, summary)) return false;

@@ -52,7 +52,8 @@ export class CommitSampler {
       this.#commitMs = elapsedMs;
       this.#fastPeers = raft.peers().flatMap(({ id, match }) => (match >= index ? [id] : []));
     }
-    const [commitMs, diskMs] = [this.#commitMs, this.#diskMs];
+    const commitMs = this.#commitMs;
+    const diskMs = this.#diskMs;
     if (commitMs === undefined || diskMs === undefined) return undefined;
     this.#index = undefined;
     this.#earlierIndex = raft.status().lastIndex;

@@ -156,11 +156,9 @@ export class LeaderMonitor {
     this.#attempt = undefined;
     this.#rulesTerm = term;
     this.#probes.reset();
-    const [{ timing }, { clock }, probes] = [
-      this.#context.settings,
-      this.#context.ports,
-      this.#probes,
-    ];
+    const { timing } = this.#context.settings;
+    const { clock } = this.#context.ports;
+    const probes = this.#probes;
     this.#rules = term === 0 ? undefined : new TransferRules({ raft, clock, timing, probes });
     this.#priorityRule =
       this.#rules && new PriorityRule({ raft, clock, timing, probes }, this.#priority);

@@ -122,7 +122,8 @@ export class LinkProbes {
 
   /** Stops and discards the measurement. */
   reset(): void {
-    this.#probingEndsAtTick = this.#largeProbingEndsAtTick = 0;
+    this.#probingEndsAtTick = 0;
+    this.#largeProbingEndsAtTick = 0;
     this.#probes = [];
     this.#echoedSequenceByPeer.clear();
     this.#lastLargeEchoTickByPeer.clear();

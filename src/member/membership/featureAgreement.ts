@@ -111,7 +111,8 @@ export class FeatureAgreement {
     for (const { id } of state.current.members.all()) {
       const support = this.#observedSupportOf(id);
       if (support === undefined) continue;
-      const [member, sequence] = [supportKeyOf(id), encodeSupport(support)];
+      const member = supportKeyOf(id);
+      const sequence = encodeSupport(support);
       const last = state.current.lastBatchOf(member);
       if (sequence === (last?.sequence ?? 0)) continue;
       const origin = { member, incarnation: (last?.incarnation ?? 0) + 1, sequence };

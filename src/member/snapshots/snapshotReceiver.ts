@@ -277,7 +277,8 @@ export class SnapshotReceiver {
     this.#isAckDue = false;
     this.#ticksSinceAck = 0;
     const { transfer } = this;
-    const [next, nextExpected] = [this.#writtenSequence, this.#nextExpected];
+    const next = this.#writtenSequence;
+    const nextExpected = this.#nextExpected;
     this.#ports.send({ kind: "snapshotAck", transfer, next, nextExpected, done: false });
   }
 }

@@ -65,7 +65,8 @@ export class Capacity {
   tick(): void {
     const { identity, limits, ports, raft } = this.#context;
     const { voters, learners } = raft.membership;
-    const [ms, bytes] = [ports.clock.nowMs(), limits.indexBytes];
+    const ms = ports.clock.nowMs();
+    const bytes = limits.indexBytes;
     if (!Number.isFinite(bytes)) return;
     for (const peer of [...voters, ...learners]) {
       const last = this.#reports.get(peer);
@@ -86,7 +87,8 @@ export class Capacity {
       [smallest?.id, this.#index(smallest?.bytes)],
     ] as const;
     for (const [voter, resource] of resources) {
-      const [sumBytes, fittingBytes] = [this.#totals.bytesMax, this.#fittingBytes(resource)];
+      const sumBytes = this.#totals.bytesMax;
+      const fittingBytes = this.#fittingBytes(resource);
       if (sumBytes <= fittingBytes) continue;
       const keysBytes = resource.otherBytes + worstCaseFactor * sumBytes;
       const withLeases = keysBytes + this.#leasesBytes(resource);
@@ -232,7 +234,9 @@ export class Capacity {
     const { store } = state.current;
     const ms = ports.clock.nowMs();
     if (ms - this.#totals.ms < ageMsMax) return;
-    let [bytesMax, usedBytes, keys] = [0, 0, 0];
+    let bytesMax = 0;
+    let usedBytes = 0;
+    let keys = 0;
     for (const quota of store.quotas.all) {
       if (!Number.isFinite(quota.bytesMax)) continue;
       bytesMax += quota.bytesMax;

@@ -93,7 +93,8 @@ export class EarlyCompactor {
       .filter(({ revisionMin }) => revisionMin <= allowed)
       .sort((a, b) => shareOf(b) - shareOf(a));
     if (demand === undefined) return;
-    const [pause, share] = [this.#pause, shareOf(demand)];
+    const pause = this.#pause;
+    const share = shareOf(demand);
     if (pause !== undefined && nowMs < pause.untilMs) {
       pause.leastShare = Math.min(pause.leastShare, share);
       if (share < pause.leastShare + pauseGrowthShare) return;

@@ -79,7 +79,8 @@ export class LogCompaction {
   /** Called when the log was restarted at a snapshot. */
   onRestored(index: LogIndex): void {
     this.#checkpoints = [{ index, bytes: this.#bytes }];
-    this.#durableIndex = this.#flushedIndex = 0;
+    this.#durableIndex = 0;
+    this.#flushedIndex = 0;
   }
 
   /**

@@ -92,7 +92,9 @@ export class MemoryAlarm {
   /** Call it with each tick, and when the store has been written. */
   check(): void {
     const { bytesMax, clock, log, isRaised, onRecovered } = this.#parts;
-    const [used, limit, wasFull] = [this.chargedBytes, bytesMax(), this.isFull];
+    const used = this.chargedBytes;
+    const limit = bytesMax();
+    const wasFull = this.isFull;
     this.#parts.state().store.rows.largeRows.setSpareBytes((limit - this.usedBytes) / 2);
     this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;

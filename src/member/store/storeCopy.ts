@@ -86,7 +86,8 @@ export class StoreCopy {
     this.#parts = parts;
     this.#readAhead = parts.readAhead?.();
     this.#startMs = parts.clock.nowMs();
-    this.#rowsAtStart = this.#rowsLeft = rowCountOf(parts.engine);
+    this.#rowsLeft = rowCountOf(parts.engine);
+    this.#rowsAtStart = this.#rowsLeft;
   }
 
   get operation(): Operation {
@@ -148,7 +149,8 @@ export class StoreCopy {
     this.#isMeasuring = false;
     this.#tableIndex = 0;
     this.#lastKey = undefined;
-    this.#rowsAtStart = this.#rowsLeft = rowCountOf(this.#parts.engine);
+    this.#rowsLeft = rowCountOf(this.#parts.engine);
+    this.#rowsAtStart = this.#rowsLeft;
     this.#readAhead = this.#parts.readAhead?.();
     return this.#lackOf(bytes);
   }
@@ -166,7 +168,8 @@ export class StoreCopy {
     const { locks } = this.#parts;
     locks.exclude("sweep");
     // One batch is read while the one before it is written.
-    let [reading, writing] = [new RowBuffer(), new RowBuffer()];
+    let reading = new RowBuffer();
+    let writing = new RowBuffer();
     let written: CopyTask | undefined;
     while (this.#tableIndex < tables.length) {
       // After the rows that existed at the start, new ones may be written as fast as they are read.

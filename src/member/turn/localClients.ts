@@ -55,7 +55,8 @@ export class LocalClients {
 
   /** A new leader has received no reports. */
   onLeader(): void {
-    this.#reportDueTick = this.#reportedIndex = 0;
+    this.#reportDueTick = 0;
+    this.#reportedIndex = 0;
   }
 
   /** @returns whether callers are still waiting. */

@@ -130,7 +130,8 @@ export class Pending {
 
   constructor(options: PendingOptions) {
     const { window = defaultWindowBounds, waitTicksMax, tickMs } = options;
-    this.#options = this.timing = options;
+    this.#options = options;
+    this.timing = options;
     this.#incarnation = options.incarnation;
     this.window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
   }

@@ -21,7 +21,8 @@ export class TurnRequests {
     this.ports = {
       ...owner,
       requestTurn: () => {
-        this.isFullTurnDue = this.isFullTickDue = true;
+        this.isFullTurnDue = true;
+        this.isFullTickDue = true;
         requestTurn();
       },
       // If another turn comes first, the component repeats its request in it.

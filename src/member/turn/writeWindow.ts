@@ -75,7 +75,8 @@ export class WriteWindow {
   constructor(bounds: WindowBounds, targetMsMax: number) {
     this.bounds = bounds;
     this.#targetMsMax = targetMsMax;
-    this.limit = this.#size = bounds.costMin;
+    this.#size = bounds.costMin;
+    this.limit = this.#size;
   }
 
   get isOpen(): boolean {

@@ -349,8 +349,10 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
       break;
     }
     case shapeOf(5, Kind.open): {
-      const [id, method] = [reader.u32(), reader.u32()];
-      const [creditBytes, flags] = [reader.u32(), reader.u32()];
+      const id = reader.u32();
+      const method = reader.u32();
+      const creditBytes = reader.u32();
+      const flags = reader.u32();
       if (!reader.failed) visitor.onOpen({ id, method, creditBytes, flags });
       break;
     }

@@ -102,7 +102,8 @@ export class Connection {
     this.#host = host;
     this.#limits = limits;
     // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
-    this.#sinceMs = this.#lastReceivedMs = host.timers.nowMs();
+    this.#lastReceivedMs = host.timers.nowMs();
+    this.#sinceMs = this.#lastReceivedMs;
     this.#socketCopiesWrites = socket.constructor === Socket;
     this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);

@@ -262,7 +262,8 @@ export class Requests implements StreamHost {
   }
 
   settle(stream: Http2Stream): void {
-    stream.bufferedBytes = stream.missingBytes = 0;
+    stream.bufferedBytes = 0;
+    stream.missingBytes = 0;
     if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.unfinishedBytes === 0) return;
     this.#unfinished.release(stream.unfinishedBytes);
@@ -467,7 +468,8 @@ export class Requests implements StreamHost {
     if (stream.headBytes > 0) this.#unfinished.release(stream.headBytes);
     if (stream.callBytes > 0) this.#calls.release(stream.callBytes);
     if (stream.isStreamCall) this.#parts.memory.streamCallCount--;
-    stream.headBytes = stream.callBytes = 0;
+    stream.headBytes = 0;
+    stream.callBytes = 0;
     stream.isStreamCall = false;
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);

@@ -6,10 +6,8 @@ const timeText = (ms: number): string => `${new Date(ms).toISOString().slice(0, 
 
 /** @returns a suffix for an error message; "" if the certificate is missing or valid now. */
 export function validityDetail(certificate: Partial<PeerCertificate> | null): string {
-  const [fromMs, toMs] = [
-    Date.parse(certificate?.valid_from ?? ""),
-    Date.parse(certificate?.valid_to ?? ""),
-  ];
+  const fromMs = Date.parse(certificate?.valid_from ?? "");
+  const toMs = Date.parse(certificate?.valid_to ?? "");
   const nowMs = Date.now();
   if (!(nowMs < fromMs || nowMs > toMs)) return "";
   return `: it is valid from ${timeText(fromMs)} to ${timeText(toMs)}, and this host's time is ${timeText(nowMs)}`;

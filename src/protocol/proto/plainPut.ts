@@ -16,7 +16,8 @@ export class PlainPut {
   read(bytes: Uint8Array, from: number, to: number): boolean {
     if (bytes[from] !== Tag.key) return false;
     const { key, value } = this;
-    key.bytes = value.bytes = bytes;
+    key.bytes = bytes;
+    value.bytes = bytes;
     key.from = afterLength(bytes, from + 1);
     key.to = key.from + lengthAt(bytes, from + 1);
     if (key.to === key.from || bytes[key.to] !== Tag.value) return false;

@@ -53,7 +53,8 @@ export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Form
   const { size, name } = formats;
   const step = stepOf(report, store);
   const largest = largestOf(report);
-  const [live, history] = [size(report.total.liveBytes), size(report.total.historyBytes)];
+  const live = size(report.total.liveBytes);
+  const history = size(report.total.historyBytes);
   const verdict = {
     defragment: `Defragmentation will help: all keys and their history need only ${size(storedBytes(report.total))}.`,
     compact: `Compaction will help: it discards ${history} of history and keeps ${live} of live keys.`,

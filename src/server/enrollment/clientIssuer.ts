@@ -92,7 +92,8 @@ export class ClientIssuer {
     const { rotation } = store;
     if (this.#authorities === undefined || this.#authorities.rotation !== rotation) {
       const issuer = pki.issuer("client-ca", rotation);
-      const [ca, fingerprints] = [pki.clientBundle(rotation), pki.fingerprints(rotation)];
+      const ca = pki.clientBundle(rotation);
+      const fingerprints = pki.fingerprints(rotation);
       this.#authorities = { rotation, issuer, key: createPrivateKey(issuer.key), ca, fingerprints };
     }
     return this.#authorities;
@@ -101,7 +102,8 @@ export class ClientIssuer {
   async renew(caller: RemoteCaller, request: Json): Promise<Json> {
     return this.#issue(caller, request, () => {
       const { certificate } = caller;
-      const [name, family] = [commonNameIn(certificate) ?? "", familyOf(serialOf(certificate))];
+      const name = commonNameIn(certificate) ?? "";
+      const family = familyOf(serialOf(certificate));
       return { ...termsOf(certificate), name, family };
     });
   }
@@ -139,7 +141,8 @@ export class ClientIssuer {
 
   /** Logs a certificate that a member, or a command on its host, has signed. */
   log(certificate: X509Certificate, caller?: RemoteCaller): void {
-    const [serial, by] = [serialOf(certificate), caller && serialOf(caller.certificate)];
+    const serial = serialOf(certificate);
+    const by = caller && serialOf(caller.certificate);
     const isRenewal = by !== undefined && familyOf(by) === familyOf(serial);
     this.#parts.log.info(`${isRenewal ? "renewed" : "issued"} client certificate`, {
       user: commonNameIn(certificate) ?? "",

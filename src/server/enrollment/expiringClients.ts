@@ -57,7 +57,8 @@ function lockedOutByRotation(
   const current = valid.filter(({ generation }) => generation >= rotation.generation);
   const familiesOf = (records: readonly CertificateRecord[]): ReadonlySet<string> =>
     new Set(records.map(({ serial }) => familyOf(serial)));
-  const [oldFamilies, renewed] = [familiesOf(old), familiesOf(current)];
+  const oldFamilies = familiesOf(old);
+  const renewed = familiesOf(current);
   const reissued = new Set(
     current.flatMap(({ serial, name }) => (oldFamilies.has(familyOf(serial)) ? [] : [name])),
   );

@@ -141,7 +141,8 @@ export class TrustController {
     // A member that has confirmed one rotation must never start a competing one.
     if (store.rotation !== last) return;
     const generation = generationOf(store) + 1;
-    const [oldPeerCa, oldClientCa] = [pki.read("peer-ca"), pki.read("client-ca")];
+    const oldPeerCa = pki.read("peer-ca");
+    const oldClientCa = pki.read("client-ca");
     const request = authorityRequest("client-ca", generation);
     const clientCa = issueCertificate(request);
     const rotation: Rotation = {

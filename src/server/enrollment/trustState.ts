@@ -205,7 +205,8 @@ const isListOf = (value: unknown, types: Readonly<Record<string, string>>): bool
 
 function isRotation(value: unknown): boolean {
   const { authorities, previous, formerFingerprints, removedMembers } = fieldsOf(value);
-  const [number, string] = ["number", "string"];
+  const number = "number";
+  const string = "string";
   return (
     hasFields(value, { generation: number, phase: number, overlapMs: number }) &&
     hasFields(value, { id: string, crossCertificate: string }) &&

@@ -174,7 +174,8 @@ export class TrustStore {
 
   /** The journal is limited to the length of the list, so each renewal pays for one record. */
   async #saveRecords(journalMs: number): Promise<void> {
-    const [unsaved, nowMs] = [this.#unsaved, performance.now()];
+    const unsaved = this.#unsaved;
+    const nowMs = performance.now();
     const journal = this.#journal ?? { sinceMs: nowMs, records: 0 };
     if (unsaved !== "all") journal.records += unsaved.length;
     const isDue = nowMs - journal.sinceMs >= journalMs || journal.records > this.#index.recordCount;
@@ -194,7 +195,8 @@ export class TrustStore {
   }
 
   async #save(): Promise<void> {
-    const [{ rotation }, nowMs] = [this, Date.now()];
+    const { rotation } = this;
+    const nowMs = Date.now();
     await this.#saveRecords(journalMsMax);
     const isFresh = nowMs >= this.#issuedMs && nowMs < this.#issuedMs + this.#subject.validMs / 2;
     if (isFresh && rotation === this.#installed) return;

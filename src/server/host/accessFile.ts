@@ -73,7 +73,8 @@ export class AccessFile implements AccessLog {
   logExpired(lease: LeaseId, keys: readonly string[]): void {
     const reported = keys.slice(0, fieldValuesMax).map((key) => keyText(fromLatin1(key)));
     const cut = reported.length < keys.length ? { cut: true } : {};
-    const [time, id] = [new Date().toISOString(), lease.toString(16)];
+    const time = new Date().toISOString();
+    const id = lease.toString(16);
     this.write(
       `${JSON.stringify({ time, method: "lease expired", lease: id, keys: reported, ...cut })}\n`,
     );

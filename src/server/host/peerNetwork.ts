@@ -223,7 +223,8 @@ export class PeerNetwork {
       logId: self.logId ?? 0,
       accepts: acceptsRelayed,
     });
-    sockets.onConnected = this.#relay.onRelayed = this.#onConnected;
+    this.#relay.onRelayed = this.#onConnected;
+    sockets.onConnected = this.#relay.onRelayed;
     sockets.onDisconnected = (peer) => {
       this.#relay?.onDisconnected(peer);
       this.onEvent?.({ kind: "peerDisconnected", peer });

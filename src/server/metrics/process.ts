@@ -102,7 +102,8 @@ function limitOf(name: string): number | undefined {
 }
 
 function network(): { readonly networkIn: number; readonly networkOut: number } {
-  let [networkIn, networkOut] = [0, 0];
+  let networkIn = 0;
+  let networkOut = 0;
   for (const line of readFileSync("/proc/self/net/dev", "latin1").split("\n").slice(2)) {
     const [, counts = ""] = line.split(":");
     const fields = counts.trim().split(/\s+/).map(Number);

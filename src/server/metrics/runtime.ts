@@ -27,7 +27,8 @@ export class Runtime {
 
   write(text: MetricsText): void {
     const heap = getHeapStatistics();
-    const [version, help] = [`node${process.version}`, "The runtime: Node, not Go."];
+    const version = `node${process.version}`;
+    const help = "The runtime: Node, not Go.";
     text.gauge("go_info", help, 1, { version });
     text.gauge("etcd_server_go_version", help, 1, { server_go_version: version });
     const active = process.getActiveResourcesInfo().length;

@@ -341,7 +341,8 @@ function checkCommonHeaders(
   const theirs = parseVersions(headers[header.protocol]);
   if (theirs === undefined) return rejected(400, "unknown protocol version");
   if (commonVersion(versions, theirs) === undefined) {
-    const [own, other] = [versionsText(versions), versionsText(theirs)];
+    const own = versionsText(versions);
+    const other = versionsText(theirs);
     return rejected(400, `unknown protocol version: ${other}, this member supports ${own}`);
   }
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
@@ -354,7 +355,8 @@ function checkCommonHeaders(
 
 function hasOwnKey(headers: IncomingHttpHeaders, { keys }: PeerIdentity): boolean {
   if (keys === undefined) return true;
-  const [given, own] = [Buffer.from(`${headers[header.key]}`), Buffer.from(keys.own)];
+  const given = Buffer.from(`${headers[header.key]}`);
+  const own = Buffer.from(keys.own);
   return given.length === own.length && timingSafeEqual(given, own);
 }
 

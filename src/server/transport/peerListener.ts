@@ -248,7 +248,8 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   const isMemberList = request.method === "GET" && request.url === membersPath;
   // Refuse pages in browsers.
   if (!isMemberList || request.headers.origin !== undefined) {
-    const [sender, remoteAddress] = [senderIn(request.headers), remoteHostOf(request.socket)];
+    const sender = senderIn(request.headers);
+    const remoteAddress = remoteHostOf(request.socket);
     if (sender !== "") link.onMisconfigured?.({ sender, reason: notAnUpgrade, remoteAddress });
     response.setHeader(rejectionHeader, notAnUpgrade);
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();

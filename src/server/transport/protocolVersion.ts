@@ -21,7 +21,8 @@ export const versionsText = ({ min, max }: ProtocolVersions): string =>
 export function parseVersions(text: unknown): ProtocolVersions | undefined {
   if (typeof text !== "string") return undefined;
   const [, low, high = low] = /^([1-9]\d{0,3})(?:-([1-9]\d{0,3}))?$/.exec(text) ?? [];
-  const [min, max] = [Number(low), Number(high)];
+  const min = Number(low);
+  const max = Number(high);
   return low === undefined || min > max ? undefined : { min, max };
 }
 

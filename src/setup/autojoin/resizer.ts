@@ -53,7 +53,8 @@ export class Resizer {
    * @throws {OtherClusterError} after it has begun to stop the member.
    */
   async checkCluster(listed: Json): Promise<void> {
-    const [local, { platform, ordinal }] = [this.#local, this.#group];
+    const local = this.#local;
+    const { platform, ordinal } = this.#group;
     // Without a quorum, a member that is catching up may report an earlier history.
     this.#historyId ??= await local.currentMembers().then(
       ({ historyId }) => historyId?.toString(),
@@ -97,7 +98,8 @@ export class Resizer {
   }
 
   async check(): Promise<void> {
-    const [local, group] = [this.#local, this.#group];
+    const local = this.#local;
+    const group = this.#group;
     // The size is read last, so that it is never older than a member that a scale-up added.
     const listed = await local.request("members").catch(() => undefined);
     if (listed === undefined) return;

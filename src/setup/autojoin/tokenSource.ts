@@ -9,7 +9,8 @@ const tokenReuseMs = 180_000;
 export function tokenSource(local: LocalMember): () => Promise<string> {
   let last = { token: "", ca: "", createdMs: 0 };
   return async () => {
-    const [ca, nowMs] = [local.pki.read("peer-ca").cert, Date.now()];
+    const ca = local.pki.read("peer-ca").cert;
+    const nowMs = Date.now();
     if (ca !== last.ca || Math.abs(nowMs - last.createdMs) > tokenReuseMs) {
       last = { token: await local.createToken(tokenTtlMs), ca, createdMs: nowMs };
     }

@@ -130,7 +130,8 @@ export class Committed {
       name,
       () => `m${id} begins at ${first}, committed is ${this.#entries.length}`,
     );
-    const [from, to] = [LogIndex(Math.max(seen + 1, first)), LogIndex(commit + 1)];
+    const from = LogIndex(Math.max(seen + 1, first));
+    const to = LogIndex(commit + 1);
     const entries = log.entries({ from, to, bytesMax: Number.MAX_SAFE_INTEGER });
     for (const entry of entries) this.#onCommitted(id, entry);
     return true;

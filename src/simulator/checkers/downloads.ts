@@ -12,7 +12,8 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
     read: (at, length) => bytes.subarray(at, at + length),
   });
   const found = new Set<string>();
-  let [last, compacted] = [1, 0];
+  let last = 1;
+  let compacted = 0;
   for (const { name: bucket, rows } of file.buckets()) {
     const isKeys = bucket.toString() === "key";
     for (const { key, value } of rows) {

@@ -96,7 +96,8 @@ class ServiceCheck {
     this.#fault = fault;
     this.#cluster = cluster;
     this.#serving = serving;
-    this.#term = this.#termBefore = highestTerm(cluster.members);
+    this.#termBefore = highestTerm(cluster.members);
+    this.#term = this.#termBefore;
   }
 
   run(): void {
@@ -141,7 +142,8 @@ class ServiceCheck {
     const granter = grant(holderLease, holderTtlSec);
     const grantedUs = queue.nowUs;
     const isExpired = (): boolean => granter.member?.service.leases.exists(holderLease) === false;
-    const [holder, waiter] = [this.#anyMember(), this.#anyMember()];
+    const holder = this.#anyMember();
+    const waiter = this.#anyMember();
     const holds = this.#lock(holder, holderLease, isExpired);
     this.#await("handover", holder, () => holds() || isExpired());
     const hasTakenOver = this.#lock(waiter, waiterLease, () => false);
@@ -170,7 +172,8 @@ class ServiceCheck {
   }
 
   #deleteManyKeys(): void {
-    const [key, rangeEnd] = [Buffer.from(deletedPrefix), Buffer.from(bulkKeysTo)];
+    const key = Buffer.from(deletedPrefix);
+    const rangeEnd = Buffer.from(bulkKeysTo);
     const body = encodeDeleteRangeRequest(new Writer(), { key, rangeEnd, prevKv: false });
     this.#propose(CommandKind.deleteRange, body);
   }

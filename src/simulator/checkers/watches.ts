@@ -132,7 +132,8 @@ export class WatchView {
     expected: readonly { readonly revision: number; readonly change: AppliedChange }[],
   ): void {
     for (let i = 0; i < Math.max(received.length, expected.length); i++) {
-      const [event, want] = [received[i], expected[i]];
+      const event = received[i];
+      const want = expected[i];
       const agrees =
         event !== undefined &&
         want !== undefined &&

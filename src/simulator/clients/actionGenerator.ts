@@ -97,7 +97,8 @@ export class ActionGenerator {
   }
 
   #pair(): Action {
-    const [a, b] = [this.#key(), this.#key()];
+    const a = this.#key();
+    const b = this.#key();
     return a === b ? this.put() : { kind: "pair", keys: [a, b], value: this.#value() };
   }
 

@@ -45,7 +45,8 @@ export class GreedyClient {
     const member = this.#members[this.#world.random.integer(this.#members.length)];
     const service = member?.member?.service;
     if (!this.#isRunning || member?.isUp !== true || service === undefined) return;
-    const [{ ticks }, { term, leader }] = [member, service.status()];
+    const { ticks } = member;
+    const { term, leader } = service.status();
     const revisions: number[] = [];
     for (let i = 0; i < burstPuts; i++)
       this.#send(greedyClientId, member, (state, op) => {

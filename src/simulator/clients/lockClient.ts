@@ -96,11 +96,9 @@ export class LockClient {
     const { id: lease, ttlSec, body } = this.#holder.nextLease();
     const first = this.#firstOnly();
     const begin = (): void => {
-      const [isCampaign, isPatient, isWritten] = [
-        random.oneIn(3),
-        !random.oneIn(3),
-        random.oneIn(3),
-      ];
+      const isCampaign = random.oneIn(3);
+      const isPatient = !random.oneIn(3);
+      const isWritten = random.oneIn(3);
       const session = { lease, isCampaign, isPatient, isWritten };
       this.#session = session;
       if (!random.oneIn(expireOneIn)) this.#keepAlive(session, ttlSec);

@@ -62,7 +62,8 @@ export function wellFormed<T>(response: T | Malformed): T {
 function rangeResponseOf(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
   if (form.method === "range") return wellFormed(decodeRangeResponse(bytes));
   if (form.method === "rangeStream") {
-    const [reader, parts] = [new Reader(bytes), [] as Uint8Array[]];
+    const reader = new Reader(bytes);
+    const parts = [] as Uint8Array[];
     while (reader.tag() !== 0) parts.push(reader.bytes());
     return wellFormed(reader.fault ?? decodeRangeResponse(joinBytes(parts)));
   }

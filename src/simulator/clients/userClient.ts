@@ -81,7 +81,8 @@ export class UserClient {
     const { queue, random } = this.#world;
     queue.after(1 + random.integer(pauseUsMax), () => {
       if (!this.#isRunning) return;
-      const [user, key] = [anyOf(this.#world, users), anyOf(this.#world, keys)];
+      const user = anyOf(this.#world, users);
+      const key = anyOf(this.#world, keys);
       const roll = random.integer(20);
       if (roll < 8) this.#put(user, key);
       else if (roll < 13) this.#read(user, key);

@@ -226,7 +226,8 @@ export class WatchClient {
     const { random, trace } = this.#world;
     const { from, to, prevKv, noPut, noDelete } = view.watched;
     const wants = { prevKv, noPut, noDelete, fragment: random.oneIn(2), progress: random.oneIn(2) };
-    const [key, rangeEnd] = [Buffer.from(from, "latin1"), Buffer.from(to ?? "", "latin1")];
+    const key = Buffer.from(from, "latin1");
+    const rangeEnd = Buffer.from(to ?? "", "latin1");
     const id = connection.stream.create({ key, rangeEnd, start, wants, id: 0 });
     if (typeof id === "string") throw new Violation(name, `a watch of ${from} is rejected: ${id}`);
     connection.lag.onCreate(id, start);

@@ -160,7 +160,8 @@ export class SimulatedHosts implements Hosts {
   }
 
   join(index: number, via: number): boolean {
-    const [host, { member }] = [this.#host(index), this.#host(via)];
+    const host = this.#host(index);
+    const { member } = this.#host(via);
     const id = MemberId(++this.#lastId);
     if (!member || !this.#change(member, { kind: "addVoter", id, peerUrls: [host.name] }))
       return false;
@@ -231,7 +232,8 @@ export class SimulatedHosts implements Hosts {
 
   #dial(from: SimulatedHost, id: MemberId, url: string | undefined): void {
     const to = this.#hosts.find(({ name }, at) => name === url && at !== this.unreachableHost);
-    const [dialler, acceptor] = [from.member, to?.member];
+    const dialler = from.member;
+    const acceptor = to?.member;
     if (!to || !dialler || acceptor?.id !== id || id === dialler.id || from.exit || to.exit) return;
     if (from.isFrozen || to.isFrozen) return;
     if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId)

@@ -73,7 +73,8 @@ export class MachineCluster {
   start(...machines: readonly Machine[]): void {
     const { random } = this.#options;
     for (const machine of machines) {
-      const [peers, period] = [this.running, {}];
+      const peers = this.running;
+      const period = {};
       this.#periods.set(machine, period);
       if (machine.member === undefined) machine.boot(random.integer(2 ** 32));
       for (const peer of peers) {
@@ -144,7 +145,8 @@ export class MachineCluster {
     const to = this.machines[Number(id) - 1];
     const delayUs = delayUsOf(from.id, id, bytes);
     if (to === undefined || delayUs === undefined || !this.#periods.has(to)) return;
-    const [sender, receiver] = [this.#periods.get(from), this.#periods.get(to)];
+    const sender = this.#periods.get(from);
+    const receiver = this.#periods.get(to);
     this.queue.after(delayUs, () => {
       if (sender !== this.#periods.get(from) || receiver !== this.#periods.get(to)) return;
       to.handle({ kind: "frame", from: from.id, bytes });

@@ -58,8 +58,10 @@ class Restores {
     // A leader that was resumed is only detected while the log has the entries (consensus.md).
     const catchUpEntries = this.#hasMemory ? 80 : 2 + random.integer(20);
     this.#compactionPuts = catchUpEntries + 10;
-    const [isRelayed, hasArbiter] = [voters === 5 && random.oneIn(2), random.oneIn(4)];
-    const [delayUsMax, loss] = [random.oneIn(2) ? 500 : 20_000, random.oneIn(3) ? 100 : 0];
+    const isRelayed = voters === 5 && random.oneIn(2);
+    const hasArbiter = random.oneIn(4);
+    const delayUsMax = random.oneIn(2) ? 500 : 20_000;
+    const loss = random.oneIn(3) ? 100 : 0;
     this.#cluster = new MachineCluster({
       random,
       voters,

@@ -240,7 +240,8 @@ export class SimDisk {
     this.#coldReadUs = Math.min(this.#coldReadUs, healed.syncUsMax);
     this.#store.makeSpace();
     this.slowness = 1;
-    this.#extraSyncUs = this.#extraStoreUs = 0;
+    this.#extraSyncUs = 0;
+    this.#extraStoreUs = 0;
     this.#isFull = false;
     const hung = this.#hungSyncs ?? [];
     this.#hungSyncs = undefined;

@@ -74,7 +74,8 @@ class FileState {
     if (this.unsynced.length === 0) {
       const same = new FileState(this.length, this.#bytes);
       same.#end = this.#end;
-      this.#isShared = same.#isShared = true;
+      this.#isShared = true;
+      same.#isShared = true;
       return same;
     }
     const bytes = this.#bytes.slice(0, this.#end);

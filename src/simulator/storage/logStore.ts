@@ -146,12 +146,14 @@ export class SegmentStore implements LogStore {
 
   fill(): void {
     const { faults } = this.#disk;
-    faults.create = faults.prepare = "ENOSPC";
+    faults.prepare = "ENOSPC";
+    faults.create = faults.prepare;
   }
 
   makeSpace(): void {
     const { faults } = this.#disk;
-    faults.create = faults.prepare = undefined;
+    faults.create = undefined;
+    faults.prepare = undefined;
   }
 
   #reopen(): void {

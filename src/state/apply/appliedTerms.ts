@@ -75,7 +75,8 @@ export class AppliedTerms {
     if (this.#hasNewTerm) stage(Table.meta, termsKey, encodeRecords(this.#spans, spanFields));
     if (this.#hasNewChecksum)
       stage(Table.meta, checksumsKey, encodeRecords(this.checksums, checksumFields));
-    this.#hasNewTerm = this.#hasNewChecksum = false;
+    this.#hasNewTerm = false;
+    this.#hasNewChecksum = false;
   }
 }
 

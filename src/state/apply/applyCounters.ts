@@ -35,7 +35,10 @@ export class ApplyCounters {
   }
 
   startGroup(): void {
-    for (const kind of this.kinds) this.done[kind] = this.rejected[kind] = 0;
+    for (const kind of this.kinds) {
+      this.done[kind] = 0;
+      this.rejected[kind] = 0;
+    }
     this.commands = 0;
     this.kinds = [];
     this.hasControlCommands = false;

@@ -47,7 +47,9 @@ export function decodeConfigurations(row: Uint8Array): readonly Configuration[] 
   return Array.from({ length: bytes.readUInt8(1) }, () => {
     const index = LogIndex(bytes.readUIntBE(offset, 6));
     offset += 6;
-    const [voters, outgoing, learners] = [readIds(), readIds(), readIds()];
+    const voters = readIds();
+    const outgoing = readIds();
+    const learners = readIds();
     return { index, membership: { voters, outgoing, learners } };
   });
 }

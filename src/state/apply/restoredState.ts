@@ -140,7 +140,8 @@ export function encodeRestoreCompletion({ from, to, configDigest }: RestoreCompl
 /** @returns undefined for invalid bytes. */
 export function decodeRestoreCompletion(body: Uint8Array): RestoreCompletion | undefined {
   if (body.length !== commandBytes && body.length !== commandBytes + digestBytes) return undefined;
-  const [from, to] = [asBuffer(body).readDoubleBE(0), asBuffer(body).readDoubleBE(8)];
+  const from = asBuffer(body).readDoubleBE(0);
+  const to = asBuffer(body).readDoubleBE(8);
   if (!Number.isSafeInteger(from) || !Number.isSafeInteger(to)) return undefined;
   return { from, to, ...digestAt(body, commandBytes) };
 }

@@ -91,7 +91,8 @@ export function lookUpTime(
   nowMs: number,
 ): TimeLookup {
   const { befores, afters, future } = neighbours(revisionTimes, timeMs, nowMs);
-  const [before, after] = [befores.at(-1), afters[0]];
+  const before = befores.at(-1);
+  const after = afters[0];
   if (timeMs > Math.max(nowMs, before?.timeMs ?? 0) + clockSkewMsMax) return { kind: "future" };
   const conflict = conflictAround(befores, afters);
   if (conflict !== undefined) return conflict;

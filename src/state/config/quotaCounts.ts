@@ -30,7 +30,9 @@ export function* countQuota(
   bounds: UsageBounds,
 ): Task<QuotaCount> {
   const { prefix, countedEpoch, staleEpoch } = quota;
-  let [rows, dataBytes, usedBytes] = [-quota.rows, -quota.dataBytes, -quota.usedBytes];
+  let rows = -quota.rows;
+  let dataBytes = -quota.dataBytes;
+  let usedBytes = -quota.usedBytes;
   const onRow = (keyBytes: number, valueBytes: number, isLive: boolean): void => {
     rows++;
     dataBytes += keyBytes + valueBytes;

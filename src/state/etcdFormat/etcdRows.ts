@@ -212,7 +212,9 @@ export class EtcdRows {
   /** leasepb.Lease: id, TTL and remaining time, in seconds. */
   #leaseRow(value: Uint8Array): EngineRow {
     const reader = new Reader(value);
-    let [id, ttlSec, remainingSec] = [noLease, 0, 0];
+    let id = noLease;
+    let ttlSec = 0;
+    let remainingSec = 0;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === 0x08) id = reader.leaseId();
       else if (tag === 0x10) ttlSec = reader.int64();
@@ -245,9 +247,10 @@ export class EtcdRows {
     this.#revision = Math.max(this.#revision, compacted);
     const isProvisional = bumpRevision === "auto";
     if (bumpRevision !== 0) {
-      compacted = this.#revision = isProvisional
+      this.#revision = isProvisional
         ? provisionalRevision(Math.max(this.#revision, revisionFloor))
         : this.#revision + bumpRevision;
+      compacted = this.#revision;
     }
     if (this.#revision > restoredRevisionMax) {
       throw new BoltFileError(
@@ -285,7 +288,8 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
 /** etcdserverpb.AlarmMember: member and kind. */
 function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmRecord {
   const reader = new Reader(key);
-  let [memberId, kind] = [0n, 0];
+  let memberId = 0n;
+  let kind = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) memberId = reader.uint64Exact();
     else if (tag === 0x10) kind = reader.int32();

@@ -84,7 +84,8 @@ export class DeletedKeys implements SlotList {
   }
 
   #markAt(position: number): void {
-    let [low, high] = [this.#nextChunkToMark, this.#chunks.length];
+    let low = this.#nextChunkToMark;
+    let high = this.#chunks.length;
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
       if ((this.#chunkOffsets[middle] ?? 0) <= position) low = middle;

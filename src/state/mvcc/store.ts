@@ -121,7 +121,8 @@ export class Store {
     this.isPartlyWritten = saved.isPartlyWritten;
     this.#uncommittedRevisions = leftovers;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
-    this.#sweptRevisionInEngine = this.#sweptRevisionInBatch = state.swept;
+    this.#sweptRevisionInBatch = state.swept;
+    this.#sweptRevisionInEngine = this.#sweptRevisionInBatch;
     this.rows = state.rows;
     this.read = new ReadView(state);
     this.write = new WriteTxn(state);

@@ -205,7 +205,8 @@ export class WriteTxn {
     const count = slots.length;
     deleted?.addLong(state, slots, { main, sub });
     this.#nextSubRevision += count;
-    const [first, last] = [slots.at(0), slots.at(count - 1)];
+    const first = slots.at(0);
+    const last = slots.at(count - 1);
     if (!state.quotas.isEmpty) state.quotas.onLongDelete(slots);
     this.#unlisted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;

@@ -52,6 +52,7 @@ export class ReadTask<T> implements IncrementalRead<T | undefined> {
   /** Cancels the task, which releases its revision for compaction. */
   end(): void {
     this.#task?.return(undefined);
-    this.#task = this.#store = undefined;
+    this.#task = undefined;
+    this.#store = undefined;
   }
 }

@@ -73,7 +73,11 @@ export class HistoryChunk implements Chunk {
   #listPrevious(list: ListRow): void {
     const { rowsMax, stepRowsMax } = this.#options;
     const needsPrevKv = new Map<WatchedRange, boolean>();
-    let [rows, bytes, revisions, current, hasSpace] = [0, 0, 0, 0, true];
+    let rows = 0;
+    let bytes = 0;
+    let revisions = 0;
+    let current = 0;
+    let hasSpace = true;
     this.#store.history({ main: this.from, sub: 0 }, (main, sub, stored) => {
       const isFull = rows >= rowsMax || bytes >= runBytes || !hasSpace;
       if (sub >= stepRowsMax || bytes >= bytesAtOnceMax) return false;

@@ -363,7 +363,8 @@ export class WatchHub implements WatchStreamHost {
 
   #listenIfNeeded(): void {
     if (this.watcherCount === 0 || this.#stopListening !== undefined) return;
-    this.#deliveredRevision = this.#lastChangeRevision = this.#store.revision;
+    this.#lastChangeRevision = this.#store.revision;
+    this.#deliveredRevision = this.#lastChangeRevision;
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
       onLongChange: (revision, change) => this.#onLongChange(revision, change),
@@ -403,7 +404,8 @@ export class WatchHub implements WatchStreamHost {
     for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
     for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
-    this.#lastChangeRevision = this.#deliveredRevision = revision;
+    this.#lastChangeRevision = revision;
+    this.#deliveredRevision = revision;
   }
 
   /** Sends the changes of this turn to the live watchers. */

@@ -43,7 +43,8 @@ export class LaggingWatchers<Watcher extends ListNode<Watcher>> {
     if (watcher === this.first) this.isFirstOverdue = false;
     if (watcher === this.#overtaken?.watcher) this.#overtaken = undefined;
     this.#join(watcher.predecessor, watcher.successor);
-    watcher.predecessor = watcher.successor = undefined;
+    watcher.predecessor = undefined;
+    watcher.successor = undefined;
     this.size--;
   }
 

@@ -54,7 +54,8 @@ export class RevisionRows {
     const cursor = this.#cursor;
     const isFetching = this.#store.rows.wantFrom(this.#ahead, this.#options.revision, this.#sub);
     if (isFetching || !cursor.beginStep()) return 0;
-    let [rows, bytes] = [0, 0];
+    let rows = 0;
+    let bytes = 0;
     this.isRead = true;
     this.#visitUnread((key, stored, sub) => {
       if (rows >= this.#options.stepRowsMax || bytes >= bytesMax || cursor.isStepOver) {
@@ -74,7 +75,8 @@ export class RevisionRows {
   #listPrevious(list: ListRow): void {
     const { revision, stepRowsMax, needsPrevKv } = this.#options;
     const rowsMax = Math.min(stepRowsMax, this.#listedRowsMax);
-    let [rows, bytes] = [0, 0];
+    let rows = 0;
+    let bytes = 0;
     this.#visitUnread((key, stored) => {
       bytes += stored.length;
       const previous = needsPrevKv(key) ? this.#store.read.versionAt(key, revision - 1) : undefined;

@@ -140,7 +140,8 @@ export class BoltFile {
   }
 
   #reach(id: number): void {
-    const [at, bit] = [Math.floor(id / 8), 1 << (id % 8)];
+    const at = Math.floor(id / 8);
+    const bit = 1 << (id % 8);
     const before = this.#visitedPages[at] ?? 0;
     if ((before & bit) !== 0) throw new BoltFileError(`page ${id} is referenced twice`);
     this.#visitedPages[at] = before | bit;

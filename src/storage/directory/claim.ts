@@ -121,7 +121,8 @@ function checkMarker(directory: string, state: DataDirState, want: DataMarker): 
   }
   // Compare ids only: a member may have a new name.
   if (idsOf(members) !== idsOf(want.members)) {
-    const [found, wanted] = [describeMembers(members), describeMembers(want.members)];
+    const found = describeMembers(members);
+    const wanted = describeMembers(want.members);
     throw new DataDirError({ kind: "otherMembers", directory, found, want: wanted });
   }
 }

@@ -384,7 +384,8 @@ class Check {
   }
 
   #markSeen(page: number, from: number): void {
-    const [bit, at] = [1 << (page & 7), page >>> 3];
+    const bit = 1 << (page & 7);
+    const at = page >>> 3;
     const seen = this.#referencedPages[at] ?? 0;
     if (((seen | (this.#freePages[at] ?? 0)) & bit) !== 0)
       this.#fail(from, `page ${page} is used twice`);
@@ -396,7 +397,8 @@ class Check {
       this.#freePagesPastEnd++;
       return;
     }
-    const [bit, at] = [1 << (page & 7), page >>> 3];
+    const bit = 1 << (page & 7);
+    const at = page >>> 3;
     const free = this.#freePages[at] ?? 0;
     if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0)
       this.#fail(from, `page ${page} is used twice`);

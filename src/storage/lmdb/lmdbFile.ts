@@ -45,6 +45,7 @@ export class LmdbFile {
   /** A later call of `trees` opens the file again. */
   close(): void {
     if (this.#reader !== undefined) fs.closeSync(this.#reader.fd);
-    this.#reader = this.#trees = undefined;
+    this.#reader = undefined;
+    this.#trees = undefined;
   }
 }

@@ -48,7 +48,8 @@ export function checkOwnerRow(
     throw new EngineFault({ kind: "damaged", table: Table.meta, key: copyBytes(row) });
   }
   const value = asBuffer(signed);
-  const [cluster, member] = [value.readBigUInt64LE(), value.readBigUInt64LE(8)];
+  const cluster = value.readBigUInt64LE();
+  const member = value.readBigUInt64LE(8);
   if (cluster !== clusterId) {
     throw new EngineFault({ kind: "foreignCluster", found: cluster, expected: clusterId });
   }

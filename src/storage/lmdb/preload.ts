@@ -60,15 +60,17 @@ export class Preload {
     const file = await fs.open(this.#file, "r");
     try {
       const buffer = Buffer.allocUnsafeSlow(readBytes);
-      let [intervalMs, dueMs] = [pacing.intervalMsMax, this.#nowMs()];
+      let intervalMs = pacing.intervalMsMax;
+      let dueMs = this.#nowMs();
       for (let offset = 0; offset < size && !signal.aborted; offset += readBytes) {
         const startMs = this.#nowMs();
         const { bytesRead } = await file.read(buffer, 0, readBytes, offset);
         this.bytes += bytesRead;
         const endMs = this.#nowMs();
-        if (endMs - startMs > pacing.slowReadMs)
-          [intervalMs, dueMs] = [pacing.intervalMsMax, endMs];
-        else intervalMs *= pacing.intervalFactor;
+        if (endMs - startMs > pacing.slowReadMs) {
+          intervalMs = pacing.intervalMsMax;
+          dueMs = endMs;
+        } else intervalMs *= pacing.intervalFactor;
         dueMs += intervalMs;
         if (dueMs - endMs >= 1) await delay(Math.min(intervalMs, dueMs - endMs));
       }

@@ -68,7 +68,8 @@ export class FsLogDisk implements LogDisk {
   /** From now on, the thread does not wait for the device. Call it after recovery, which needs to block. */
   runInBackground(log: Log): void {
     this.#log = log;
-    this.isBackground = this.#queue.isBackground = true;
+    this.isBackground = true;
+    this.#queue.isBackground = true;
   }
 
   /** Resolves when the operations requested so far have finished. */

@@ -65,7 +65,8 @@ export class EntryIndex {
 
   /** Removes all entries; the next one may have any index from `first` on. */
   reset(first: number): void {
-    this.first = this.next = first;
+    this.first = first;
+    this.next = first;
     this.#head = 0;
     this.terms.clear();
     this.#sequences.clear();

@@ -213,7 +213,8 @@ export class RecordBuilder {
     const have = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
     if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
-    this.length = this.#end = batchHeadBytes;
+    this.length = batchHeadBytes;
+    this.#end = batchHeadBytes;
     this.#recordCount = 0;
     if (this.#uncopied.length > 0) this.#uncopied = [];
     // Signed, so that V8 sees the same type of number in every segment.

@@ -37,7 +37,9 @@ export function fillAhead(
   log: LogProgress,
   done: (error: Error | undefined) => void,
 ): void {
-  let [written, synced, pieceBytes] = [0, 0, pieceBytesMin];
+  let written = 0;
+  let synced = 0;
+  let pieceBytes = pieceBytesMin;
   const step = (error: Error | null): void => {
     const syncAt = Math.min(bytes, synced + pieceBytesMax);
     if (error || log.isClosed() || synced === bytes) done(error ?? undefined);

@@ -31,7 +31,9 @@ export function ClusterView({ session }: ViewProps) {
   const [chosenId, choose] = useState<Id>();
   const scenes = past?.scenes ?? session.history.scenes.value;
   const position = past?.position ?? scenes.length - 1;
-  const [first, scene, last] = [scenes[0], scenes[position], scenes.at(-1)];
+  const first = scenes[0];
+  const scene = scenes[position];
+  const last = scenes.at(-1);
   if (first === undefined || scene === undefined || last === undefined) return null;
 
   const goTo = (to: number): void =>

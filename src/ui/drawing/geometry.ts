@@ -49,7 +49,8 @@ export const headingOf = ({ start, end }: Track): number =>
 
 function trackBetween(a: Seat, b: Seat, rim: number): Track {
   const length = Math.hypot(b.x - a.x, b.y - a.y);
-  const [dx, dy] = [(b.x - a.x) / length, (b.y - a.y) / length];
+  const dx = (b.x - a.x) / length;
+  const dy = (b.y - a.y) / length;
   const at = (way: number): Point => ({
     x: a.x + dx * way - dy * trackOffset,
     y: a.y + dy * way + dx * trackOffset,

@@ -30,7 +30,8 @@ function partsOf({ before, after }: Sides) {
   const form = ofOne.find((each) => ofOther.includes(each)) ?? "Bytes";
   const linesOf = (bytes: Uint8Array): string =>
     bytes.length === 0 ? "" : `${textIn(form, bytes)}\n`;
-  const [old, now] = [linesOf(before), linesOf(after)];
+  const old = linesOf(before);
+  const now = linesOf(after);
   const changes = diffLines(old, now, { timeout: compareMsMax }) ?? [
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },

@@ -127,7 +127,8 @@ function OpenCard({ title }: { readonly title: string }) {
 
 /** The results of a search are a tree without folders. They show as soon as there is one. */
 function readerOf(session: Session, { inValues, withDeleted, ...query }: Query): ReadFolder {
-  const [text, separator] = [typed(query.text), typed(query.separator)];
+  const text = typed(query.text);
+  const separator = typed(query.separator);
   return ({ prefix, from }, signal) => {
     const list = (from: string) =>
       session.request("List", { prefix, separator, from, withDeleted });

@@ -14,7 +14,8 @@ const lineFeed = 10;
 /** @throws {SyntaxError} naming the first line that is no pair. */
 export function parseLines(file: Uint8Array): ParsedLines {
   const pairs = { [Symbol.iterator]: () => pairsOf(file) };
-  let [count, leased] = [0, 0];
+  let count = 0;
+  let leased = 0;
   for (const { isLeased } of pairs) {
     count++;
     if (isLeased) leased++;

@@ -21,7 +21,8 @@ export function useRoute(mayLeave: () => boolean): Route {
     const onChange = (): void => {
       const position: number = history.state ?? shown.position + 1;
       history.replaceState(position, "");
-      const [from, to] = [routeOf(shown.hash), routeOf(location.hash)];
+      const from = routeOf(shown.hash);
+      const to = routeOf(location.hash);
       if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
         shown = { hash: location.hash, position };
         setHash(shown.hash);

@@ -21,7 +21,9 @@ test("a write removes abandoned partial files and keeps those of another writer"
   const destination = await openDestination(tempDir(), { write: true });
   const partials = path.join(destination.location, ".partial");
   fs.mkdirSync(path.join(destination.location, "folder"));
-  const [old, recent, foreign] = [randomUUID(), randomUUID(), "of-another-program"];
+  const old = randomUUID();
+  const recent = randomUUID();
+  const foreign = "of-another-program";
   for (const name of [old, recent, foreign]) fs.writeFileSync(path.join(partials, name), "x");
   for (const name of [old, foreign]) fs.utimesSync(path.join(partials, name), 0, 0);
   await destination.create("a", []);

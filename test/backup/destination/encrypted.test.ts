@@ -9,7 +9,8 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { openDestination } from "../../../src/backup/destination/open.ts";
 import { readAll, testDestination } from "./contract.ts";
 
-const [key, otherKey] = [await generateIdentity(), await generateIdentity()];
+const key = await generateIdentity();
+const otherKey = await generateIdentity();
 
 function open(directory: string, keyText?: string | Buffer) {
   const keyFile = keyText === undefined ? undefined : join(tempDir(), "key.txt");

@@ -24,7 +24,8 @@ const borrowers = [
 
 function accountsOf(budgetMib: number) {
   const budget = { ...unlimitedMemory, bytes: budgetMib * mib };
-  const [accounts, use] = [new MemoryAccounts(budget), { ...noMemoryUse }];
+  const accounts = new MemoryAccounts(budget);
+  const use = { ...noMemoryUse };
   accounts.addMeter((all) => Object.assign(all, use));
   const fill = (name: keyof MemoryUse & keyof MemoryLimits): void => {
     use[name] = accounts.limits[name];
@@ -69,7 +70,8 @@ test("an account borrows what the index does not use, and one full account leave
 test("watchers keep their memory when other clients use more, but not when the budget falls", () => {
   const { accounts, use, fill } = accountsOf(512);
   for (const name of ["indexBytes", ...borrowers] as const) fill(name);
-  use.connectionBytes = use.eventBytes = 32 * mib;
+  use.eventBytes = 32 * mib;
+  use.connectionBytes = use.eventBytes;
   accounts.update();
   assert.equal(accounts.limits.watcherBytes, use.watcherBytes);
   assert.ok(accounts.limits.callBytes < use.callBytes);

@@ -99,7 +99,8 @@ async function withFault(
 }
 
 async function withHardware(cause: "disk" | "CPU limit", role: Role): ReturnType<Case["run"]> {
-  const [disks, library] = [new SlowDisks(), buildSlowDisk() ?? assert.fail("cc is required")];
+  const disks = new SlowDisks();
+  const library = buildSlowDisk() ?? assert.fail("cc is required");
   using groups = new ControlGroups();
   await using cluster = await ProcessCluster.start({ env: (at) => disks.environment(at, library) });
   const at = await indexOf(role, cluster);

@@ -115,7 +115,8 @@ report(`CPU per renewal, the signing member first: ${costs.join(", ")} ms`);
 await stop();
 
 // A block is counted in CPU time, so that other processes on the machine do not lengthen it.
-const [agent, blocks] = [join(directory, "agent.cjs"), join(directory, "blocks")];
+const agent = join(directory, "agent.cjs");
+const blocks = join(directory, "blocks");
 writeFileSync(
   agent,
   `const fs = require("node:fs");
@@ -130,7 +131,8 @@ async function reportBlocks(title: string, run: () => Promise<unknown>): Promise
   writeFileSync(blocks, "");
   await run();
   const all = readFileSync(blocks, "utf8").split(" ").map(Number);
-  const [longest, above] = [all.reduce((a, b) => Math.max(a, b)), all.filter((ms) => ms > 20)];
+  const longest = all.reduce((a, b) => Math.max(a, b));
+  const above = all.filter((ms) => ms > 20);
   report(`${title}: longest block ${longest.toFixed(1)} ms, ${above.length} above 20 ms`);
 }
 

@@ -64,7 +64,8 @@ async function directoryWith(credentials: ReturnType<typeof issue>): Promise<Cre
   await files.chooseEndpoints(url);
   return files;
 }
-const [server, client] = [await directoryWith(issue("server")), await directoryWith(issue("root"))];
+const server = await directoryWith(issue("server"));
+const client = await directoryWith(issue("root"));
 const host = new SetupHost();
 after(() => host.kill());
 await ready(

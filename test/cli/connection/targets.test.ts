@@ -182,11 +182,9 @@ test("bench --target-leader rejects a leader's URL that leads to another cluster
     });
     return mockMember(t, (method) => ({ Status, MemberList })[method]);
   };
-  const [other, follower, leader] = [
-    await memberOf(9n, 2n),
-    await memberOf(1n, 3n),
-    await memberOf(1n, 2n),
-  ];
+  const other = await memberOf(9n, 2n);
+  const follower = await memberOf(1n, 3n);
+  const leader = await memberOf(1n, 2n);
   const leaderAmong = async (...clientURLs: readonly string[]): Promise<readonly string[]> => {
     const list = encode("etcdserverpb.MemberListResponse", { members: [{ ID: 2n, clientURLs }] });
     const { url } = await memberOf(1n, 1n, list);

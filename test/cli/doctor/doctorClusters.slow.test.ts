@@ -120,7 +120,8 @@ test("two clusters are both shown, even with equal cluster and member IDs", asyn
 });
 
 test("doctor reports two copies of a member at two endpoints", async () => {
-  const [dataDir, copyDir] = [tempDir(), tempDir()];
+  const dataDir = tempDir();
+  const copyDir = tempDir();
   await (await Cluster.start({ members: 1, dataDir })).close();
   cpSync(dataDir, copyDir, { recursive: true });
   await using original = await Cluster.start({ members: 1, dataDir });

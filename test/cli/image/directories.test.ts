@@ -56,7 +56,8 @@ async function outcomeOf(situation: Situation, flag = "data-dir"): Promise<strin
 
 async function check(rows: readonly (readonly [Situation, string | RegExp])[]): Promise<void> {
   for (const [situation, wanted] of rows) {
-    const [found, title] = [await outcomeOf(situation), JSON.stringify(situation)];
+    const found = await outcomeOf(situation);
+    const title = JSON.stringify(situation);
     if (typeof wanted === "string") assert.equal(found, wanted, `${title} gives ${found}`);
     else assert.match(found, wanted, `${title} gives ${found}`);
   }

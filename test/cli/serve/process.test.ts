@@ -72,7 +72,8 @@ for (const command of ["dev", "serve"] as const) {
 }
 
 test("SIGUSR1 reopens the log and the access log", { timeout }, async (t) => {
-  const [log, access] = [join(folder, "log"), join(folder, "access")];
+  const log = join(folder, "log");
+  const access = join(folder, "access");
   const { child, post } = await start(t, "serve", ["--log-outputs", log, "--access-log", access]);
   const putUntil = async (isDone: () => boolean): Promise<void> => {
     while (!isDone()) {

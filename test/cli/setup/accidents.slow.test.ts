@@ -20,7 +20,9 @@ import {
   timeoutMs,
 } from "../../support/servers/setupHost.ts";
 
-const [a, b, c] = [new SetupHost(), new SetupHost(), new SetupHost()];
+const a = new SetupHost();
+const b = new SetupHost();
+const c = new SetupHost();
 after(() => Promise.all([a.kill(), b.kill(), c.kill()]));
 const ports = await freePorts(11);
 const local = new LocalMember(a.dataDir);

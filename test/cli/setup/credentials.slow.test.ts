@@ -69,7 +69,9 @@ const closing = (socket: TLSSocket | undefined): Promise<unknown> =>
   new Promise((resolve) => (socket ?? assert.fail("not connected")).once("close", resolve));
 
 test("revoking a name ends its gRPC streams, WebSockets and HTTP connections", async () => {
-  const [alice, unused, bob] = [issue("alice"), issue("alice"), issue("bob")];
+  const alice = issue("alice");
+  const unused = issue("alice");
+  const bob = issue("bob");
   const create = encodeMessage("etcdserverpb.WatchRequest", {
     create_request: { key: Buffer.from("k") },
   });
@@ -87,7 +89,8 @@ test("revoking a name ends its gRPC streams, WebSockets and HTTP connections", a
 });
 
 test("revoking a serial number rejects one certificate, also after a restart", async () => {
-  const [first, second] = [issue("root"), issue("root")];
+  const first = issue("root");
+  const second = issue("root");
   assert.match(await run(`credentials revoke ${serialOf(first)}`), /Certificate \w+ is revoked/);
   await host.kill();
   await ready(host.quorlet([]));
@@ -121,7 +124,8 @@ test("no certificate is written that a revocation with a wrong clock would make 
 });
 
 test("the certificate of a deleted user is rejected by every method and on open streams", async () => {
-  const [root, leaver] = [grpcClient(issue("root")), grpcClient(issue("leaver"))];
+  const root = grpcClient(issue("root"));
+  const leaver = grpcClient(issue("leaver"));
   const call = async (
     client: WireClient,
     path: string,
@@ -169,7 +173,9 @@ test("member remove with --data-dir advises a CA rotation", async () => {
 
 test("a rotation rejects old peer keys and tokens at once, and old clients after the overlap", async () => {
   const url = `https://127.0.0.1:${peerPort}`;
-  const [old, oldPeer, out] = [issue("root"), local.pki.read("peer"), tempDir()];
+  const old = issue("root");
+  const oldPeer = local.pki.read("peer");
+  const out = tempDir();
   await run(`credentials root --out ${out}`);
   assert.match(await run("ca rotate --overlap 1h"), /old client CA is accepted until/);
   const ca = local.pki.read("peer-ca").cert;
@@ -178,7 +184,8 @@ test("a rotation rejects old peer keys and tokens at once, and old clients after
   const joiner = await verifyMember(url, fingerprintOf(ca));
   await assert.rejects(send(joiner, "resolve", { secret: token.secret, name: "x" }), /revoked/);
   const renewed = issue("root");
-  const [closed, kept] = [closing(await open(old)), await open(renewed)];
+  const closed = closing(await open(old));
+  const kept = await open(renewed);
   assert.match(await run("credentials list"), /root +old-ca/);
   await fails(host.quorlet(["ca", "rotate", "--overlap", "0"]), /last rotation is not finished/);
   assert.match(await run("ca finish"), /accepts only CA generation 2/);

@@ -13,7 +13,10 @@ import { ownCtl } from "../testEnvironment.ts";
 
 await skipFileFor(await noLoopbackReason());
 
-const [a, b, stale, clone] = [new SetupHost(), new SetupHost(), new SetupHost(), new SetupHost()];
+const a = new SetupHost();
+const b = new SetupHost();
+const stale = new SetupHost();
+const clone = new SetupHost();
 after(() => Promise.all([a, b, stale, clone].map((host) => host.kill())));
 const [client, peer] = await freePorts(2);
 const at = (n: number): readonly string[] => [

@@ -82,7 +82,8 @@ let token = printedToken(await ready(start(a, "init")));
 
 test("init keeps the CAs while the member's data is missing", async () => {
   await a.kill();
-  const [data, moved] = [join(a.dataDir, "member"), join(a.dataDir, "moved")];
+  const data = join(a.dataDir, "member");
+  const moved = join(a.dataDir, "moved");
   const authority = (): Buffer => readFileSync(join(a.dataDir, "quorlet-pki/peer-ca.pem"));
   const before = authority();
   renameSync(data, moved);
@@ -252,7 +253,8 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
   await Promise.all(
     [b, c].map((host) => serve(host, runRelease(host, `join ${first} ${flagsOf(host)}`))),
   );
-  const [app, leaver] = [tempDir(), tempDir()];
+  const app = tempDir();
+  const leaver = tempDir();
   await succeeds(runRelease(a, `credentials app --out ${app}`));
   await succeeds(runRelease(a, `credentials leaver --out ${leaver}`));
   const load = new SecuredLoad(

@@ -85,7 +85,8 @@ test("renewals and revocations hold through an upgrade, a crash and a rollback",
   }
 
   await restart([serverEntry, serverEntry]);
-  const [early, late] = [await issue("early"), await issue("late")];
+  const early = await issue("early");
+  const late = await issue("late");
   await succeeds(renew(a, early));
   await revoke(b, "early");
   await succeeds(renew(a, late));

@@ -31,7 +31,8 @@ const fresh = [new SetupHost(), new SetupHost(), new SetupHost()] as const;
 after(() => Promise.all([...lost, ...fresh].map((host) => host.kill())));
 const [client, peer, coordination] = await freePorts(3);
 const ports = [`--client-port=${client}`, `--peer-port=${peer}`];
-const [files, backup] = [tempDir(), new TestBackup()];
+const files = tempDir();
+const backup = new TestBackup();
 const keyFile = join(files, "key.txt");
 writeFileSync(keyFile, await generateIdentity());
 const source = [`--from-backup=${backup.directory}`, `--key-file=${keyFile}`];
@@ -72,7 +73,8 @@ let lastBundle: string | undefined;
 
 /** Runs the backup until its last period has this number, a snapshot and the current CAs. */
 async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
-  const [interrupt, startMs] = [new AbortController(), Date.now()];
+  const interrupt = new AbortController();
+  const startMs = Date.now();
   const where = [`--to=${backup.directory}`, `--key-file=${keyFile}`, `--data-dir=${dataDir}`];
   const args = ["backup", "run", ...where, "--include-cas", "--flush-interval=100ms"];
   const result = ownCtl({ tool: "quorlet", args, interrupted: interrupt.signal });
@@ -233,7 +235,8 @@ test("init rejects incomplete recovery flags and a directory with other files", 
 });
 
 test("autojoin restores a backup once, and an earlier period only on confirmation", async () => {
-  const [host, shared] = [lost[0], tempDir()];
+  const host = lost[0];
+  const shared = tempDir();
   writeFileSync(join(shared, "created"), "");
   const line = `autojoin --hosts=127.0.0.5{} --advertise=127.0.0.50 --size=1 --coordination-port=${coordination}`;
   const variables = { QUORLET_FROM_BACKUP: backup.directory, QUORLET_BACKUP_KEY_FILE: keyFile };

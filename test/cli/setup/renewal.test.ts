@@ -117,7 +117,8 @@ test("a renewal has a new key and the same name and lifetime, and is logged", as
   assert.match(await renew(files, `--exec=echo > ${marker}`), /Renewed the certificate of app/);
   assert.ok(existsSync(marker));
   assert.notEqual(files.read().key, before.key);
-  const [old, renewed] = [new X509Certificate(before.cert), certificateIn(files)];
+  const old = new X509Certificate(before.cert);
+  const renewed = certificateIn(files);
   assert.deepEqual([renewed.subject, termsOf(renewed)], [old.subject, termsOf(old)]);
   await retryTransient(async () => {
     assert.match(member.output, new RegExp(`${serialOf(old)}.*issued client certificate`));
@@ -204,7 +205,8 @@ test("the errors for an expired certificate say when it expired", async () => {
 });
 
 test("a request that another key has signed is rejected, as it is behind a proxy", async () => {
-  const [own, other] = [await issue("app", atMember), await issue("app", atMember)];
+  const own = await issue("app", atMember);
+  const other = await issue("app", atMember);
   const remote = await RemoteCredentials.open(flagsOf(own), {});
   const publicKey = `${createPublicKey(other.read().key).export({ type: "spki", format: "pem" })}`;
   const proof = sign("sha256", provenBytes(publicKey), other.read().key).toString("base64");
@@ -216,8 +218,10 @@ test("a request that another key has signed is rejected, as it is behind a proxy
 });
 
 test("revoking a serial number revokes the renewals of every copy, and nothing else", async () => {
-  const [files, other] = [await issue("app", atMember), await issue("app", atMember)];
-  const [copy, serial] = [copyOf(files), serialOf(certificateIn(files))];
+  const files = await issue("app", atMember);
+  const other = await issue("app", atMember);
+  const copy = copyOf(files);
+  const serial = serialOf(certificateIn(files));
   for (const one of [files, copy, copy]) await renew(one);
   await credentials("revoke", serial, atMember);
   assert.deepEqual(await Promise.all([files, copy, other].map(isRevoked)), [true, true, false]);
@@ -235,7 +239,8 @@ test("with authentication, only root does, and a deleted user cannot renew", asy
   for (const name of ["root", "admin"]) await quorlet(`user grant-role ${name} root`);
   await quorlet("auth enable");
   const admin = await issue("admin", atMember);
-  const [app, leaver] = [await issue("app", ...as(admin)), await issue("leaver", ...as(admin))];
+  const app = await issue("app", ...as(admin));
+  const leaver = await issue("leaver", ...as(admin));
   for (const words of [["root", `--out=${tempDir()}`], ["list"], ["revoke", "root"]])
     await assert.rejects(credentials(...words, ...as(app)), /permission denied/);
   assert.match(await credentials("list", ...as(admin)), /leaver +valid/);
@@ -288,7 +293,8 @@ test("concurrent requests and chains of remote issues are limited", async () => 
 });
 
 test("during an overlap, only certificates from before the rotation are renewed", async () => {
-  const [files, oldCa] = [await issue("app", atMember), local.pki.read("client-ca")];
+  const files = await issue("app", atMember);
+  const oldCa = local.pki.read("client-ca");
   await succeeds(host.quorlet(["ca", "rotate", "--overlap=1h"]));
   for (const serial of [undefined, serialOf(certificateIn(files))]) {
     const late = await unlisted(yearMs, oldCa, serial);

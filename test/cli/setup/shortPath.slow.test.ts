@@ -68,7 +68,8 @@ test("a production cluster gives an application access with one command", async 
   await t.test(
     "credentials accepts --credentials, and lists the addresses of --out-endpoints",
     async () => {
-      const [admin, out] = [join(folder, "admin"), join(folder, "public")];
+      const admin = join(folder, "admin");
+      const out = join(folder, "public");
       await succeeds(host.quorlet(["credentials", "root", "--out", admin]));
       const asAdmin = (line: string): Child =>
         host.spawn([

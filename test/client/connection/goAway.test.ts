@@ -74,7 +74,8 @@ async function drain(channel: SocketChannel, { server, state }: ReturnType<typeo
 }
 
 test("a stopping member finishes the calls in transit, and later ones use a new connection", async (t) => {
-  const [stopping, other] = [member("stopping"), member("other")];
+  const stopping = member("stopping");
+  const other = member("other");
   const channel = await connectTo(t, [stopping.server, other.server]);
   const { slow, inTransit } = await drain(channel, stopping);
   assert.equal(text(await inTransit), "stopping");

@@ -7,7 +7,8 @@ import { type TestContext, test } from "node:test";
 import { errNoLeader, errTimeout } from "../../../src/base/errors.ts";
 import { ClusterConnection } from "../../../src/cli/connection/clusterConnection.ts";
 
-const [put, range] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
+const put = "/etcdserverpb.KV/Put";
+const range = "/etcdserverpb.KV/Range";
 const message = Uint8Array.of(1, 2, 3);
 
 type Script = (stream: ServerHttp2Stream) => void;

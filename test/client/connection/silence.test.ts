@@ -102,7 +102,8 @@ test("writes on a busy follower do not fail at the idle timeout", async (t) => {
     return false;
   };
   const client = new BatchChannel({ limits: { idleTimeoutMs: 100 }, onSilent });
-  const [busy, leader] = [new FakeMember(silent), new FakeMember(echo)];
+  const busy = new FakeMember(silent);
+  const leader = new FakeMember(echo);
   t.after(() => {
     client.close();
     for (const { server } of [busy, leader]) server.close();

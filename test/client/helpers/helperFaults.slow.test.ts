@@ -91,14 +91,16 @@ describe("the helpers continue, and new ones start, despite the fault", () => {
 
 test("isolated helpers say so, and recover although their history is compacted", async (t) => {
   const run = await testCluster(t, { tls: "self-signed", users: {} });
-  const [proxy, other] = [await run.proxy(), run.client()];
+  const proxy = await run.proxy();
+  const other = run.client();
   await other.put("hosts/gone", "up");
   await other.put("hosts/same", "up");
   const errors: string[] = [];
   await using service = await startService(proxy.client(), "a", errors, 2);
   const { view, loop, registration } = service;
   await service.leadsWith({ a: "up", gone: "up", same: "up" });
-  const [changed, connections]: [string[], boolean[]] = [[], []];
+  const changed: string[] = [];
+  const connections: boolean[] = [];
   view.on("change", (changes) => changed.push(...changes.map(({ key }) => key)));
   view.on("connection", (isConnected) => connections.push(isConnected));
 

@@ -271,7 +271,8 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith();
     const toFraction = { decode: (n: number) => n / 100, encode: (n: number) => n * 100 };
     const schema = z.record(z.string(), z.codec(z.number(), z.number(), toFraction));
-    const [first, second] = [json(schema), json(schema)];
+    const first = json(schema);
+    const second = json(schema);
     const custom = {
       encode: (value: unknown) => JSON.stringify(value),
       decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
@@ -499,7 +500,8 @@ withEachServer(({ server, client: root }) => {
         .then(op.put(prefix, "new"))
         .else(op.get({ prefix }))
         .commit();
-    const [taken, free] = [await create("a"), await create("b")];
+    const taken = await create("a");
+    const free = await create("b");
     assert.equal(taken.succeeded || textOf(taken.results[0].pairs), "a=0");
     assert.equal(free.succeeded && free.results[0].previous, undefined);
     // @ts-expect-error The result of a put has no pairs.

@@ -71,7 +71,8 @@ export function wireRequest(action: CallAction, space: KeySpace): WireRequest {
       return request("Range", "RangeRequest", { key: bytesOf(key), serializable });
     }
     case "list": {
-      const [key, range_end] = [bytesOf(space.from), bytesOf(space.to)];
+      const key = bytesOf(space.from);
+      const range_end = bytesOf(space.to);
       const { serializable } = action;
       return request("Range", "RangeRequest", { key, range_end, serializable });
     }

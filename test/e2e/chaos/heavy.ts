@@ -32,7 +32,8 @@ export async function makeHeavyCalls(
     from[random.integer(from.length)] ?? unreachable("a choice");
   const state = await fill(pick(endpoints), keys);
   const callOne = async (among: (heavy: HeavyRequest) => boolean): Promise<void> => {
-    const [heavy, endpoint] = [pick(usable.filter(among)), pick(endpoints)];
+    const heavy = pick(usable.filter(among));
+    const endpoint = pick(endpoints);
     const { ms } = await makeHeavyCall(heavy, state, { endpoint });
     note(`${heavy.text} at ${endpoint} took ${Math.round(ms)} ms`);
   };

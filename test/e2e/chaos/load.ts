@@ -187,7 +187,8 @@ export class Load {
   }
 
   #pair(random: Prng): CallAction {
-    const [a, b] = [this.#key(random), this.#key(random)];
+    const a = this.#key(random);
+    const b = this.#key(random);
     if (a === b) return { kind: "put", key: a, value: this.#value() };
     return { kind: "pair", keys: [a, b], value: this.#value() };
   }

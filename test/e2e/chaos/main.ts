@@ -21,7 +21,8 @@ async function main(): Promise<number> {
     },
   });
   if (values.mutants) return await detectAllMutants(values.only);
-  const [rounds, from] = [Number(values.rounds), Number(values.from)];
+  const rounds = Number(values.rounds);
+  const from = Number(values.from);
   const heavy = Number(values.heavy);
   if (![rounds, from, heavy].every((n) => Number.isSafeInteger(n) && n >= 0)) {
     console.error("rounds, from and heavy are whole numbers");

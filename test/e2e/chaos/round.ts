@@ -260,7 +260,8 @@ class Round {
 /** Highest revision that changed one of `keys`; 0 for none. */
 function lastChange({ from, states }: History, keys: readonly string[]): number {
   for (let i = states.length - 1; i > 0; i--) {
-    const [before, after] = [states[i - 1], states[i]];
+    const before = states[i - 1];
+    const after = states[i];
     if (keys.some((key) => !isSamePair(before?.get(key), after?.get(key)))) return from + i;
   }
   return 0;

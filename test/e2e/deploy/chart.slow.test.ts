@@ -223,7 +223,8 @@ test("the PrometheusRule alerts for the monitored Services only", {
     ],
   };
   const directory = tempDir();
-  const [rules, tests] = [join(directory, "rules.json"), join(directory, "tests.json")];
+  const rules = join(directory, "rules.json");
+  const tests = join(directory, "tests.json");
   writeFileSync(rules, JSON.stringify(ofKind(objects, "PrometheusRule")[0].spec));
   writeFileSync(tests, JSON.stringify({ rule_files: [rules], tests: [scenario] }));
   const result = spawnSync("promtool", ["test", "rules", tests], { encoding: "utf8" });

@@ -66,7 +66,8 @@ test("the copy of a key from a pod is private, and is deleted", () => {
 
 test("the copy of a key from Compose is private, and outside the checkout", () => {
   const mocks = `docker() { [[ $* != *" tar "* ]] || tar -c -C "$ISSUED" .; }; quorlet() { :; }\n`;
-  const [checkout, home] = [tempDir(), tempDir()];
+  const checkout = tempDir();
+  const home = tempDir();
   mkdirSync(join(checkout, ".deploy"));
   run(mocks + blockWith("COMPOSE_FILE"), checkout, { ISSUED: issuedDirectory(), HOME: home });
   const settings = readFileSync(join(checkout, ".deploy/.env"), "utf8");

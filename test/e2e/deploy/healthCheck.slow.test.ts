@@ -110,15 +110,19 @@ test("the check needs no client certificate", { skip }, async (t) => {
 });
 
 test("a learner is unhealthy, and so is a member without a quorum", { skip }, async (t) => {
-  const [voter, learner] = [new Container(t), new Container(t)];
-  const [a, b, absent] = [await newMember(), await newMember(), await newMember()];
+  const voter = new Container(t);
+  const learner = new Container(t);
+  const a = await newMember();
+  const b = await newMember();
+  const absent = await newMember();
   await voter.run(["--name=a", ...a.flags]);
   await post(a.client, "cluster/member/add", { peerURLs: [b.peerUrl], isLearner: true });
   const cluster = `--initial-cluster=a=${a.peerUrl},b=${b.peerUrl}`;
   await learner.run(["--name=b", ...b.flags, cluster, "--initial-cluster-state=existing"]);
   await learner.until(/not supported for learner/);
 
-  const [alone, c] = [new Container(t), await newMember()];
+  const alone = new Container(t);
+  const c = await newMember();
   const pair = `--initial-cluster=c=${c.peerUrl},d=${absent.peerUrl}`;
   await alone.run(["--name=c", ...c.flags, pair], /Waiting for a leader/);
   assert.match(await alone.check(), /WAITING: .*waiting for d/);

@@ -25,10 +25,13 @@ test("members, commands and the typed client work through a proxy", { skip }, as
     t.after(() => made.kill());
     return made;
   };
-  const [one, two, outside] = [host(1), host(2), host(3)];
+  const one = host(1);
+  const two = host(2);
+  const outside = host(3);
   for (const from of [1, 2, 3]) for (const to of [1, 2, 3]) await lab.cut(from, to);
   const proxy = await startTinyproxy(t, lab.address(254));
-  const [flag, env] = [`--http-proxy=${proxy.url}`, { HTTPS_PROXY: proxy.url }];
+  const flag = `--http-proxy=${proxy.url}`;
+  const env = { HTTPS_PROXY: proxy.url };
   const children: Child[] = [];
   const seen = (child: Child): Child => {
     children.push(child);

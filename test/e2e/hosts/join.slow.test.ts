@@ -37,7 +37,11 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
     t.after(() => made.kill());
     return made;
   };
-  const [one, two, three, four, gateway] = [host(1), host(2), host(3), host(4), host(5)];
+  const one = host(1);
+  const two = host(2);
+  const three = host(3);
+  const four = host(4);
+  const gateway = host(5);
   // Host 3 is connected only to the gateway, which forwards no ports to it.
   await succeeds(
     gateway.spawn([

@@ -164,7 +164,8 @@ export class Lab implements Site {
       `link set ${bridge} up`,
     ]);
     for (let host = 1; host <= this.count; host++) {
-      const [namespace, veth] = [this.#namespace(host), this.#veth(host)];
+      const namespace = this.#namespace(host);
+      const veth = this.#veth(host);
       await batch([
         `netns add ${namespace}`,
         `link add ${veth} type veth peer name eth0 netns ${namespace}`,

@@ -76,7 +76,8 @@ const directions = [
 for (const { name, from, to } of directions) {
   test(`the loopback lab partitions only ${name}, and heals`, { skip }, async () => {
     await using calls = await Calls.start();
-    const [one, three] = [await calls.from(1), await calls.from(3)];
+    const one = await calls.from(1);
+    const three = await calls.from(3);
     const [sender, observer] = from === 1 ? [one.near, one.far] : [one.far, one.near];
     const [another, etcdObserver] = from === 1 ? [three.near, three.far] : [three.far, three.near];
     await calls.lab.cut(from, to);

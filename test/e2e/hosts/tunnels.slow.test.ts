@@ -53,7 +53,11 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
     t.after(() => made.kill());
     return made;
   };
-  const [one, two, three, four, five] = [host(1), host(2), host(3), host(4), host(5)];
+  const one = host(1);
+  const two = host(2);
+  const three = host(3);
+  const four = host(4);
+  const five = host(5);
   const tester = lab.address(254);
   const filter = (on: SetupHost, hook: string, allowed: string): Promise<string> => {
     const rules = `ct state established accept; ip daddr 127.0.0.0/8 accept; ${allowed}; meta l4proto tcp reject with tcp reset`;

@@ -32,7 +32,8 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
   },
 });
-const [from, count] = [Number(values.from), Number(values.sequences)];
+const from = Number(values.from);
+const count = Number(values.sequences);
 if (![from, count].every((number) => Number.isSafeInteger(number) && number > 0))
   throw new RangeError("--from and --sequences must be positive integers");
 let failed = 0;

@@ -127,7 +127,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   wipe(host: number): void {
-    const [disk, wiped] = [this.#path(host), `${this.#path(host)}.wiped`];
+    const disk = this.#path(host);
+    const wiped = `${this.#path(host)}.wiped`;
     rmSync(wiped, { recursive: true, force: true });
     mkdirSync(disk, { recursive: true });
     renameSync(disk, wiped);
@@ -236,7 +237,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     if (!historyId || !list || keys === undefined) return { state: "waiting" };
     const idsOf = (field: string): readonly string[] =>
       [...list.matchAll(new RegExp(`^"${field}" : (\\w+)`, "gm"))].map(([, id = ""]) => id);
-    const [[clusterId], [memberId]] = [idsOf("ClusterID"), idsOf("MemberID")];
+    const [clusterId] = idsOf("ClusterID");
+    const [memberId] = idsOf("MemberID");
     assert.ok(clusterId && memberId, list);
     return {
       state: "serving",

@@ -29,7 +29,8 @@ const timeoutMs = 120_000;
 /** A project with the package, what that depends on, and the types of Node. */
 const project = tempDir();
 let files: readonly string[] = [];
-const [guide, reference] = ["src/docs/guide/local-development.md", "src/docs/reference/client.md"];
+const guide = "src/docs/guide/local-development.md";
+const reference = "src/docs/reference/client.md";
 
 before(async () => {
   files = await installPacked(project);
@@ -307,7 +308,8 @@ test("quorlet/client works without any dependency, and as a small bundle", async
     assert.equal((await run(process.execPath, args, { cwd, timeout: timeoutMs })).stdout, "v\n");
   await check("app.mjs");
   await check("--no-experimental-require-module", "app.cjs");
-  const [entry, outfile] = [join(cwd, "app.mjs"), join(cwd, "bundle.mjs")];
+  const entry = join(cwd, "app.mjs");
+  const outfile = join(cwd, "bundle.mjs");
   await build({ entryPoints: [entry], outfile, bundle: true, platform: "node", format: "esm" });
   rmSync(home, { recursive: true });
   await check(outfile);

@@ -38,12 +38,10 @@ export async function runEndurance(durationMs: number, seed: number): Promise<vo
   const admins = members.map((member) => cluster.connect("root", [member]));
   const users = members.map((member) => cluster.connect("app", [member], login));
   const random = new Prng(seed);
-  const [steady, churn, leased, bulk] = [
-    model("steady"),
-    model("churn"),
-    model("leased"),
-    model("bulk"),
-  ];
+  const steady = model("steady");
+  const churn = model("churn");
+  const leased = model("leased");
+  const bulk = model("bulk");
   const startMs = performance.now();
   const samples: { readonly mib: number; readonly descriptors: number }[] = [];
   let compacted = 0;
@@ -153,7 +151,8 @@ export async function runEndurance(durationMs: number, seed: number): Promise<vo
         `${minutes} min: ${mib} MiB of anonymous memory, ${descriptors} file descriptors`,
       );
     }
-    const [middle, last] = [samples[reportsPerRun >> 1], samples.at(-1)];
+    const middle = samples[reportsPerRun >> 1];
+    const last = samples.at(-1);
     assert.ok(middle !== undefined && last !== undefined);
     return `Growth in the second half: ${last.mib - middle.mib} MiB, ${last.descriptors - middle.descriptors} file descriptors`;
   }

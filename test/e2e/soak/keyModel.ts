@@ -64,7 +64,8 @@ export class KeyModel {
 
   /** Attaches a key to a lease, which is then revoked or left to expire. */
   async lease(client: Client): Promise<void> {
-    const [key, ttl] = [`${this.#prefix}leased`, 5];
+    const key = `${this.#prefix}leased`;
+    const ttl = 5;
     const requestedMs = performance.now();
     const lease = await client.lease({ ttl });
     const { header } = await client.put(key, "held", { lease: lease.id });

@@ -87,7 +87,8 @@ export class OrdinaryClients {
    */
   async run(name: ClientName, deadlineMs: number, rowEnded: AbortSignal): Promise<void> {
     if (name === "compact") return await this.#compact(deadlineMs, rowEnded);
-    let [state, lastError] = ["", ""];
+    let state = "";
+    let lastError = "";
     const waitsFor = (text: string): void => {
       state = text;
     };

@@ -265,7 +265,8 @@ export class Trial {
     for (const { name, shouldRun, child, ports, memoryBytes } of this.cluster.members) {
       if (!shouldRun || this.#failures.has("members")) continue;
       const { ending, pid, output } = child;
-      const [ownMiB, socketMiB] = [anonMiB(pid), (sockets.get(ports.client) ?? 0) / mebibyte];
+      const ownMiB = anonMiB(pid);
+      const socketMiB = (sockets.get(ports.client) ?? 0) / mebibyte;
       if (ending !== undefined) {
         const cause = ending.endsWith("SIGKILL")
           ? ", as for lack of memory"

@@ -117,7 +117,8 @@ test("a lease revocation that deletes keys is logged", async () => {
 test("reads and watches are logged when enabled", async () => {
   const ann = await new User(wire).logIn("ann");
   await ann.request("KV/Range", "RangeRequest", { key: Buffer.from([0xff, 0]) });
-  const [allowed, denied] = [ann.watch("a"), ann.watch("a", "z")];
+  const allowed = ann.watch("a");
+  const denied = ann.watch("a", "z");
   for (const watch of [allowed, denied]) {
     await watch.next();
     watch.cancel();

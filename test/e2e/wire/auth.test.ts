@@ -207,7 +207,8 @@ test("a client certificate identifies the user over gRPC, but not over JSON", {
     const { ca, key, cert } = filesOf(pair);
     return new WireClient(secure.endpoint, credentials.createSsl(ca, key, cert));
   };
-  const [anns, eves] = [clientOf(annsPair), clientOf(strangers)];
+  const anns = clientOf(annsPair);
+  const eves = clientOf(strangers);
   await makeUsers(anns);
   assert.equal(await new User(anns).put("w"), "ok");
   assert.equal(await new User(anns).put("secret"), denied);

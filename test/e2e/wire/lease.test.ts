@@ -87,7 +87,8 @@ class Side {
     const grant = this.#grants.get(ID) ?? assert.fail(`lease ${ID} was never granted`);
     const gone = Math.ceil((performance.now() - grant.sentMs) / 1000);
     const most = Number(grantedTTL) + (term === grant.term ? 0 : leaderExtensionSec);
-    const [from, timeToLive] = [Number(grantedTTL) - gone, Number(TTL)];
+    const from = Number(grantedTTL) - gone;
+    const timeToLive = Number(TTL);
     assert.ok(
       timeToLive >= from && timeToLive <= most,
       `${TTL} of ${grantedTTL} s, at most ${gone} s later`,
@@ -181,7 +182,8 @@ const unusualCalls: readonly Call[] = [
 
 /** Shared by all comparisons: both receive the same requests, so their states stay equal. */
 const kept: { oracle?: Etcd; subject?: Server } = {};
-const [wanted, given] = [new Side(), new Side()];
+const wanted = new Side();
+const given = new Side();
 before(async () => {
   if (binary) kept.oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   kept.subject = await Server.start({ members: 3 });
@@ -264,7 +266,8 @@ async function compare(
     for (const [i, { call, member }] of calls.entries()) {
       const client = isLocal(call) ? last : clients[member];
       assert.ok(client);
-      const [want, got] = [await wanted.send(oracleClient, call), await given.send(client, call)];
+      const want = await wanted.send(oracleClient, call);
+      const got = await given.send(client, call);
       assert.equal(got, want, `seed ${seed}, request ${i}: ${JSON.stringify(call)}`);
       // A member can reject a request without having caught up.
       if (got.startsWith("@")) last = client;

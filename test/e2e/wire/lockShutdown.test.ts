@@ -38,7 +38,8 @@ test("SIGTERM removes the keys of waiting calls, and ends the member without a q
   skip: process.platform === "win32" && "needs POSIX signals",
 }, async () => {
   await using cluster = await ProcessCluster.start({ members: 2 });
-  const [first, second] = [cluster.member(0), cluster.member(1)];
+  const first = cluster.member(0);
+  const second = cluster.member(1);
   const { errors } = await queueAt(first.endpoint);
   const last = post(second.endpoint, "lock/lock", { name });
   await retryTransient(async () => assert.equal(await keysAt(second.endpoint), 4), "a third waits");

@@ -115,7 +115,8 @@ test("lock and election requests get the same responses as from etcd", { skip },
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });
-  const [wanted, got] = [await play(oracle), await play(subject)];
+  const wanted = await play(oracle);
+  const got = await play(subject);
   assert.deepEqual(got, wanted);
 });
 
@@ -223,7 +224,8 @@ test("an election observer sees the same leaders as with etcd", { skip }, async 
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });
-  const [wanted, got] = [await observe(oracle), await observe(subject)];
+  const wanted = await observe(oracle);
+  const got = await observe(subject);
   assert.equal(wanted.length, 4);
   assert.deepEqual(got, wanted);
 });

@@ -70,7 +70,8 @@ test("sorting more values than fit is rejected with the limit", async () => {
 });
 
 test("a JSON client receives a transaction with a long range", async () => {
-  const [key, range_end] = [btoa("k/"), btoa("k0")];
+  const key = btoa("k/");
+  const range_end = btoa("k0");
   const success = [
     { request_range: { key, range_end } },
     { request_range: { key, range_end, limit: 1 } },
@@ -118,7 +119,8 @@ test("a deletion returns more previous values than fit into memory", async () =>
     await Promise.all(
       keys.slice(from, from + 20).map((key) => client.put(`d${key}`, valueFor(key), patient)),
     );
-  const [key, range_end] = [btoa("dk/"), btoa("dk0")];
+  const key = btoa("dk/");
+  const range_end = btoa("dk0");
   const success = [
     { request_range: { key, range_end } },
     { request_delete_range: { key, range_end, prev_kv: true } },
@@ -146,10 +148,8 @@ test("a deletion returns more previous values than fit into memory", async () =>
 test("a long gRPC response shows one revision, although its keys are deleted and compacted meanwhile", async (t) => {
   const session = connectHttp2(`http://${address}`);
   t.after(() => session.destroy());
-  const [read, abandoned] = [
-    grpcCall(session, "Range", rangeRequest),
-    grpcCall(session, "Range", rangeRequest),
-  ];
+  const read = grpcCall(session, "Range", rangeRequest);
+  const abandoned = grpcCall(session, "Range", rangeRequest);
   await Promise.all([once(read, "response"), once(abandoned, "response")]);
   await client.compact((await client.delete({ prefix: "k/" })).header.revision);
   abandoned.destroy();

@@ -343,7 +343,8 @@ for (const { name, skip, start } of servers) {
   test(`${name}: a user can revert the keys that their role permits`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
-    const [alive, ended] = [await client.lease({ ttl: 600 }), await client.lease({ ttl: 600 })];
+    const alive = await client.lease({ ttl: 600 });
+    const ended = await client.lease({ ttl: 600 });
     await client.put("app/a", "1", { lease: alive.id });
     await client.put("app/b", "1", { lease: ended.id });
     const { revision } = (await client.put("other", "1")).header;

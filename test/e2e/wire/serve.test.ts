@@ -21,7 +21,8 @@ const binary = findEtcdctls().at(0);
 function composeArgs(name: string, ports: readonly number[], dataDir: string): readonly string[] {
   const host = (i: number): string => `127.0.0.${i + 2}`;
   const i = names.indexOf(name);
-  const [client, peer] = [ports[0] ?? 0, ports[1] ?? 0];
+  const client = ports[0] ?? 0;
+  const peer = ports[1] ?? 0;
   return [
     "--name",
     name,
@@ -82,7 +83,8 @@ test("environment variables alone configure a member with TLS and client certifi
   assert.ok(binary);
   const folder = tempDir();
   using files = new CertificateFolder();
-  const [own, guest] = [files.issue("localhost"), files.issue("guest")];
+  const own = files.issue("localhost");
+  const guest = files.issue("guest");
   const [client = 0, peer = 0, plain = 0] = await freePorts(3);
   const child = new Child({
     command: process.execPath,

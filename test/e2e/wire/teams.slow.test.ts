@@ -60,7 +60,8 @@ test("a team that floods its prefix during failovers causes no error for the oth
       }
     };
     await work();
-    let [sent, rejections] = [0, 0];
+    let sent = 0;
+    let rejections = 0;
     let failover: Promise<unknown> | undefined;
     const writers = cluster.members.flatMap(({ name, endpoint }) => {
       const client = login("a", endpoint);

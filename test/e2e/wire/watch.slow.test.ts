@@ -249,7 +249,8 @@ suite("watch streams behave as in etcd", { skip: binary ? false : noEtcdReason }
 test("a malformed watch request ends only its own stream", async () => {
   await using server = await Server.start({ members: 1 });
   const endpoint = server.endpoints[0] ?? "";
-  const [bad, good] = [new WatchClient(endpoint), new WatchClient(endpoint)];
+  const bad = new WatchClient(endpoint);
+  const good = new WatchClient(endpoint);
   good.create({ key: k });
   await good.until("created", () => good.responses.length === 1);
   bad.sendBytes(Buffer.from("0a7f", "hex"));
@@ -329,7 +330,8 @@ test("a stalled watch client blocks no others, uses bounded memory, and later re
   await using server = await Server.start({ members: 1 });
   const endpoint = server.endpoints[0] ?? "";
   const kv = new WireClient(endpoint);
-  const [slow, fast] = [new WatchClient(endpoint), new WatchClient(endpoint)];
+  const slow = new WatchClient(endpoint);
+  const fast = new WatchClient(endpoint);
   for (const stream of [slow, fast]) {
     stream.create({ key: k });
     await stream.until("created", () => stream.responses.length === 1);

@@ -6,7 +6,8 @@ import { followerOf, started } from "../membership/changeSupport.ts";
 
 test("a member that keeps its leader stops with an error if a peer keeps reporting its removal", () => {
   const cluster = started(3, 1);
-  const [{ handshakes }, peer] = [cluster.leader().internals, followerOf(cluster).id];
+  const { handshakes } = cluster.leader().internals;
+  const peer = followerOf(cluster).id;
   const reject = (): unknown => handshakes.onGreeting(peer, { logId: 0, rejection: "removed" });
   assert.equal(reject(), "undecided");
   cluster.tick(70);

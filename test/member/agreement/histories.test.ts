@@ -36,7 +36,8 @@ function afterRestore(options: Partial<MachineClusterOptions> = {}): {
 } {
   const cluster = new MachineCluster({ random: new Prng(1), voters: 3, ...options });
   const { machines } = cluster;
-  const [restored, missed] = [machines.slice(0, -1), machines.at(-1)];
+  const restored = machines.slice(0, -1);
+  const missed = machines.at(-1);
   assert.ok(missed);
   cluster.start(...machines);
   write(cluster, 1);
@@ -153,7 +154,9 @@ test("followers accept a new leader without a further round trip", () => {
 
 test("the appends of a leader whose release sends no summaries are compared with the log", () => {
   const cluster = new LocalCluster(3);
-  const [first, second, third] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+  const first = MemberId(1n);
+  const second = MemberId(2n);
+  const third = MemberId(3n);
   cluster.tick(30);
   put(cluster.leader(), "old", "value");
   cluster.tick(20);
@@ -182,7 +185,8 @@ function recordHashResponses(cluster: LocalCluster): readonly number[] {
 
 test("a limited number of frames wait for a comparison, and are handled after it", () => {
   const cluster = new LocalCluster(2);
-  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  const member = cluster.member(MemberId(1n));
+  const peer = MemberId(2n);
   cluster.tick(30);
   const responses = recordHashResponses(cluster);
   member.handle({ kind: "peerConnected", peer });
@@ -197,7 +201,8 @@ test("a limited number of frames wait for a comparison, and are handled after it
 
 test("frames that wait for a comparison are dropped with their connection", () => {
   const cluster = new LocalCluster(2);
-  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  const member = cluster.member(MemberId(1n));
+  const peer = MemberId(2n);
   cluster.tick(30);
   const responses = recordHashResponses(cluster);
   for (const request of [1, 2]) {
@@ -234,7 +239,8 @@ test("a snapshot is accepted only in a term for which its sender's history was c
 
 test("the frames of a running transfer do not wait for the comparison on a new connection", () => {
   const cluster = new LocalCluster(2);
-  const [member, peer] = [cluster.member(MemberId(1n)), MemberId(2n)];
+  const member = cluster.member(MemberId(1n));
+  const peer = MemberId(2n);
   cluster.tick(30);
   const responses: string[] = [];
   cluster.isLost = ({ bytes }) => {

@@ -162,7 +162,8 @@ test("a leader that reconnects without a committed entry is no longer followed",
 
 test("the response to a request of an earlier connection is ignored", () => {
   const { peer, term } = setUp();
-  const [earlier, current] = [peer.connect(), peer.connect()];
+  const earlier = peer.connect();
+  const current = peer.connect();
   peer.send({ response: earlier.request, leaderTerm: term + 1 });
   assert.equal(peer.isFollowed(term + 1), false);
   peer.send({ response: current.request, leaderTerm: term + 1 });

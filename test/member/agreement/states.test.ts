@@ -15,7 +15,9 @@ import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 import { kindOf, put } from "../support.ts";
 
-const [first, second, third] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+const first = MemberId(1n);
+const second = MemberId(2n);
+const third = MemberId(3n);
 
 function newCluster(options: LocalOptions = {}): { cluster: LocalCluster; thirdEngine: Engine } {
   const engines: MemoryEngine[] = [];

@@ -220,7 +220,8 @@ test("a quorum establishes an import only towards the peers that it has included
   ];
   for (const [origin, facts, standing] of table) {
     const isLogCommitted = facts.includes("committed");
-    const [includesPeer, hasWrites] = [facts.includes("peer"), facts.includes("writes")];
+    const includesPeer = facts.includes("peer");
+    const hasWrites = facts.includes("writes");
     const actual = standingOf({ origin, isLogCommitted, includesPeer, hasWrites });
     assert.equal(actual, standing, `${origin}: ${facts}`);
   }

@@ -576,7 +576,8 @@ function allOf(list: SortSteps<LeaseEnd> | undefined): readonly LeaseId[] {
 
 test("a new leader answers requests that arrive before its first commit, without a tick", () => {
   const cluster = started();
-  const [old, successor] = [cluster.leader(), followerOf(cluster)];
+  const old = cluster.leader();
+  const successor = followerOf(cluster);
   grant(old, lease, 10);
   cluster.tick(1);
   let results: [Renewal, { text: string }] | undefined;
@@ -710,7 +711,8 @@ test("a lagging follower lists the keys of a lease only after it has caught up",
 
 test("a replaced leader does not report a lease of its successor as expired", () => {
   const cluster = started();
-  const [old, successor] = [cluster.leader(), followerOf(cluster)];
+  const old = cluster.leader();
+  const successor = followerOf(cluster);
   confirmLeader(cluster);
   cluster.isLost = ({ to }) => to === old.id && successor.service.term > old.service.term;
   old.service.transferLeadership(successor.id, { onResult() {}, onRejected() {} });
@@ -726,7 +728,8 @@ test("a replaced leader does not report a lease of its successor as expired", ()
 
 test("a renewal that reaches a restarted leader is repeated at the next leader", () => {
   const cluster = started();
-  const [{ id }, follower] = [cluster.leader(), followerOf(cluster)];
+  const { id } = cluster.leader();
+  const follower = followerOf(cluster);
   grant(follower, lease, 60);
   cluster.settle();
   cluster.crash(id);

@@ -10,7 +10,9 @@ import {
 } from "../../../src/state/mvcc/savedState.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 
-const [m1, m2, m3] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+const m1 = MemberId(1n);
+const m2 = MemberId(2n);
+const m3 = MemberId(3n);
 
 function started(): LocalCluster {
   const cluster = new LocalCluster(3, 1, { release: "0.7.0" });

@@ -126,7 +126,9 @@ test("both ends relay within one ping interval after their connection has closed
 /** Three members, of which the first sends a heartbeat to the second in each tick. */
 function withHeartbeats() {
   const { link, dropped, sent, routeAfter } = network(3);
-  const [leader, follower, term] = [idOf(1), idOf(2), Term(1)];
+  const leader = idOf(1);
+  const follower = idOf(2);
+  const term = Term(1);
   const send = (message: Message): void => {
     const writer = new FrameWriter();
     writer.add(message);

@@ -7,7 +7,8 @@ import { encodeMessage } from "../../../src/member/peer/messageFrame.ts";
 import { type PeerMessage, paddingBytes } from "../../../src/member/peer/messages.ts";
 import { projectRoot } from "../../support/paths.ts";
 
-const [id, one] = [MemberId(2n ** 64n - 1n), MemberId(1n)];
+const id = MemberId(2n ** 64n - 1n);
+const one = MemberId(1n);
 const transfer = 2 ** 33 + 7;
 const leaderTerm = Term(3);
 const membership = { voters: [one, id], outgoing: [one], learners: [MemberId(3n)] };

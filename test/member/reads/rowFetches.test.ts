@@ -6,7 +6,9 @@ import { revisionKeyBytes } from "../../../src/state/mvcc/revision.ts";
 
 test("in a full queue, a request gets only its first rows fetched, and still ends", () => {
   const pending: (() => void)[] = [];
-  let [wantedRows, fetchedRows, ended] = [16 * portionsMax, 0, 0];
+  let wantedRows = 16 * portionsMax;
+  let fetchedRows = 0;
+  let ended = 0;
   const fetches = new RowFetches(() => ({
     takeWanted: () => ({ keys: new Uint8Array(wantedRows * revisionKeyBytes), runs: [] }),
     fetch: (keys, done) => {

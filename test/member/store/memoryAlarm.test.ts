@@ -10,7 +10,8 @@ import { CommandKind } from "../../../src/state/apply/command.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { compact, kindOf, propose, put } from "../support.ts";
 
-const [m1, m2] = [MemberId(1n), MemberId(2n)];
+const m1 = MemberId(1n);
+const m2 = MemberId(2n);
 const small = { thresholds: { memoryLimits: { indexBytes: 2_000 } } };
 const longKey = (name: string): string => name.padEnd(800, "-");
 

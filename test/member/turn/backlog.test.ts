@@ -160,7 +160,8 @@ for (const [name, request] of [
   test(`${name} writes at all members wait for the leader's slow store, and delay nothing else`, () => {
     const limits = { storeBacklogBytes: limit, writeWindowBytes: limit / 8 };
     const cluster = new Cluster({ thresholds: { memoryLimits: limits } });
-    const [leader, members] = [cluster.leader(), [...cluster.members.values()]];
+    const leader = cluster.leader();
+    const members = [...cluster.members.values()];
     cluster.put(leader, putRequest("k", value, false));
     cluster.tick(15);
     cluster.grant(2);

@@ -41,7 +41,8 @@ function afterLongTxn(role: "leader" | "follower", ticksAtRow: (row: number) => 
   cluster.settle();
   const { term } = leader.service;
   const at = cluster.ids.findIndex((id) => (id === leader.id) === (role === "leader"));
-  const [slow, engine] = [cluster.ids[at], engines[at]];
+  const slow = cluster.ids[at];
+  const engine = engines[at];
   assert.ok(slow !== undefined && engine !== undefined);
   let rows = 0;
   engine.onGet = () => {

@@ -304,7 +304,8 @@ test("a former leader repeats a batch that was lost on its way to the new one", 
 
 test("a command of an overtaken batch keeps its own timeout", () => {
   const { pending, proposed } = setUp();
-  const [early, late] = [new Caller(), new Caller()];
+  const early = new Caller();
+  const late = new Caller();
   for (let tick = 1; tick < 70; tick++) pending.tick();
   pending.add(CommandKind.put, body("a"), early, 0, 0);
   pending.add(CommandKind.put, body("b"), late);

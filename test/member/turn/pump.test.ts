@@ -12,7 +12,8 @@ import { type Entry, EntryKind } from "../../../src/raft/types.ts";
 import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import { defaults } from "../../raft/testMember.ts";
 
-const [self, leader] = [MemberId(1n), MemberId(2n)];
+const self = MemberId(1n);
+const leader = MemberId(2n);
 const term = Term(3);
 const membership = { voters: [self, leader], outgoing: [], learners: [] };
 const meta = { index: LogIndex(10), term, membership };
@@ -24,7 +25,8 @@ const entry = (index: number): Entry => {
 
 /** Entry `index`, and word that it is committed. */
 const append = (index: number): Message => {
-  const [prevIndex, commit] = [LogIndex(index - 1), LogIndex(index)];
+  const prevIndex = LogIndex(index - 1);
+  const commit = LogIndex(index);
   return { kind: "append", ...from, prevIndex, prevTerm: term, commit, entries: [entry(index)] };
 };
 
@@ -84,7 +86,8 @@ test("potentially large messages use separate frames if the link supports it", (
     sent.push(`${isLong ? "long" : "short"}: ${frame.messages.map(({ kind }) => kind)}`);
     return true;
   };
-  const [to, commit] = [leader, LogIndex(0)];
+  const to = leader;
+  const commit = LogIndex(0);
   const messages: readonly Message[] = [
     { ...append(1), from: self, to },
     { kind: "heartbeat", from: self, to, term, commit, readId: 0 },

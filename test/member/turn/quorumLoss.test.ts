@@ -33,7 +33,8 @@ test("requests fail fast without a majority, but wait through a brief loss of it
   assert.equal(early.text, "waiting");
   cluster.tick(lossTicks);
   assert.equal(early.text, "etcdserver: no leader");
-  const [late, write] = [read(away), put(away, "k", "v")];
+  const late = read(away);
+  const write = put(away, "k", "v");
   assert.equal(late.text, "etcdserver: no leader");
   assert.equal(kindOf(write), "etcdserver: no leader");
   const other = put(cluster.leader(), "k", "other");

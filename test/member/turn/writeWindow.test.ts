@@ -39,7 +39,8 @@ class Path {
     onDone = (_count: number): void => {},
   ): { latencyMs: number; tookMs: number } {
     const startMs = this.nowMs;
-    let [sent, latencyMs] = [0, 0];
+    let sent = 0;
+    let latencyMs = 0;
     for (let done = 0; done < commands; done++) {
       for (const window of this.windows.slice(0, memberCount))
         for (; sent < commands && window.cost < window.limit; sent++) this.#send(window);

@@ -105,7 +105,8 @@ test("a batch encoded by a standard msgpack library is decoded", () => {
     [calls, readCalls],
     [responses, readResponses],
   ] as const) {
-    const [ours, theirs] = [recorder(), recorder()];
+    const ours = recorder();
+    const theirs = recorder();
     const writer = new BatchWriter();
     for (const { write } of rows) write(writer);
     assert.equal(read(writer.finish(), ours.visitor), true);

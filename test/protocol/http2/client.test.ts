@@ -63,7 +63,8 @@ test("the client transfers large headers and bodies with small windows, few stre
   const paddingStrategy = constants.PADDING_STRATEGY_MAX;
   const client = await clientOf(t, echo, { settings, paddingStrategy });
   const calls = [0, 1, 16_384, 70_000, 300_000].map((bytes) => {
-    const [note, body] = ["n".repeat(bytes / 10), randomBytes(bytes)];
+    const note = "n".repeat(bytes / 10);
+    const body = randomBytes(bytes);
     return { note, body, call: sendRequest(client, note, body) };
   });
   for (const { note, body, call } of calls) {

@@ -384,7 +384,8 @@ test("the unread responses of one client delay its own large reads, but not thos
 });
 
 test("any number of slow clients leave memory for responses that are smaller than theirs", async (t) => {
-  const [timers, memory] = [new ManualTimers(), clientMemory({ responseBytes: 8 * mib })];
+  const timers = new ManualTimers();
+  const memory = clientMemory({ responseBytes: 8 * mib });
   const { port, seen } = await openListener(t, { timers, memory });
   const [other, ...stalled] = await stalledPeers(port, 11);
   assert.ok(other);

@@ -117,7 +117,8 @@ for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
     const { port } = await openListener(t, {
       memory: withFullWindows({ unfinishedRequestBytes: 100_000 }),
     });
-    const [heavy, light] = [await RawPeer.start(port), await RawPeer.start(port)];
+    const heavy = await RawPeer.start(port);
+    const light = await RawPeer.start(port);
     startRequests(heavy, idsOf(11), path);
     assert.equal((await heavy.response(21)).trailers.get("grpc-message"), requestBacklog);
     startRequests(light, [1]);
@@ -130,7 +131,8 @@ for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
 
 test("a running call that is evicted for its long metadata gets no error that promises no effect", async (t) => {
   const { port } = await openListener(t, { accounts: { unfinishedRequestBytes: 50_000 } });
-  const [heavy, light] = [await RawPeer.start(port), await RawPeer.start(port)];
+  const heavy = await RawPeer.start(port);
+  const light = await RawPeer.start(port);
   const head = grpcHeaders("/test.T/Hang", [["long", "m".repeat(45_000)]]);
   heavy.frame(FrameType.headers, 0, 1, head.subarray(0, 16_000));
   heavy.frame(FrameType.continuation, 0, 1, head.subarray(16_000, 32_000));

@@ -123,7 +123,8 @@ test("a watch response head and shared events decode as one message, also in a r
     value: Buffer.from(value),
     lease: LeaseId(-5n),
   });
-  const [row, prev] = [encodeKeyValue(pair("v".repeat(200))), encodeKeyValue(pair("old"))];
+  const row = encodeKeyValue(pair("v".repeat(200)));
+  const prev = encodeKeyValue(pair("old"));
   const events = [
     encodeEvent("put", row, undefined),
     encodeEvent("put", row, prev),

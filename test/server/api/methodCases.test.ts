@@ -43,7 +43,8 @@ test("every method has a case, and every read states its consistency", () => {
 });
 
 test("every field of the protobuf requests occurs in a case", () => {
-  const [known, used] = [new Set<string>(), new Set<string>()];
+  const known = new Set<string>();
+  const used = new Set<string>();
   const visit = (type: MessageDescriptor | undefined, fields: Fields): void => {
     for (const { name, message } of type?.fields ?? []) {
       known.add(`${type?.name}.${name}`);

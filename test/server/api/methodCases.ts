@@ -82,7 +82,8 @@ const operands = [
   { value: "v" },
   { lease: 1 },
 ];
-const [get, staleGet] = [{ request_range: key }, { request_range: { ...key, serializable: true } }];
+const get = { request_range: key };
+const staleGet = { request_range: { ...key, serializable: true } };
 const txns: readonly MethodCase[] = [
   ...inTxn("request_range", ranges),
   ...inTxn("request_put", puts),

@@ -254,7 +254,8 @@ for (const [budgetMib, idleCount] of [
           return await send(network, [sender], [upload(bytes + 1)]);
         };
         const newcomer = await connectOne(network);
-        const [old, fresh] = [await measure(client), await measure(newcomer)];
+        const old = await measure(client);
+        const fresh = await measure(newcomer);
         newcomer.socket.destroy();
         assert.ok(
           old <= fresh,

@@ -29,7 +29,9 @@ import { turnsUntil } from "../../support/turns.ts";
 import { message } from "./localServer.ts";
 import { type Fields, leader, leases } from "./methodCases.ts";
 
-const [read, write, readWrite] = [0, 1, 2];
+const read = 0;
+const write = 1;
+const readWrite = 2;
 const prefix = { key: "p/", range_end: "p0" };
 
 /** Each user has a role of the same name. */

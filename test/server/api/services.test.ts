@@ -213,7 +213,8 @@ test("Hash: returns the hash of HashKV without its revisions", () => {
   const call = run(member, "/etcdserverpb.Maintenance/Hash", new Uint8Array(0));
   const [asked] = member.hashes;
   assert.equal(asked?.revision, 0);
-  const [revision, hashRevision] = [Revision(11), Revision(11)];
+  const revision = Revision(11);
+  const hashRevision = Revision(11);
   asked?.completion.onResult({ hash: 17, revision, hashRevision, compactRevision: -1 });
   const header = { ...headerNow, revision: "11" };
   assert.deepEqual(responseOf(call, "HashResponse"), { header, hash: 17 });

@@ -60,7 +60,8 @@ function start(t: TestContext) {
       isOutdated: (id: bigint) => id === peers.outdated,
     },
   } as never;
-  const [controller, issuer] = [new TrustController(parts), new ClientIssuer(parts)];
+  const controller = new TrustController(parts);
+  const issuer = new ClientIssuer(parts);
   const firstCa = pki.read("client-ca");
   /** Signs with the key of the first CA, without the member's knowledge. */
   const signed = (commonName: string, more: Partial<CertificateRequest> = {}): X509Certificate => {
@@ -162,7 +163,9 @@ test("a renewal fails without a majority, or if the majority knows a revocation"
 for (const isSerial of [false, true]) {
   test(`revoking a ${isSerial ? "serial number" : "name"} reaches renewals, issued certificates and open connections`, async (t) => {
     const { pki, store, controller, signed, accepts, issue, renew } = start(t);
-    const [ann, unlisted, bob] = [signed("ann"), signed("ann"), signed("bob")];
+    const ann = signed("ann");
+    const unlisted = signed("ann");
+    const bob = signed("bob");
     const derived = [await renew(ann), await issue(ann)];
     const sockets = [socketWith([ann]), socketWith([bob])];
     for (const socket of sockets) assert.equal(store.clients.admit(socket), undefined);
@@ -239,11 +242,10 @@ test("a connection needs a certificate, and is closed when that expires", (t) =>
 
 test("a rotation waits for every member, then rejects old peers, and finally old clients", async (t) => {
   const { clock, pki, store, peers, controller, restarted, signed, accepts, renew } = start(t);
-  const [ann, revoked] = [signed("ann"), signed("bob")];
-  const [peer, client] = [
-    socketWith([new X509Certificate(pki.read("peer").cert)]),
-    socketWith([ann]),
-  ];
+  const ann = signed("ann");
+  const revoked = signed("bob");
+  const peer = socketWith([new X509Certificate(pki.read("peer").cert)]);
+  const client = socketWith([ann]);
   store.peers.admit(peer);
   store.clients.admit(client);
   const state = (): unknown => [store.rotation?.phase, peer.destroyed, client.destroyed];

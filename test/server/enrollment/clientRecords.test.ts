@@ -119,7 +119,8 @@ test("the index, and a copy made from its pages, equal the merge of the whole st
   const seed = Number(process.env.QUORLET_SEED ?? 1);
   t.diagnostic(`QUORLET_SEED=${seed}`);
   const random = new Prng(seed);
-  const [index, copy] = [new TrustIndex(emptyTrust), new TrustIndex(emptyTrust)];
+  const index = new TrustIndex(emptyTrust);
+  const copy = new TrustIndex(emptyTrust);
   let expected: TrustState = emptyTrust;
   let { to: cursor } = index.pageAfter(undefined);
   for (let step = 0; step < 500; step++) {

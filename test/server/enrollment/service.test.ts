@@ -57,7 +57,8 @@ async function start(t: TestContext) {
       }, `a response to ${operation}`);
       return result;
     };
-  const [peer, anonymous] = [caller(true), caller(false)];
+  const peer = caller(true);
+  const anonymous = caller(false);
   const create = (secret: string): Promise<Json> =>
     peer("token-create", { hash: hashOf(secret), expiresMs: Date.now() + hourMs });
   assert.equal((await create("secret")).status, 200);

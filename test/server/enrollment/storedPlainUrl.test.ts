@@ -20,7 +20,8 @@ async function open(id: bigint) {
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   const network = new PeerNetwork({ debug() {}, info() {}, warn, error: warn });
-  const [url, file] = [`https://127.0.0.1:${port}`, pki.file("peer.pem")];
+  const url = `https://127.0.0.1:${port}`;
+  const file = pki.file("peer.pem");
   await network.listen({
     listen: [{ host: "127.0.0.1", port, isTls: true }],
     urls: [url],

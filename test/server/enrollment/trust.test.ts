@@ -204,7 +204,8 @@ test("a clock that is ahead does not end the overlap of a rotation", async (t) =
   const [{ store, controller } = assert.fail()] = await clusterOf(1);
   await controller.rotate(60_000);
   await controller.advance();
-  const [wallMs, monotonicMs] = [Date.now(), performance.now()];
+  const wallMs = Date.now();
+  const monotonicMs = performance.now();
   t.mock.method(Date, "now", () => wallMs + 120_000);
   await controller.advance();
   assert.equal(store.state.rotation?.phase, Phase.overlap);

@@ -151,7 +151,9 @@ test("the largest unfinished body makes space for a smaller one", async (t) => {
   const { port } = await openListener(t, { memory });
   const putOf = (length: number): string =>
     request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(length)}"}`);
-  const [large, echo, small] = [new Raw(port), new Raw(port), new Raw(port)];
+  const large = new Raw(port);
+  const echo = new Raw(port);
+  const small = new Raw(port);
   large.send(putOf(960).slice(0, -4));
   echo.send(put);
   await echo.until(/200 OK/);

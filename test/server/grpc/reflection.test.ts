@@ -32,7 +32,8 @@ const schema = `
   message Failure { int32 error_code = 1; string error_message = 2; }
 `;
 const { root } = protobuf.parse(schema, { keepCase: true });
-const [Request, Response] = [root.lookupType("Request"), root.lookupType("Response")];
+const Request = root.lookupType("Request");
+const Response = root.lookupType("Response");
 
 const served: MethodTable = {
   unary: new Map([

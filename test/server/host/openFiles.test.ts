@@ -66,8 +66,10 @@ test("the shares never exceed the limit, and every listener has one", () => {
 });
 
 test("members share the descriptors for clients, and one that exits returns its own", () => {
-  const [first, second] = [reserveFiles(1_024), reserveFiles(1_024)];
-  const [a, b] = [new FileBudget(first, none), new FileBudget(second, none)];
+  const first = reserveFiles(1_024);
+  const second = reserveFiles(1_024);
+  const a = new FileBudget(first, none);
+  const b = new FileBudget(second, none);
   const takeAll = (budget: FileBudget): number => {
     let taken = 0;
     while (budget.take()) taken++;

@@ -25,7 +25,8 @@ const check = (password: string, of: string | undefined): Promise<boolean | Etcd
   new Promise((resolve) => pool.check({ password, hash: of }, activeRequester, resolve));
 
 test("password hashes use bcrypt with Go's version prefix and a unique salt", async () => {
-  const [one, other] = [await hash("right"), await hash("right")];
+  const one = await hash("right");
+  const other = await hash("right");
   assert.match(`${one}`, /^\$2a\$04\$[./A-Za-z0-9]{53}$/);
   assert.notEqual(one, other);
   assert.equal(await check("right", `${one}`), true);

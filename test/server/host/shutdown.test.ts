@@ -92,7 +92,8 @@ test("a leader hands over before it closes its listener, and stops when its requ
 });
 
 test("a handover ends at its time limit, or at once if the other members have stopped", async () => {
-  const [unanswered, alone] = [new StoppingLeader(), new StoppingLeader()];
+  const unanswered = new StoppingLeader();
+  const alone = new StoppingLeader();
   for (const id of unanswered.others) unanswered.cluster.paused.add(id);
   for (const id of alone.others) alone.cluster.crash(id);
   await unanswered.stop();

@@ -54,7 +54,8 @@ function arrive(machine: Machine, random: Prng): ApplierOptions {
 
 test("an index built by the check thread gives the same results after crashes during compactions and large deletions", async () => {
   const random = new Prng(seed);
-  const [crashing, running] = [new Machine({ longDeletes }), new Machine()];
+  const crashing = new Machine({ longDeletes });
+  const running = new Machine();
   const onProgress = () => assert.fail("the rows were read again");
   for (let round = 0; round < scaled(10); round++) {
     const endsAhead = round % 2 === 0;

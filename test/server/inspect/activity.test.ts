@@ -37,7 +37,8 @@ test("a lagging reader misses samples, and sampling stops when the last reader l
   const activity = new Activity({ member, clock, link: {}, syncSec: new Histogram([]) });
   assert.equal(observe.mock.callCount(), 0);
 
-  const [quick, slow] = [new Reader(), new Reader()];
+  const quick = new Reader();
+  const slow = new Reader();
   slow.backlogBytes = 1;
   const streams = [quick, slow].map((reader) => activity.open(reader, member.service.access));
   t.mock.timers.tick(2 * sampleMs);

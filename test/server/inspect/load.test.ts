@@ -172,7 +172,8 @@ test("a transaction counts as a write of its first written key, and long keys ar
 });
 
 test("merging counts a member once, and a lease for the client that used it last", () => {
-  const [first, second] = [setUp(), setUp()];
+  const first = setUp();
+  const second = setUp();
   first.holders.hold(LeaseId(7n), 60, { user: "", address: "a:1" }, "renewal");
   second.clock.ms = 500;
   second.holders.hold(LeaseId(7n), 60, { user: "", address: "a:2" }, "renewal");
@@ -193,7 +194,8 @@ for (const { title, grantMs, renewalMs, holder } of [
 ]) {
   test(`${title} decides the holder, in whichever order the members report`, () => {
     for (const delayMs of [-5_000, 0, 5_000]) {
-      const [first, second] = [setUp(), setUp()];
+      const first = setUp();
+      const second = setUp();
       first.clock.ms = grantMs;
       first.holders.hold(LeaseId(7n), 60, { user: "", address: "granter:1" }, "grant");
       second.clock.ms = renewalMs;

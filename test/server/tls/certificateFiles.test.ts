@@ -15,7 +15,8 @@ test("certificate and key pairs are read in the formats that common tools write"
   const { cert, key } = folder.issue("own");
   folder.openssl("ec -in own.key -out sec1");
   folder.openssl("x509 -in own.crt -outform DER -out der");
-  const [certText, keyText] = [readFileSync(cert, "utf8"), readFileSync(key, "utf8")];
+  const certText = readFileSync(cert, "utf8");
+  const keyText = readFileSync(key, "utf8");
   const rows: readonly [reason: string, certFile: string, keyFile: string][] = [
     ["SEC 1", cert, folder.file("sec1")],
     ["DER", folder.file("der"), key],
@@ -70,7 +71,9 @@ test("a certificate chain is presented in chain order, regardless of the file or
 
 test("RSA and Ed25519 keys are read", { skip }, () => {
   using folder = new CertificateFolder();
-  const [cert, key, old] = [folder.file("cert"), folder.file("key"), folder.file("old")];
+  const cert = folder.file("cert");
+  const key = folder.file("key");
+  const old = folder.file("old");
   const selfSigned = "req -x509 -nodes -subj /CN=a -keyout key -out cert";
   folder.openssl(`${selfSigned} -newkey ed25519`);
   assert.match(readPair(cert, key).key, /PRIVATE KEY/);
@@ -82,8 +85,10 @@ test("RSA and Ed25519 keys are read", { skip }, () => {
 
 test("an unusable certificate file is rejected with an error that names it", { skip }, () => {
   using folder = new CertificateFolder();
-  const [{ cert, key }, other] = [folder.issue("own"), folder.issue("other")];
-  const [pkcs8, legacy] = [folder.file("pkcs8"), folder.file("legacy")];
+  const { cert, key } = folder.issue("own");
+  const other = folder.issue("other");
+  const pkcs8 = folder.file("pkcs8");
+  const legacy = folder.file("legacy");
   folder.openssl("pkcs8 -topk8 -in own.key -passout pass:x -out pkcs8");
   folder.openssl("ec -in own.key -aes128 -passout pass:x -out legacy");
   const junk = folder.write("junk", "junk");

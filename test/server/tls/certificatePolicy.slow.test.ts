@@ -96,7 +96,8 @@ test("any trusted certificate can be the anchor of a chain, as in etcd", { skip 
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const middle = folder.authority("middle");
-  const [leaf, untrusted] = [folder.issue("leaf", { by: middle }), foreign.issue("untrusted")];
+  const leaf = folder.issue("leaf", { by: middle });
+  const untrusted = foreign.issue("untrusted");
   const callers = {
     alone: leaf,
     chain: { ...leaf, with: [middle] },
@@ -130,7 +131,8 @@ test("only certificates whose serial number is on a revocation list are rejected
 }, async (t) => {
   using folder = new CertificateFolder();
   const middle = folder.authority("middle");
-  const [good, bad] = [folder.issue("good", { by: middle }), folder.issue("bad", { by: middle })];
+  const good = folder.issue("good", { by: middle });
+  const bad = folder.issue("bad", { by: middle });
   const other = folder.issue("other");
   const callers = { good: { ...good, with: [middle] }, bad: { ...bad, with: [middle] }, other };
   const fresh = folder.revocationList("fresh", { by: middle, revoked: [bad] });
@@ -187,7 +189,8 @@ test("a revoked serial number applies only to the issuer of the revocation list"
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();
-  const [one, other] = [folder.authority("one"), folder.authority("other")];
+  const one = folder.authority("one");
+  const other = folder.authority("other");
   const bad = folder.issue("bad", { by: one, serial: 7 });
   const good = folder.issue("good", { by: other, serial: 7 });
   const join = (name: string, ...paths: readonly string[]): string =>
@@ -300,7 +303,8 @@ test("serial numbers are compared by value, including zero", { skip }, async (t)
 
 test("a revoked intermediate is rejected in any order and on reconnection", { skip }, async (t) => {
   using folder = new CertificateFolder();
-  const [middle, other] = [folder.authority("middle"), folder.authority("other")];
+  const middle = folder.authority("middle");
+  const other = folder.authority("other");
   const leaf = folder.issue("leaf", { by: middle });
   const callers = {
     ordered: { ...leaf, with: [middle] },

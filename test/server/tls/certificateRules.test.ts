@@ -83,7 +83,8 @@ test("a certificate must have one of the allowed names", () => {
 });
 
 test("a certificate that OpenSSL rejects is accepted only where Go accepts it", () => {
-  const [purpose, unknown] = ["INVALID_PURPOSE", "UNABLE_TO_VERIFY_LEAF_SIGNATURE"];
+  const purpose = "INVALID_PURPOSE";
+  const unknown = "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
   for (const [what, certificate, issuer, error, expected] of [
     ["listed itself", bob, bob, unknown, true],
     ["only the key usage", ann, ca, purpose, true],

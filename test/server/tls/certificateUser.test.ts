@@ -12,7 +12,8 @@ import { Client, connect, connectFromEnv } from "../../../src/client.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { startMutualTls } from "../../support/servers/mutualTls.ts";
 
-const [listed, other] = ["https://listed.example", "https://other.example"];
+const listed = "https://listed.example";
+const other = "https://other.example";
 const { cluster, variablesOf } = await startMutualTls({ members: 1, cors: [listed, "*"] });
 after(() => cluster.close());
 const [endpoint = ""] = cluster.endpoints;
@@ -72,7 +73,8 @@ test("the JSON API and its WebSockets reject a page whose origin --cors does not
     [listed, 400],
     [`https://${host}`, 400],
   ] as const) {
-    const [path, body] = ["/v3/kv/put", '{"key":"YXBwL2E="}'];
+    const path = "/v3/kv/put";
+    const body = '{"key":"YXBwL2E="}';
     const options = { ...tls, method: "POST", headers: { origin }, agent: false };
     const [response] = await once(request(`https://${host}${path}`, options).end(body), "response");
     assert.equal(response.resume().statusCode, status, origin);

@@ -151,7 +151,8 @@ test("clients without a valid certificate are rejected on every address", { skip
   using folder = new CertificateFolder();
   using untrusted = new CertificateFolder();
   const server = folder.issue("server");
-  const [good, bad] = [folder.issue("good"), folder.issue("bad")];
+  const good = folder.issue("good");
+  const bad = folder.issue("bad");
   const other = untrusted.issue("good");
   const crlFile = folder.revoke(bad);
   const tls = {
@@ -197,8 +198,10 @@ test("changed certificate files are reloaded, and invalid ones are ignored", {
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();
-  const [first, second] = [folder.issue("first"), folder.issue("second")];
-  const [certFile, keyFile] = [join(folder.path, "in-use.crt"), join(folder.path, "in-use.key")];
+  const first = folder.issue("first");
+  const second = folder.issue("second");
+  const certFile = join(folder.path, "in-use.crt");
+  const keyFile = join(folder.path, "in-use.key");
   const use = (cert: string, key: string, count: number): void => {
     copyFileSync(cert, certFile);
     copyFileSync(key, keyFile);

@@ -264,7 +264,8 @@ test("both peers reload their certificates when the files change", { skip }, asy
 
 test("a renewed certificate is presented on every address", { skip }, async (t) => {
   using folder = new CertificateFolder();
-  const [first, second] = [folder.issue("first"), folder.issue("second")];
+  const first = folder.issue("first");
+  const second = folder.issue("second");
   const live = { cert: folder.file("live.crt"), key: folder.file("live.key") };
   const use = ({ cert, key }: Issued, count: number): void => {
     copyFileSync(cert, live.cert);

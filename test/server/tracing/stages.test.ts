@@ -22,7 +22,8 @@ import { threadTotals } from "../../../src/server/tracing/threadTotals.ts";
 import { callUnary, sendToStream } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 
-const [putPath, rangePath] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
+const putPath = "/etcdserverpb.KV/Put";
+const rangePath = "/etcdserverpb.KV/Range";
 const put = encode("etcdserverpb.PutRequest", { key: "secret", value: "secret" });
 const read = (serializable: boolean) =>
   encode("etcdserverpb.RangeRequest", { key: "secret", serializable });
@@ -102,7 +103,8 @@ class Client {
 
 test("a recording has the stages of the requests that are marked for it", async (t) => {
   const { call, finish, open } = setUp(t);
-  const [mine, other] = [open("mine"), open("other")];
+  const mine = open("mine");
+  const other = open("other");
   assert.equal(mine.report().isLeader, true);
   other.report();
   call(putPath, put, "mine.1");

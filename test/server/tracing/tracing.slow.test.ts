@@ -20,7 +20,8 @@ import { WireClient } from "../../support/clients/wireClient.ts";
 import { Collector } from "../../support/servers/collector.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-const [putPath, rangePath] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
+const putPath = "/etcdserverpb.KV/Put";
+const rangePath = "/etcdserverpb.KV/Range";
 const put = encode("etcdserverpb.PutRequest", { key: "secret-key", value: "secret-value" });
 const callerSpan = "00f067aa0ba902b7";
 
@@ -42,7 +43,10 @@ test("members continue the caller's trace and show where a request waited", asyn
   for (const [at, endpoint] of cluster.endpoints.entries()) {
     const client = new WireClient(endpoint);
     t.after(() => client.close());
-    const [write, read, local, failed] = [newTrace(), newTrace(), newTrace(), newTrace()];
+    const write = newTrace();
+    const read = newTrace();
+    const local = newTrace();
+    const failed = newTrace();
     await client.call(putPath, put);
     await client.call(putPath, put, newTrace("00").headers);
     await client.call(putPath, put, { ...write.headers, tracestate: "vendor=1" });

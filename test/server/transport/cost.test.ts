@@ -21,7 +21,8 @@ interface Pair {
 }
 
 async function connectPair(t: TestContext): Promise<Pair> {
-  const [one, two] = [MemberId(1n), MemberId(2n)];
+  const one = MemberId(1n);
+  const two = MemberId(2n);
   const open = async (id: MemberId): Promise<[SocketLink, string]> => {
     const self = { clusterId: 1n, id };
     const link = new SocketLink({ self, random: new Prng(1), log: silentLog });
@@ -32,7 +33,8 @@ async function connectPair(t: TestContext): Promise<Pair> {
     });
     return [link, `http://127.0.0.1:${listener.port}`];
   };
-  const [[first], [second, url]] = [await open(one), await open(two)];
+  const [first] = await open(one);
+  const [second, url] = await open(two);
   first.setPeer(two, url);
   // The second member dials itself in vain, so that no duplicate connection has to be closed.
   second.setPeer(one, url);

@@ -12,7 +12,9 @@ import { turnsUntil } from "../../support/turns.ts";
 
 async function startMember(t: TestContext, number: bigint) {
   const id = MemberId(number);
-  const [events, frames, logged]: [string[], number[], string[]] = [[], [], []];
+  const events: string[] = [];
+  const frames: number[] = [];
+  const logged: string[] = [];
   const network = new LoopbackNetwork({
     clusterId: 1n,
     id,
@@ -57,7 +59,8 @@ test("a caller without the key is rejected, although it has a member's IDs, and 
 });
 
 test("a member does not connect to a copy that has taken its peer's port", async (t) => {
-  const [a, b] = [await startMember(t, 1n), await startMember(t, 2n)];
+  const a = await startMember(t, 1n);
+  const b = await startMember(t, 2n);
   const [copyOfA, copyOfB] = await startConnected(t);
   a.network.setPeer(b.id, { ...b.address, url: copyOfB.address.url });
   await turnsUntil(() => a.logged.some((why) => why.includes("another process")), "it is rejected");

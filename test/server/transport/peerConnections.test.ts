@@ -142,7 +142,8 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
 });
 
 test("one bulk connection carries frames in both directions", async (t) => {
-  const [low, high] = [await member(t, one), await member(t, two)];
+  const low = await member(t, one);
+  const high = await member(t, two);
   const got: string[] = [];
   low.link.onFrame = (from, frame) => got.push(`1 from ${from}: ${frame}`);
   high.link.onFrame = (from, frame) => got.push(`2 from ${from}: ${frame}`);
@@ -169,7 +170,8 @@ test("a broken bulk connection is reopened without affecting the main connection
 
 test("when both peers dial at once, no frame is lost or duplicated", async (t) => {
   for (const lowFirst of [true, false]) {
-    const [low, high] = [await member(t, one), await member(t, two)];
+    const low = await member(t, one);
+    const high = await member(t, two);
     const sides = [
       { link: low.link, peer: two, url: high.url, sent: 0, received: [] as number[] },
       { link: high.link, peer: one, url: low.url, sent: 0, received: [] as number[] },
@@ -199,7 +201,8 @@ test("a member that cannot be dialled opens both connections, whatever its ID", 
     [one, two],
     [two, one],
   ] as const) {
-    const [hidden, open] = [await member(t, hiddenId), await member(t, openId)];
+    const hidden = await member(t, hiddenId);
+    const open = await member(t, openId);
     const received: number[] = [];
     hidden.link.onFrame = (_from, frame) => received.push(...frame);
     open.link.setPeer(hiddenId, nowhere);
@@ -217,10 +220,8 @@ test("a peer's exit is reported only after a lost connection and a refused recon
     [two, one],
   ] as const) {
     const lines: Line[] = [];
-    const [own, peer] = [
-      await member(t, ownId, { log: recordingLogger(lines) }),
-      await member(t, peerId),
-    ];
+    const own = await member(t, ownId, { log: recordingLogger(lines) });
+    const peer = await member(t, peerId);
     const gone: MemberId[] = [];
     own.link.onExited = (id) => gone.push(id);
     // More attempts than fit into the grace period.

@@ -94,7 +94,8 @@ test("at the connection limit, the oldest idle connection of the busiest address
     limit.add(socket);
     return socket;
   };
-  const [distant, busy] = [add("a"), add("b")];
+  const distant = add("a");
+  const busy = add("b");
   limit.mark(busy, "busy");
   const idle = Array.from({ length: 4 }, () => add("b"));
   assert.deepEqual(

@@ -57,7 +57,8 @@ async function connect(from: End, to: End): Promise<void> {
 describe("both ends log the cause of a connection failure", {
   skip: !hasOpenssl() && noOpensslReason,
 }, () => {
-  const [own, other] = [new CertificateFolder(), new CertificateFolder()];
+  const own = new CertificateFolder();
+  const other = new CertificateFolder();
   after(() => {
     for (const folder of [own, other]) folder[Symbol.dispose]();
   });
@@ -66,7 +67,8 @@ describe("both ends log the cause of a connection failure", {
     keyFile: key,
     trustedCaFile: own.ca.cert,
   });
-  const [tls, foreign] = [tlsOf(own.issue("valid")), tlsOf(other.issue("foreign"))];
+  const tls = tlsOf(own.issue("valid"));
+  const foreign = tlsOf(other.issue("foreign"));
 
   test("both members log the cause when their cluster tokens differ", () =>
     connect(

@@ -40,7 +40,8 @@ import { WebSocketProxy } from "../../support/webSocketProxy.ts";
 
 await skipFileFor(!hasOpenssl() && noOpensslReason);
 
-const [cluster, web] = [new CertificateFolder(), new CertificateFolder()];
+const cluster = new CertificateFolder();
+const web = new CertificateFolder();
 after(() => {
   for (const folder of [cluster, web]) folder[Symbol.dispose]();
 });
@@ -50,7 +51,8 @@ process.env.SSL_CERT_FILE = web.write(
   "invalid.pem",
   "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
 );
-const [own, site] = [cluster.issue("member"), web.issue("proxy")];
+const own = cluster.issue("member");
+const site = web.issue("proxy");
 const tls = new PeerTls(
   {
     certFile: own.cert,
@@ -61,7 +63,8 @@ const tls = new PeerTls(
   },
   silentLog,
 );
-const [one, two] = [MemberId(1n), MemberId(2n)];
+const one = MemberId(1n);
+const two = MemberId(2n);
 const idle: PeerAcceptor = { accept: (_, stream) => stream.destroy(), members: () => "[]" };
 
 /** @returns HOST:PORT. */
@@ -119,7 +122,8 @@ async function openAnonymous(
 }
 
 test("large frames pass in both directions, in small messages that the proxy cannot read", async (t) => {
-  const [first, second] = [linkOf(t, one), linkOf(t, two)];
+  const first = linkOf(t, one);
+  const second = linkOf(t, two);
   using proxy = await WebSocketProxy.start({ upstream: await listen(t, second), tls: site });
   await connectLinks(first, second, proxy.url);
   const frame = Buffer.alloc(3 << 20, "a secret value ");
@@ -164,7 +168,8 @@ test("a writer waits while the other end does not read, and nothing is lost", as
   writer.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: raw\r\n\r\n");
   const reader = await accepted;
   // The kernel's buffers hold a few megabytes.
-  const [chunk, countMax] = [randomBytes(1 << 20), 64];
+  const chunk = randomBytes(1 << 20);
+  const countMax = 64;
   let count = 0;
   const writing = (async () => {
     for (; count < countMax; count++) if (!writer.write(chunk)) await once(writer, "drain");
@@ -252,7 +257,8 @@ test("a member logs that a proxy closed a connection for the size of a message",
   const warned = new Promise<unknown>((resolve) => {
     log.warn = (_, fields) => resolve(fields?.why);
   });
-  const [first, second] = [linkOf(t, one, log), linkOf(t, two)];
+  const first = linkOf(t, one, log);
+  const second = linkOf(t, two);
   using proxy = await WebSocketProxy.start({
     upstream: await listen(t, second),
     maxPayload: 8_192,
@@ -299,7 +305,8 @@ test("anonymous tunnels that send at once are served in separate turns", async (
 });
 
 test("anonymous callers at one address displace neither a link nor a new connection", async (t) => {
-  const [first, second] = [linkOf(t, one), linkOf(t, two)];
+  const first = linkOf(t, one);
+  const second = linkOf(t, two);
   let onRequest = (): void => {};
   const acceptor = {
     accept: second.accept.bind(second),

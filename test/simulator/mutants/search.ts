@@ -34,11 +34,17 @@ export async function findMutant(
   const folder = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
   const bundle = join(folder, "seedWorker.cjs");
   const { focus } = mutant;
-  let [seeds, seed] = [0, Number.POSITIVE_INFINITY];
-  let [checker, message] = ["", ""];
+  let seeds = 0;
+  let seed = Number.POSITIVE_INFINITY;
+  let checker = "";
+  let message = "";
   const failures: string[] = [];
   const onFound = (at: number, by: string, reason: string): void => {
-    if (at < seed) [seed, checker, message] = [at, by, reason];
+    if (at < seed) {
+      seed = at;
+      checker = by;
+      message = reason;
+    }
   };
   try {
     await bundleMutant(mutant, bundle);

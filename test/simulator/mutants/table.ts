@@ -24,7 +24,8 @@ export async function printTable({
   };
   line("mutant", "trap", "  seed", "checker     ", "seconds");
   const detections: (Detection | undefined)[] = [];
-  let [started, printed] = [0, 0];
+  let started = 0;
+  let printed = 0;
   const printFinished = (): void => {
     for (
       let detection = detections[printed];

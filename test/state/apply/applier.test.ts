@@ -189,7 +189,8 @@ test("a command without a waiting caller produces no outcome, but the same state
     command.delete("b", "", true),
     command.put("a", "3"),
   ];
-  const [requested, unasked] = [new Machine(), new Machine()];
+  const requested = new Machine();
+  const unasked = new Machine();
   const data = batchOf(commands, { member: MemberId(1n), incarnation: 1, sequence: 1 });
   assert.equal(requested.applyEntry(data, true)?.length, 4);
   assert.equal(unasked.applyEntry(data, false), undefined);

@@ -18,7 +18,8 @@ function* rows(): Generator<TableRow> {
   yield { table: Table.meta, key: savedStateKey, value: saved };
   const writer = new RowWriter();
   for (let i = 0; i < 2 * keys; i += i < keys ? 1 : 3) {
-    const [main, name] = [i + 2, spanOf(Buffer.from(nameOf(i % keys)))];
+    const main = i + 2;
+    const name = spanOf(Buffer.from(nameOf(i % keys)));
     const head = { created: main, main, version: 1 };
     if (i < keys) writer.put(head, { key: name, value: name }, noLease);
     else writer.tombstone(name, main);

@@ -192,7 +192,8 @@ class Work {
 }
 
 function pairsIn(state: State, keyBytes: Uint8Array, endBytes: Uint8Array): ModelPair[] {
-  const [key, end] = [toLatin1(keyBytes), toLatin1(endBytes)];
+  const key = toLatin1(keyBytes);
+  const end = toLatin1(endBytes);
   return [...state.values()]
     .filter((pair) => {
       if (end === "") return pair.key === key;

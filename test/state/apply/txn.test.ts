@@ -302,7 +302,8 @@ test("the quota of a prefix counts the puts and deletions of the selected branch
   const machine = new Machine();
   const body = quotaRequest.encode(new Writer(), { prefix: "q/", bytesMax: 0, keysMax: 1 });
   machine.apply({ kind: CommandKind.quota, body }, command.put("q/a"));
-  const [put, deletion] = [op.put("q/b"), op.delete("q/a")];
+  const put = op.put("q/b");
+  const deletion = op.delete("q/a");
   for (const ops of [[put], [op.txn([], [put])], [op.txn([], [put], [deletion])]])
     assert.match(show(machine.do(command.txn([], ops))), /quota exceeded for prefix/);
   assert.match(show(machine.do(command.txn([], [], [put]))), /^@2 then/);

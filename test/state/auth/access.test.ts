@@ -125,7 +125,8 @@ const named = (user: string): Caller => ({ user, authRevision: undefined });
 const simple = (user: string): Caller => ({ ...named(user), passwordHash: "old" });
 const jwt = (user: string, authRevision = revision): Caller => ({ ...simple(user), authRevision });
 const deleteAnn: AuthChange = { kind: "userDelete", name: "ann" };
-const [asRoot, asAnn] = ["++++ ++++ ++++ ++++ ++", "+++D +D+D +++D +DDD +D"];
+const asRoot = "++++ ++++ ++++ ++++ ++";
+const asAnn = "+++D +D+D +++D +DDD +D";
 
 /** The caller, its `resultsOf`, and the changes after its login. */
 const callers: Record<string, readonly [Caller, string, ...AuthChange[]]> = {

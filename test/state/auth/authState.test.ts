@@ -188,7 +188,8 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended r
       { user, authRevision },
       () => true,
     );
-  const [one, from] = [permission(0, "k"), permission(0, "k", "\0")];
+  const one = permission(0, "k");
+  const from = permission(0, "k", "\0");
   assert.equal(access("u").read(one), undefined);
   assert.match(textOf(access("u").read(from)), /permission denied/);
   assert.match(textOf(access("u").guard()({ from: "k", to: undefined })), /permission denied/);

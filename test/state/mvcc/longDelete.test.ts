@@ -193,7 +193,8 @@ test("the previous values of a large deletion are read incrementally despite lat
 test("a key of a revoked large lease can be attached to another lease immediately", () => {
   const lessor = new Lessor();
   const harness = new StoreHarness({ longDeletes, leases: lessor });
-  const [first, second] = [LeaseId(1n), LeaseId(2n)];
+  const first = LeaseId(1n);
+  const second = LeaseId(2n);
   for (const id of [first, second]) lessor.grant(id, 10, LogIndex(1));
   const { write } = harness.store;
   const put = (key: string, lease: LeaseId): void => {

@@ -5,7 +5,9 @@ import { RevisionHolds } from "../../../src/state/mvcc/revisionHolds.ts";
 
 test("a revision is held until each of its holds has ended", () => {
   const holds = new RevisionHolds();
-  const [first, second, later] = [holds.hold(3), holds.hold(3), holds.hold(5)];
+  const first = holds.hold(3);
+  const second = holds.hold(3);
+  const later = holds.hold(5);
   for (const [release, lowest] of [
     [first, 3],
     [first, 3],

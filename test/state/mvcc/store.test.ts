@@ -87,7 +87,8 @@ test("a batch writes rows, the applied index and other tables atomically", () =>
 
 test("the last of several puts and deletes of a staged row takes effect", () => {
   const harness = new StoreHarness();
-  const [a, b] = [bytes("a"), bytes("b")];
+  const a = bytes("a");
+  const b = bytes("b");
   const read = (key: Uint8Array) => harness.disk.engine.get(Table.lease, key)?.length;
   for (const [key, length] of [
     [a, 1],

@@ -173,7 +173,8 @@ test("a range is rejected in the step that exceeds the size limit", () => {
 });
 
 test("an incremental range continues after the store is replaced", () => {
-  const [harness, other] = [aged(new Prng(seed)), aged(new Prng(seed + 1))];
+  const harness = aged(new Prng(seed));
+  const other = aged(new Prng(seed + 1));
   const long = started(harness, ask());
   assert.equal(long.step(harness.store), undefined);
   assertReturns(read(long, other).result, range(other.store, ask()));

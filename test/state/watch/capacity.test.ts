@@ -17,7 +17,9 @@ for (const [name, options] of [
 ] as const)
   test(`at the limit of their ${name}, a new client displaces the newest watcher of the heaviest`, () => {
     const harness = new WatchHarness(options);
-    const [light, heavy, late] = [openClient(harness), openClient(harness), openClient(harness)];
+    const light = openClient(harness);
+    const heavy = openClient(harness);
+    const late = openClient(harness);
     light.stream.create(spec("light"));
     const ids = Array.from({ length: 10 }, (_, i) => heavy.stream.create(spec(`k${i}`)));
     assert.deepEqual(ids.slice(8), [8, "tooMany"]);
@@ -32,7 +34,8 @@ for (const [name, options] of [
 test("when the limit of memory falls, the heaviest client loses watchers", () => {
   const memoryLimits = { ...fullMemoryLimits };
   const harness = new WatchHarness({ memoryLimits });
-  const [light, heavy] = [openClient(harness), openClient(harness)];
+  const light = openClient(harness);
+  const heavy = openClient(harness);
   light.stream.create(spec("light"));
   for (let i = 0; i < 10; i++) heavy.stream.create(spec(`k${i}`));
   memoryLimits.watcherBytes = 3_100;

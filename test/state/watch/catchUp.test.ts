@@ -106,7 +106,8 @@ test("chunks that were read for another client do not use up the turns of a stre
   const harness = new WatchHarness();
   harness.put("quiet");
   for (let i = 0; i < 1_000; i++) harness.put("busy");
-  const [other, own] = [openSlow(harness), openSlow(harness)];
+  const other = openSlow(harness);
+  const own = openSlow(harness);
   other.stream.create(spec("busy", { start: 2 }));
   own.stream.create(spec("quiet", { start: 2 }));
   own.stream.create(spec("busy", { start: 2 }));
@@ -129,7 +130,8 @@ test("users take turns, and so do the connections of one user", () => {
   for (let i = 0; i < 22_000; i++) harness.put("k");
   // The connections are so far apart that no chunk serves two of them.
   const greedy = [0, 1, 2, 3].map(() => open("alice", "a", 2));
-  const [sameUser, otherUser] = [open("alice", "b", 6_000), open("bob", "c", 12_000)];
+  const sameUser = open("alice", "b", 6_000);
+  const otherUser = open("bob", "c", 12_000);
   for (let turn = 0; turn < 16; turn++) harness.hub.turn();
   const chunks = (sink: TestSink | undefined): number => sink?.record(0).messages.length ?? 0;
   assert.deepEqual([greedy[0], sameUser, otherUser].map(chunks), [4, 4, 8]);
@@ -138,7 +140,8 @@ test("users take turns, and so do the connections of one user", () => {
 test("the index serves other clients while a long revision is read", () => {
   const harness = new WatchHarness();
   const start = harness.txn(Array.from({ length: 2_000 }, (_, i) => ({ put: `k${i}`, value: "" })));
-  const [wide, narrow] = [harness.open(), harness.open()];
+  const wide = harness.open();
+  const narrow = harness.open();
   wide.stream.create(spec("k..l", { start }));
   harness.hub.turn();
   narrow.stream.create(spec("k7", { start }));

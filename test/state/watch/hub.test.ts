@@ -114,7 +114,9 @@ test("a watcher applies event filters and receives previous key-values on reques
   harness.put("a", "3");
   harness.settle();
   const got = Array.from({ length: 8 }, (_, id) => texts(sink.events(id)));
-  const [all, puts, dels] = ["3+a 4-a 5+a", "3+a 5+a", "4-a"];
+  const all = "3+a 4-a 5+a";
+  const puts = "3+a 5+a";
+  const dels = "4-a";
   assert.deepEqual(got, [dels, dels, puts, `2+a ${puts}`, "", "", all, `2+a ${all}`]);
   assert.deepEqual(
     sink.events(7).map((event) => event.prev),
@@ -211,7 +213,8 @@ test("no rows are read for late watchers while their stream accepts no message",
 test("a client with many late watchers takes turns with a client that has one", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 20_000; i++) harness.put(`k${i}`);
-  const [greedy, other] = [harness.open(), harness.open()];
+  const greedy = harness.open();
+  const other = harness.open();
   for (let i = 0; i < 8; i++) greedy.stream.create(spec("..", { start: 2 + 2_000 * i }));
   other.stream.create(spec("..", { start: 18_500 }));
   for (let turn = 0; turn < 4; turn++) harness.hub.turn();
@@ -377,7 +380,8 @@ test("watchers per stream, watchers per member and their key bytes are limited",
   const limits = { watchersPerStreamMax: 2, watchersMax: 3, keyBytesMax: 1000 };
   const { hub } = new WatchHarness({ limits });
   const open = () => hub.open(new WatchHarness().open().sink);
-  const [one, two] = [open(), open()];
+  const one = open();
+  const two = open();
   assert.deepEqual(
     [one, one, one, two, two].map((s) => s.create(spec("a"))),
     [0, 1, "tooMany", 0, "tooMany"],

@@ -226,7 +226,8 @@ test("a client that disconnects within a long message holds neither history nor 
 });
 
 test("a long revision that is being read when a snapshot arrives is read from the new store", () => {
-  const [harness, snapshot] = [harnessWith(1 << 20), harnessWith(1 << 20)];
+  const harness = harnessWith(1 << 20);
+  const snapshot = harnessWith(1 << 20);
   const { sink } = watch(harness, "a..d");
   for (const each of [harness, snapshot]) each.deleteFrom("a");
   for (let i = 0; i < 3; i++) harness.hub.turn();

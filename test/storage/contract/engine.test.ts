@@ -84,7 +84,10 @@ onEach("packed rows are stored in any order, and only their heads are changed", 
     to += rowHeadBytes + keyBytes + valueBytes;
     return new PackedRow(Table.key, memory, from, keyBytes, to);
   };
-  const [a, k, ba, b] = [next(1, 1), next(300, 300), next(2, 1), next(1, 1)];
+  const a = next(1, 1);
+  const k = next(300, 300);
+  const ba = next(2, 1);
+  const b = next(1, 1);
   await submit(engine, { puts: [a, put("aa", "2"), ba, b] });
   await submit(engine, { puts: [k] });
   assert.deepEqual(rowsOf(engine), ["a=1", "aa=2", "b=4", "ba=3", `${long}=${long}`]);

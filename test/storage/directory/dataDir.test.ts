@@ -27,7 +27,8 @@ const marker: DataMarker = {
 };
 /** Incarnations then count from 1. */
 const atZero = (): number => 0;
-const [firstId, secondId] = [MemberId(1n), MemberId(0xfedcba9876543210n)];
+const firstId = MemberId(1n);
+const secondId = MemberId(0xfedcba9876543210n);
 
 /** Every name below a directory, with the contents of files. */
 function treeOf(directory: string): Record<string, string> {
@@ -333,7 +334,8 @@ test("exactly one of many concurrent claims takes over a stale lock file", async
 const nested = { layout: "nested" } as const;
 
 test("the nested layout keeps all state in member/ and ignores other files", async () => {
-  const [directory, other] = [freshPath(), freshPath()];
+  const directory = freshPath();
+  const other = freshPath();
   fs.mkdirSync(path.join(directory, "config"), { recursive: true });
   fs.chmodSync(directory, 0o755);
   const claimed = await claimDataDir(directory, marker, nested);

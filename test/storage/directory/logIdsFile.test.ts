@@ -8,7 +8,8 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { DataDirError } from "../../../src/storage/directory/dataDirError.ts";
 import { LogIdsFile, logIdsFileName } from "../../../src/storage/directory/logIdsFile.ts";
 
-const [one, two] = [MemberId(0xffff_ffff_ffff_fff1n), MemberId(2n)];
+const one = MemberId(0xffff_ffff_ffff_fff1n);
+const two = MemberId(2n);
 
 function within(act: (directory: string) => void): void {
   const directory = tempDir();

@@ -49,7 +49,8 @@ async function rejected(run: Promise<unknown>, kind: string): Promise<string> {
 }
 
 test("the data directory records the location of the log", async () => {
-  const [dataDir, fast] = [freshPath(), path.join(freshPath(), "fast", "wal")];
+  const dataDir = freshPath();
+  const fast = path.join(freshPath(), "fast", "wal");
   assert.deepEqual(await live(dataDir, { logDirectory: fast, text: "one" }), {
     found: "",
     at: fast,
@@ -62,7 +63,9 @@ test("the data directory records the location of the log", async () => {
 });
 
 test("a log moves to another disk and back, and leaves nothing behind", async () => {
-  const [dataDir, fast, faster] = [freshPath(), freshPath(), freshPath()];
+  const dataDir = freshPath();
+  const fast = freshPath();
+  const faster = freshPath();
   const { at: backend } = await live(dataDir, { text: "one" });
   const places = [fast, faster, backend, fast];
   let last = "one";
@@ -80,7 +83,9 @@ test("a log moves to another disk and back, and leaves nothing behind", async ()
 });
 
 test("an unmounted log disk is reported, and no new log is created in its place", async () => {
-  const [dataDir, fast, away] = [freshPath(), freshPath(), freshPath()];
+  const dataDir = freshPath();
+  const fast = freshPath();
+  const away = freshPath();
   await live(dataDir, { logDirectory: fast, text: "one" });
   fs.renameSync(fast, away);
   for (const logDirectory of [undefined, fast, freshPath()]) {
@@ -96,7 +101,10 @@ test("an unmounted log disk is reported, and no new log is created in its place"
 });
 
 test("a manually moved log directory is accepted, and an outdated copy is rejected", async () => {
-  const [dataDir, fast, moved, copy] = [freshPath(), freshPath(), freshPath(), freshPath()];
+  const dataDir = freshPath();
+  const fast = freshPath();
+  const moved = freshPath();
+  const copy = freshPath();
   await live(dataDir, { logDirectory: fast, text: "one" });
   fs.cpSync(fast, copy, { recursive: true });
   await live(dataDir, { text: "two" });
@@ -106,7 +114,9 @@ test("a manually moved log directory is accepted, and an outdated copy is reject
 });
 
 test("each member has its own log directory", async () => {
-  const [one, two, fast] = [freshPath(), freshPath(), freshPath()];
+  const one = freshPath();
+  const two = freshPath();
+  const fast = freshPath();
   const second = { clusterId: 7n, members: [{ name: "m2", id: MemberId(2n) }] };
   const boot = (claimed: ClaimedDataDir) => claimed.boot(MemberId(2n), { logDirectory: fast });
   const claimed = await claimDataDir(two, second);
@@ -122,7 +132,8 @@ test("each member has its own log directory", async () => {
 });
 
 test("a log directory with unrelated files is rejected, and the error names one", async () => {
-  const [dataDir, photos] = [freshPath(), freshPath()];
+  const dataDir = freshPath();
+  const photos = freshPath();
   fs.mkdirSync(path.join(photos, "lost+found"), { recursive: true });
   fs.writeFileSync(path.join(photos, "sea.png"), "");
   const preference = { logDirectory: photos, text: "one" };
@@ -133,7 +144,8 @@ test("a log directory with unrelated files is rejected, and the error names one"
 });
 
 test("an interrupted log move restarts, and the partial copy is never used", async () => {
-  const [dataDir, fast] = [freshPath(), freshPath()];
+  const dataDir = freshPath();
+  const fast = freshPath();
   const { at: backend } = await live(dataDir, { text: "one" });
   // A directory where a segment should be: copying fails when half is done.
   const obstacle = path.join(backend, "0000000002.log");

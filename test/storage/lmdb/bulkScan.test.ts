@@ -41,7 +41,8 @@ onEachEngine(`a bulk scan starts at any key and sees every batch, seed ${seed}`,
 });
 
 test("reading the pages of a file in random order reads little more than twice its size", (t) => {
-  const [pages, pageBytes] = [2_048, 4_096];
+  const pages = 2_048;
+  const pageBytes = 4_096;
   const file = path.join(folder, "pages");
   const bytes = Buffer.alloc(pages * pageBytes);
   for (let page = 0; page < pages; page++) bytes.writeUInt32LE(page, page * pageBytes);

@@ -26,7 +26,8 @@ function detector(
   t: TestContext,
   { countPerPage = 8, file = "missing.mdb", ...options }: DetectorOptions = {},
 ) {
-  let [nowMs, diskReads] = [0, 0];
+  let nowMs = 0;
+  let diskReads = 0;
   const cold = new LmdbColdReads(
     file,
     { ...defaults, ...options },
@@ -164,7 +165,8 @@ test("a fetch reads all pages of a row in the newest state, into the same buffer
     return { bytes: readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0), buffer };
   };
   await write(0);
-  const [small, long] = [fetch(7, 1), fetch(300, 1)];
+  const small = fetch(7, 1);
+  const long = fetch(300, 1);
   assert.ok(small.bytes < 600_000 && long.bytes >= 600_000);
   await write(500);
   assert.equal(fetch(507, 2).buffer, small.buffer);
@@ -172,7 +174,8 @@ test("a fetch reads all pages of a row in the newest state, into the same buffer
 });
 
 test("a scan notices each wait for the disk before it ends", () => {
-  let [nowMs, diskReads] = [0, 0];
+  let nowMs = 0;
+  let diskReads = 0;
   const cold = new LmdbColdReads("missing.mdb", defaults, {
     nowMs: () => nowMs,
     diskReads: () => diskReads,

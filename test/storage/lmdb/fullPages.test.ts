@@ -73,7 +73,8 @@ onEachEngine(
       const env = addon.open({ directory, mapBytes: 16 << 20 });
       openTables(env);
       const file = new LmdbFile(path.join(directory, "data.mdb"));
-      const [reader, packer] = [env.read(), new RowPacker()];
+      const reader = env.read();
+      const packer = new RowPacker();
       let appended = 0;
       for (let from = 0; from < rows.length; from += 500) {
         const batch = { puts: rows.slice(from, from + 500), deletes: [] };
@@ -113,7 +114,8 @@ onEachEngine("appending a row that is not last is an error", async (engine) => {
   fs.mkdirSync(directory);
   const env = loadAddon(engine).open({ directory, mapBytes: 1 << 20 });
   const table = env.openTable("key");
-  const [low, high] = [Buffer.from("aaaa"), Buffer.from("bbbb")];
+  const low = Buffer.from("aaaa");
+  const high = Buffer.from("bbbb");
   env.writeNow((put) => put(table, high, high, true));
   assert.throws(() => env.writeNow((put) => put(table, low, low, true)), /MDB_KEYEXIST/);
   const error = await new Promise((done) =>

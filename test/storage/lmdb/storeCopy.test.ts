@@ -20,10 +20,8 @@ function rowsOf(engine: Engine): string[] {
   const rows: string[] = [];
   for (const table of Object.values(Table)) {
     engine.scan({ table, from: Buffer.of(0) }, (key, value) => {
-      const [name, text] = [
-        Buffer.from(key).toString("hex"),
-        Buffer.from(value).toString("latin1"),
-      ];
+      const name = Buffer.from(key).toString("hex");
+      const text = Buffer.from(value).toString("latin1");
       return rows.push(`${table}/${name}=${text}`) > 0;
     });
   }
@@ -182,7 +180,8 @@ onEachEngine(
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     await submit(backend.engine, { puts: numbered(0, 100, 10) });
     const before = rowsOf(backend.engine);
-    const [openSync, open] = [fs.openSync, fs.promises.open];
+    const openSync = fs.openSync;
+    const open = fs.promises.open;
     const check = (name: unknown): void => {
       if (name === file) throw new Error("EMFILE: too many open files");
     };

@@ -96,7 +96,8 @@ const faults: Readonly<Record<string, Fault>> = {
     return image.fill(0, at, at + 4096);
   },
   "a misdirected page": (image, random) => {
-    const [from, to] = [random.integer(image.length / 4096), random.integer(image.length / 4096)];
+    const from = random.integer(image.length / 4096);
+    const to = random.integer(image.length / 4096);
     image.copyWithin(to * 4096, from * 4096, from * 4096 + 4096);
     return image;
   },

@@ -153,7 +153,8 @@ async function testBits(engine: EngineName): Promise<void> {
   test(`${engine}: the check detects a table record that extends beyond its page`, () => {
     const page = Buffer.from(whole.subarray(namesPage, namesPage + pageBytes));
     const upperAt = layout.flagsOffset + 4;
-    const [nodes, from] = [nodesOf(namesPage), u16(namesPage + upperAt) + layout.nodeOffsetBase];
+    const nodes = nodesOf(namesPage);
+    const from = u16(namesPage + upperAt) + layout.nodeOffsetBase;
     const last = Math.max(...nodes) - namesPage;
     // What a long row takes in its page is shorter than a record, which has 48 bytes.
     const less = 48 - layout.overflowReferenceBytes;

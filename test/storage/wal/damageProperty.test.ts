@@ -72,7 +72,8 @@ function makeHistory(random: Prng): LogHistory {
     for (const index of kept.keys()) if (index >= from) kept.delete(index);
     for (const entry of added) kept.set(entry.index, entry);
   }
-  const [first, lastIndex] = [log.firstIndex(), log.lastIndex()];
+  const first = log.firstIndex();
+  const lastIndex = log.lastIndex();
   log.close();
   return { disk, first, entries: kept, lastIndex, term, vote };
 }
@@ -113,7 +114,8 @@ const faults: Readonly<Record<string, Fault>> = {
     return `${name} at ${sectorOf(offset)}`;
   },
   "a misdirected sector": (disk, random) => {
-    const [from, to] = [placeIn(disk, random), placeIn(disk, random)];
+    const from = placeIn(disk, random);
+    const to = placeIn(disk, random);
     const { current } = disk.files.get(from.name) ?? assert.fail();
     const at = sectorOf(from.offset);
     disk.patch(to.name, sectorOf(to.offset), current.slice(at, at + sector));

@@ -278,7 +278,8 @@ test("in the background, a save takes one pool operation under load and two afte
   let nowMs = 0;
   t.mock.method(systemClock, "nowMs", () => nowMs);
   await save(log, 1, 2, 10);
-  const [writes, syncs] = [t.mock.method(fs, "writev").mock, t.mock.method(fs, "fdatasync").mock];
+  const writes = t.mock.method(fs, "writev").mock;
+  const syncs = t.mock.method(fs, "fdatasync").mock;
   for (const [pauseMs, bytes, pooledWrites] of [
     [49, 10, 0],
     [50, 10, 1],

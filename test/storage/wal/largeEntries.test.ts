@@ -27,7 +27,8 @@ test("the records of a batch are the same with and without copies", () => {
     for (const entry of mixed) builder.addEntry(entry);
     return builder;
   };
-  const [copied, uncopied] = [build(Infinity), build(1_000)];
+  const copied = build(Infinity);
+  const uncopied = build(1_000);
   assert.equal(copied.parts(), undefined);
   assert.equal(uncopied.length, copied.length);
   assert.ok(Buffer.concat(uncopied.parts() ?? []).equals(copied.bytes.subarray(0, copied.length)));

@@ -41,7 +41,8 @@ function assertChecksums(): void {
       }
       assert.equal(crc32c(bytes, from, to), ~bitwise >>> 0);
       assert.equal(crc32c(bytes, from, bytes.length, crc32c(bytes, 0, from)), crc32c(bytes));
-      const [head, rest] = [crc32c(bytes, 0, from), crc32c(bytes, from)];
+      const head = crc32c(bytes, 0, from);
+      const rest = crc32c(bytes, from);
       const restBytes = bytes.length - from;
       assert.equal(joinedCrc32c(head, rest, restBytes), crc32c(bytes));
       assert.equal(joinedCrc32c(head, crc32c(bytes), restBytes), rest);

@@ -91,7 +91,8 @@ test("a repair that starts at run time logs its start once, and its end", () => 
 });
 
 test("the log of a member that began alone is repaired only if it has another voter", () => {
-  const [self, other] = [MemberId(0xa1n), MemberId(0xa2n)];
+  const self = MemberId(0xa1n);
+  const other = MemberId(0xa2n);
   const alone = { voters: [self], outgoing: [], learners: [] };
   const reopenDamaged = (
     voters: MemberId[],

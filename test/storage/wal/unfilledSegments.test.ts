@@ -16,7 +16,8 @@ import { contentsOf, entry, options } from "./logFixture.ts";
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const segmentBytesMax = 2 << 20;
 const largeSyncBytes = 32 << 10;
-const [small, large] = [3_000, 200_000];
+const small = 3_000;
+const large = 200_000;
 const repeated = (count: number, bytes: number): number[] => Array(count).fill(bytes);
 
 function append(log: DiskRaftLog, bytes: number): Promise<Error | undefined> {

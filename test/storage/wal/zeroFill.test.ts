@@ -14,7 +14,8 @@ async function fillBeside(t: TestContext, appendBytes: number): Promise<unknown[
   const file = join(tempDir(), "spare");
   const fd = fs.openSync(file, "w");
   t.after(() => fs.closeSync(fd));
-  const [write, sync] = [t.mock.method(fs, "write"), t.mock.method(fs, "fdatasync")];
+  const write = t.mock.method(fs, "write");
+  const sync = t.mock.method(fs, "fdatasync");
   const lastWriteBytes = (): number => appendBytes;
   await promisify(fillAhead)(fd, fileBytes, { lastWriteBytes, isClosed: () => false });
   assert.ok(fs.readFileSync(file).equals(Buffer.alloc(fileBytes)));

@@ -27,7 +27,8 @@ export class AuthGenerator {
 
   /** What changes users and roles; most of it by root. */
   management(): AuthCall {
-    const [user, role] = [this.pick(users), this.pick(roles)];
+    const user = this.pick(users);
+    const role = this.pick(roles);
     const [key, range_end] = this.#range();
     const permType = this.#prng.integer(3);
     const calls: readonly (readonly [string, object])[] = [
@@ -50,7 +51,8 @@ export class AuthGenerator {
   }
 
   authQuery(): AuthCall {
-    const [user, role] = [this.pick(users), this.pick(roles)];
+    const user = this.pick(users);
+    const role = this.pick(roles);
     return this.pick([
       authCall("UserGet", { name: user }),
       authCall("RoleGet", { role }),

@@ -41,7 +41,8 @@ export function canonicalResponse(request: KvRequest, reply: WireResponse): stri
 /** Fast path for most responses: equivalent headers followed by identical bytes. */
 export function isPlainlySame(request: KvRequest, one: WireResponse, other: WireResponse): boolean {
   if (one.kind === "error" || other.kind === "error") return false;
-  const [a, b] = [headerEnd(one.message), headerEnd(other.message)];
+  const a = headerEnd(one.message);
+  const b = headerEnd(other.message);
   if (!one.message.subarray(a).equals(other.message.subarray(b))) return false;
   const head = (message: Buffer, end: number): string =>
     canonicalResponse(request, { kind: "ok", message: message.subarray(0, end) });
@@ -122,7 +123,8 @@ function runsOf(kvs: readonly Fields[], attribute: (kv: Fields) => string): Fiel
 }
 
 function byKey(a: Fields, b: Fields): number {
-  const [keyA, keyB] = [showValue(a.key), showValue(b.key)];
+  const keyA = showValue(a.key);
+  const keyB = showValue(b.key);
   return keyA < keyB ? -1 : keyA > keyB ? 1 : 0;
 }
 

@@ -28,7 +28,8 @@ export interface Seaweed {
  */
 export async function startSeaweed(tls?: Issued, s3Address = "127.0.0.1"): Promise<Seaweed> {
   const folder = tempDir();
-  const [accessKeyId, secretAccessKey] = ["test-key", "test-secret"];
+  const accessKeyId = "test-key";
+  const secretAccessKey = "test-secret";
   const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
   const identities = [{ name: "test", credentials, actions: ["Admin"] }];
   writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities }));

@@ -95,7 +95,8 @@ export class LoadGuard implements Disposable {
     await this.#refresh();
     const [closest] = limitNames
       .map((name) => {
-        const [needed, free] = [plan[limits[name].resource], this.#freeOf(name)];
+        const needed = plan[limits[name].resource];
+        const free = this.#freeOf(name);
         return { name, needed, free, share: needed && needed / free };
       })
       .filter(({ free }) => free < Infinity)

@@ -26,7 +26,8 @@ const lsFlags = {
 
 export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
   if (words.length > 1) throw badArguments(`ls takes at most one prefix, got ${words.length}`);
-  const [prefix, separator] = [bytesOf(words[0] ?? ""), bytesOf(flags.separator)];
+  const prefix = bytesOf(words[0] ?? "");
+  const separator = bytesOf(flags.separator);
   const client = await connected(call);
   let { key, rangeEnd } = rangeOf({ prefix });
   let revision = 0;

@@ -91,7 +91,8 @@ function compareOf(line: string): Compare {
     /^\s*("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`)(?:\)(?:\s+([^\s"]\S*)(?:\s+("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`))?)?)?/s.exec(
       rest,
     ) ?? [];
-  const [keyBytes, operandBytes] = [unquoted(key), unquoted(text)];
+  const keyBytes = unquoted(key);
+  const operandBytes = unquoted(text);
   if (keyBytes === undefined || operandBytes === undefined) {
     const got = `${name}(${quoted(keyBytes ?? emptyBytes)}) ${operator} ${quoted("")}`;
     throw invalid(`malformed comparison: ${line}; got ${got}`);

@@ -89,7 +89,8 @@ export class UserLimits {
     isRelease: (path: string, message: Uint8Array) => boolean = () => false,
   ): MethodTable {
     if (user === "") return methods;
-    const [unary, stream] = [new Map(methods.unary), new Map(methods.stream)];
+    const unary = new Map(methods.unary);
+    const stream = new Map(methods.stream);
     const isLimited = (path: string): boolean => methodProperties.get(path)?.isLimited === true;
     for (const [path, method] of unary)
       if (isLimited(path))

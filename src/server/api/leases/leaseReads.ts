@@ -65,7 +65,8 @@ abstract class ListRead<T> extends UnaryRead {
     };
     const end = (): void => {
       list?.end();
-      [list, parts] = [undefined, []];
+      list = undefined;
+      parts = [];
     };
     return { step, end };
   }

@@ -67,7 +67,8 @@ export class Claim {
 
   /** This member's claim has created the key. */
   onCreated(revision: number): void {
-    this.#allowsAcquisition = this.#allowsDeletion = true;
+    this.#allowsAcquisition = true;
+    this.#allowsDeletion = true;
     this.#revision = revision;
   }
 

@@ -141,7 +141,8 @@ export class Waiter {
   }
 
   check(): void {
-    const [claim, place] = [this.#claim, this.#place];
+    const claim = this.#claim;
+    const place = this.#place;
     if (!this.#isOver && !this.#isWriting && claim !== undefined && place !== undefined)
       this.#guarded(() => this.#checkPlace(claim, place));
   }
@@ -210,7 +211,8 @@ export class Waiter {
     }
     this.#queue.leave(this, place);
     this.#place = undefined;
-    this.#hasWaited = this.#isConfirming = false;
+    this.#hasWaited = false;
+    this.#isConfirming = false;
     this.#enqueue(claim);
   }
 

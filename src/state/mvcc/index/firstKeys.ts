@@ -58,7 +58,8 @@ export class FirstKeys {
   }
 
   #free(at: number): void {
-    const [bytes, places] = [this.#bytes, this.#places];
+    const bytes = this.#bytes;
+    const places = this.#places;
     bytes.free(places[2 * at] ?? 0, places[2 * at + 1] ?? 0);
     const indexByAddress = new Map<number, number>();
     bytes.emptyNext((_, address) => {

@@ -152,7 +152,9 @@ export class KeyHistories {
    * @param needsSubs widens the run now, so that a deletion does not have to.
    */
   #remember(spareCount: number, needsSubs: boolean): void {
-    const [table, slot, count] = [this.#table, this.#slot, this.#count];
+    const table = this.#table;
+    const slot = this.#slot;
+    const count = this.#count;
     const width = needsSubs || this.#lastSub > 0 ? Width.subs : this.#width;
     const isTombstone = table.version(slot) === 0;
     const places = (count + 1 + spareCount) * width + (isTombstone ? generationPlaces : 0);
@@ -178,7 +180,9 @@ export class KeyHistories {
     const address = this.#table.history(slot);
     this.#slot = slot;
     if (address === noRun) {
-      this.#count = this.#generationCount = this.#lastSub = 0;
+      this.#count = 0;
+      this.#generationCount = 0;
+      this.#lastSub = 0;
       this.#width = Width.mains;
       return;
     }

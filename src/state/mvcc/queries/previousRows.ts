@@ -36,7 +36,8 @@ export class PreviousRows {
     slot: number,
     change: { readonly main: number; readonly sub: number },
   ): void {
-    const [main, sub] = [state.index.main(slot), state.index.sub(slot)];
+    const main = state.index.main(slot);
+    const sub = state.index.sub(slot);
     if (this.#slots !== undefined) this.#slots.push(slot);
     else if (
       this.#budget !== undefined &&
@@ -62,7 +63,8 @@ export class PreviousRows {
 
   /** Call it after the last change. @returns all rows; undefined if `rows` is complete. */
   hold(): HeldRows | undefined {
-    const [changes, rows] = [this.#later, this.rows];
+    const changes = this.#later;
+    const rows = this.rows;
     if (changes === undefined) return undefined;
     const { state, slots, main } = changes;
     const source: RowSource = {

@@ -10,7 +10,8 @@ export class LargeRows {
   #bytes = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = this.ownBytes = bytesMax;
+    this.#bytesMax = bytesMax;
+    this.ownBytes = bytesMax;
   }
 
   /** Lets the cache also use memory that another share of the budget does not need at present. */

@@ -100,11 +100,10 @@ export class RecentRows {
 
   /** @param nextMain the next main revision. */
   constructor(nextMain: number, budgetBytes: number) {
-    this.#firstRevision =
-      this.#writtenUpToRevision =
-      this.#batchedUpToRevision =
-      this.#nextRevision =
-        nextMain;
+    this.#firstRevision = nextMain;
+    this.#writtenUpToRevision = nextMain;
+    this.#batchedUpToRevision = nextMain;
+    this.#nextRevision = nextMain;
     this.budgetBytes = budgetBytes;
   }
 
@@ -158,8 +157,10 @@ export class RecentRows {
   /** Continues at a higher revision. No row must have been added. */
   skipTo(nextMain: number): void {
     assert(this.#firstRevision === this.#nextRevision, "revisions are skipped before any write");
-    this.#firstRevision = this.#nextRevision = nextMain;
-    this.#writtenUpToRevision = this.#batchedUpToRevision = nextMain;
+    this.#firstRevision = nextMain;
+    this.#nextRevision = nextMain;
+    this.#writtenUpToRevision = nextMain;
+    this.#batchedUpToRevision = nextMain;
   }
 
   /** Appends consecutive rows at once. */
@@ -304,7 +305,8 @@ export class RecentRows {
     this.pendingBytes -= this.#bytesInBatch;
     this.#retainedBytes += this.#bytesInBatch;
     this.lazyBytes -= this.#lazyBytesInBatch;
-    this.#bytesInBatch = this.#lazyBytesInBatch = 0;
+    this.#bytesInBatch = 0;
+    this.#lazyBytesInBatch = 0;
     for (const copy of this.#copiesInBatch) copy.onWritten();
     this.#copiesInBatch = [];
     while (

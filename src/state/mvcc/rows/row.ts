@@ -135,10 +135,13 @@ export class StoredHead implements RowHead {
 
   /** @param stored has flag and row in [start, end). */
   read(stored: Uint8Array, start = 0, end: number = stored.length): void {
-    this.created = this.main = this.version = 0;
+    this.created = 0;
+    this.main = 0;
+    this.version = 0;
     this.lease = noLease;
     this.key.bytes = stored;
-    this.key.from = this.key.to = 0;
+    this.key.from = 0;
+    this.key.to = 0;
     for (let at = start + 1; at < end; ) {
       const tag = stored[at++] ?? 0;
       if (tag === RowTag.lease) {

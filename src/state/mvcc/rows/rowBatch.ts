@@ -36,7 +36,8 @@ export class RowBatch {
   }
 
   clear(): void {
-    this.count = this.#mainMax = 0;
+    this.count = 0;
+    this.#mainMax = 0;
     this.#mainMin = Number.POSITIVE_INFINITY;
   }
 
@@ -57,7 +58,8 @@ export class RowBatch {
     const buckets = yield* this.#buckets(bounds.keys);
     const { firsts, nexts } = buckets;
     const ahead = this.count * denseOneIn >= rows.storedCount ? rows.readAhead() : undefined;
-    let [bucket, link] = [0, 0];
+    let bucket = 0;
+    let link = 0;
     const cursor = rows.cursor((list) => {
       if (ahead === undefined) this.#listRows(buckets, bucket, link, list);
     });
@@ -92,7 +94,8 @@ export class RowBatch {
   /** Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in steps. */
   *#buckets(stepRows: number): Task<Buckets> {
     const { count } = this;
-    const [firsts, nexts] = [new Uint32Array(count), new Uint32Array(count)];
+    const firsts = new Uint32Array(count);
+    const nexts = new Uint32Array(count);
     const revisions = this.#mainMax - this.#mainMin + 1;
     for (let row = count - 1; row >= 0; row--) {
       const bucket = Math.floor(((this.#get(row, Field.main) - this.#mainMin) / revisions) * count);

@@ -72,7 +72,9 @@ export class RowCursor {
     this.#keysMax = mustFetch
       ? 0
       : Math.min(bounds.keys, this.#rows.isCold ? this.#listedLeft : noLimit);
-    this.#keys = this.#rowsRead = this.#bytesRead = 0;
+    this.#keys = 0;
+    this.#rowsRead = 0;
+    this.#bytesRead = 0;
     this.#waitCount = this.#rows.waitCount;
     return !mustFetch;
   }
@@ -80,7 +82,8 @@ export class RowCursor {
   /** Asks for the next rows, unless that is done or the store is warm. @returns whether any must be fetched. */
   wantRows(): boolean {
     if (!this.#rows.isCold || this.#listedLeft > 0) return false;
-    let [listed, mustFetch] = [0, false];
+    let listed = 0;
+    let mustFetch = false;
     this.#listNext?.((row) => {
       if (row !== undefined && this.#rows.want(row.modified, row.sub)) mustFetch = true;
       return ++listed < listedMax;

@@ -73,7 +73,8 @@ export class Rows {
   /** Follows the memory budget. The caches shrink as their rows are replaced. */
   resize(recentBytesMax: number, cacheBytesMax: number): void {
     this.recent.budgetBytes = recentBytesMax;
-    this.#cacheBytesMax = this.largeRows.ownBytes = cacheBytesMax;
+    this.#cacheBytesMax = cacheBytesMax;
+    this.largeRows.ownBytes = cacheBytesMax;
   }
 
   /** Number of rows in the engine. */

@@ -89,7 +89,9 @@ class RevisionChecker {
       ({ action, state }) => action.kind === "delete" && state === "unknown",
     );
     for (let i = 1; i < states.length; i++) {
-      const [revision, before, after] = [from + i, states[i - 1], states[i]];
+      const revision = from + i;
+      const before = states[i - 1];
+      const after = states[i];
       if (before === undefined || after === undefined) continue;
       const changed = this.#space.keys.filter(
         (key) => !isSamePair(before.get(key), after.get(key)),
@@ -185,7 +187,8 @@ class RevisionChecker {
     const isOld = stale && call.revision < this.#history.from;
     const state = isOld ? new Map<string, ObservedKeyValue>() : this.#at(call.revision, call);
     for (const key of keys) {
-      const [found, want] = [call.pairs?.get(key), state.get(key)];
+      const found = call.pairs?.get(key);
+      const want = state.get(key);
       check(
         isSamePair(found, want),
         name,

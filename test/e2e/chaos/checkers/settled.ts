@@ -43,7 +43,8 @@ export class Settled {
   check(stored: ReadonlyMap<string, ObservedKeyValue>): void {
     for (const { space, pairs, lateValues, lateDeletes } of this.#rounds) {
       for (const key of space.keys) {
-        const [found, left] = [stored.get(key), pairs.get(key)];
+        const found = stored.get(key);
+        const left = pairs.get(key);
         const isLate =
           found === undefined
             ? lateDeletes.has(key)

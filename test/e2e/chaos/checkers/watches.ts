@@ -19,7 +19,8 @@ export function checkWatch(
   const last = history.from + history.states.length - 1;
   const heard = inOrder(received.filter(({ revision }) => revision <= last));
   for (let i = 0; i < Math.max(wanted.length, heard.length); i++) {
-    const [want, event] = [wanted[i], heard[i]];
+    const want = wanted[i];
+    const event = heard[i];
     if (want !== undefined && event !== undefined && isSameEvent(want, event)) continue;
     const where = `${range.from}${range.to === undefined ? "" : ` to ${range.to}`}, event ${i + 1}`;
     throw new Violation(name, `${where}: told ${describe(event)} for ${describe(want)}`);

@@ -47,10 +47,8 @@ export const faults: readonly Disturbance[] = [
       "A follower's disk hangs while it sends the large responses of committed transactions.",
     async run(trial) {
       const prefix = await fillData(trial, 10_000, 1);
-      const [client, observer] = [
-        trial.client("batch", [trial.follower]),
-        trial.client("batch", [trial.leader]),
-      ];
+      const client = trial.client("batch", [trial.follower]);
+      const observer = trial.client("batch", [trial.leader]);
       const count = 300;
       const denied: string[] = [];
       const burst = Array.from({ length: count }, (_, i) => {
@@ -132,7 +130,8 @@ export const faults: readonly Disturbance[] = [
       "A client writes more than the links between the members carry, and takes a lock again meanwhile.",
     layout: proxiedPeers,
     async run(trial) {
-      const [greedy, bystander] = [await trial.grpc("batch"), await trial.grpc("team")];
+      const greedy = await trial.grpc("batch");
+      const bystander = await trial.grpc("team");
       const name = "/batch/job";
       const lease = await grant(greedy);
       const key = (await callMethod(greedy, paths.lock, { name, lease })).bytes("key");
@@ -188,7 +187,8 @@ export const faults: readonly Disturbance[] = [
       await trial.check(async () => {
         await sleep(1000);
         const sent = (): Promise<number> => leader.metric("etcd_network_peer_sent_bytes_total");
-        const [before, startMs] = [await sent(), performance.now()];
+        const before = await sent();
+        const startMs = performance.now();
         await sleep(3000);
         const bytesPerSec = Math.round(
           (1000 * ((await sent()) - before)) / (performance.now() - startMs),

@@ -60,10 +60,8 @@ export const locks: readonly Disturbance[] = [
     name: "stopped-member",
     summary: "A follower with a waiting Lock call gets SIGTERM, and stays down.",
     async run(trial) {
-      const [caller, other] = [
-        await trial.grpc("batch"),
-        await trial.grpc("batch", trial.follower),
-      ];
+      const caller = await trial.grpc("batch");
+      const other = await trial.grpc("batch", trial.follower);
       const holder = await grant(caller);
       await callMethod(caller, paths.lock, { name, lease: holder });
       callMethod(other, paths.lock, { name }).catch(() => {});
@@ -107,7 +105,8 @@ export const locks: readonly Disturbance[] = [
     summary: "A leader proclaims every 20 ms, and repeats its Campaign through a distant member.",
     layout: proxiedPeers,
     async run(trial) {
-      const [near, far] = [await trial.grpc("batch"), await trial.grpc("batch", trial.follower)];
+      const near = await trial.grpc("batch");
+      const far = await trial.grpc("batch", trial.follower);
       const lease = await grant(near);
       const campaign = (caller: Caller) =>
         callMethod(caller, "/v3electionpb.Election/Campaign", { name, lease, value: "host" });

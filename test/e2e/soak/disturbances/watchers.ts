@@ -47,13 +47,16 @@ export const watchers: readonly Disturbance[] = [
     summary: "A watch catches up on 30 MB over a slow link, beside a quiet watch on its stream.",
     async run(trial) {
       const caller = await trial.grpc("batch");
-      const [count, valueBytes] = [3000, 10_000];
+      const count = 3000;
+      const valueBytes = 10_000;
       const startRevision = await trial.keepHistory();
       await fill(caller, { count, key: (i) => `/batch/objects/${i % 200}`, valueBytes });
       const quiet = encodeWatch({ key: Buffer.from("/batch/quiet") });
       const stream = openCall(http2Session(trial, "batch"), paths.watch, quiet);
       stream.write(framed(encodeWatch({ ...keysUnder("/batch/objects/"), startRevision })));
-      let [bytes, bytesBeforeEvent, previous]: [number, number, Buffer] = [0, 0, Buffer.alloc(0)];
+      let bytes: number = 0;
+      let bytesBeforeEvent: number = 0;
+      let previous: Buffer = Buffer.alloc(0);
       stream.on("data", (chunk: Buffer) => {
         bytes += chunk.length;
         if (Buffer.concat([previous, chunk]).includes(marker)) bytesBeforeEvent ||= bytes;
@@ -103,11 +106,14 @@ export const watchers: readonly Disturbance[] = [
     name: "many-watchers",
     summary: "Four connections create 240,000 watchers each, or as many as the member accepts.",
     async run(trial) {
-      const [countMax, batch] = [240_000, 2000];
+      const countMax = 240_000;
+      const batch = 2000;
       const watchMany = async (client: number): Promise<void> => {
         const caller = await trial.grpc("batch");
-        let [responses, isRejected] = [0, false];
-        let [onBatch, onEnd] = [(): void => {}, (_: Error): void => {}];
+        let responses = 0;
+        let isRejected = false;
+        let onBatch = (): void => {};
+        let onEnd = (_: Error): void => {};
         const stream = caller.stream(paths.watch, {
           onMessage({ buffer, byteOffset, length }) {
             isRejected ||= Buffer.from(buffer, byteOffset, length).includes("too many watchers");
@@ -126,7 +132,8 @@ export const watchers: readonly Disturbance[] = [
           }
           caller.flush();
           await new Promise<void>((resolve, reject) => {
-            [onBatch, onEnd] = [resolve, reject];
+            onBatch = resolve;
+            onEnd = reject;
           });
         }
       };
@@ -139,7 +146,9 @@ export const watchers: readonly Disturbance[] = [
     async run(trial) {
       const caller = await trial.grpc("batch");
       const renewal = encode("etcdserverpb.LeaseKeepAliveRequest", { ID: await grant(caller) });
-      let [renewals, responses, ending] = [0, 0, ""];
+      let renewals = 0;
+      let responses = 0;
+      let ending = "";
       const keepAlive = caller.stream(paths.keepAlive, {
         onMessage: () => renewals++,
         onEnd(reason) {

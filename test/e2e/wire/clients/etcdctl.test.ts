@@ -63,7 +63,8 @@ function assertSame(got: string, want: string): void {
   const length = gotSections?.length ?? 0;
   const differences: string[] = [];
   for (let i = 0; i < length; i++) {
-    const [have, expected] = [gotSections?.[i] ?? "(nothing)", wantSections?.[i] ?? "(nothing)"];
+    const have = gotSections?.[i] ?? "(nothing)";
+    const expected = wantSections?.[i] ?? "(nothing)";
     if (have !== expected) differences.push(`wanted:\n${expected}\ngot:\n${have}`);
   }
   if (differences.length === 0) return;

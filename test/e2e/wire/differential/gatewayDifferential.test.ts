@@ -258,7 +258,8 @@ async function differenceOf(
   const { oracle, subject } = pair();
   const [wanted, got] = await Promise.all([oracle.request(request), subject.request(request)]);
   count(`${wanted.status}`);
-  const [want, have] = [canonical(wanted), canonical(got)];
+  const want = canonical(wanted);
+  const have = canonical(got);
   // Debian's etcd reads an unknown enum name as the first value. Official builds and Quorlet reject it.
   if (want === have || /^400 .*unknown value .* for enum /.test(have)) return undefined;
   const body = `${request.body ?? ""}`.slice(0, 120);

@@ -130,7 +130,8 @@ test("an old host that starts first stops no restored member, and joins once it 
 test("a member that was restored from another file exits, and joins with the right file", async () => {
   const flags: (readonly string[])[] = [];
   await using cluster = await ProcessCluster.start({ prepare: async (own) => flags.push(own) });
-  const [older, newer] = [join(cluster.folder, "older.db"), join(cluster.folder, "newer.db")];
+  const older = join(cluster.folder, "older.db");
+  const newer = join(cluster.folder, "newer.db");
   await expect(cluster, 0, ["snapshot", "save", older], /saved/i);
   await expect(cluster, 0, "role add team", /team|role name already exists/);
   await expect(cluster, 0, ["snapshot", "save", newer], /saved/i);

@@ -81,7 +81,8 @@ suite("a three-process cluster withstands a bad peer", () => {
 
   /** The last member's response to a slightly altered upgrade request from the first. */
   async function assertRejected(headers: Headers, status: number, what: string): Promise<void> {
-    const [low, high] = [at(0), at(2)];
+    const low = at(0);
+    const high = at(2);
     const good = handshakeHeaders({ clusterId, id: low.id }, high.id);
     assert.equal(await upgrade(high.url, { ...good, ...headers }), status, what);
   }
@@ -174,7 +175,8 @@ suite("a three-process cluster withstands a bad peer", () => {
   });
 
   test("bad peer: an accepted peer cannot flood the log", async () => {
-    const [low, high] = [at(0), at(2)];
+    const low = at(0);
+    const high = at(2);
     const { child } = cluster.members.find(({ peerUrl }) => peerUrl === high.url) ?? assert.fail();
     const linesOf = (): number => child.output.split("\n").length;
     const before = linesOf();

@@ -333,7 +333,8 @@ class Load {
   async #run(endpoint: string): Promise<void> {
     const client = new KvClient(endpoint);
     for (let i = 0; !this.#ending; i++) {
-      const [key, value] = [`load${i}`, `${i}`];
+      const key = `load${i}`;
+      const value = `${i}`;
       try {
         await client.put(key, value);
         this.#acked.set(key, value);

@@ -121,7 +121,8 @@ test("a snapshot restored by etcd keeps users, roles and the auth setting", {
   ];
   const output: string[] = [];
   for (const server of [wire, copy]) {
-    const [root, ann] = [await new User(server).logIn("root"), await new User(server).logIn("ann")];
+    const root = await new User(server).logIn("root");
+    const ann = await new User(server).logIn("ann");
     const responses = [await ann.put("a"), await ann.put("secret")];
     for (const [method, name, fields] of questions) {
       const { header, ...response } = await root.requestOk(`Auth/${method}`, name, fields);

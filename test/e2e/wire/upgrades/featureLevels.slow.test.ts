@@ -101,7 +101,8 @@ test("members of 0.6.0 prevent settings, and are refused once settings are in us
 });
 
 test("quorlet join of 0.6.0 is refused before it becomes a member", { skip }, async (t) => {
-  const [first, second] = [new SetupHost(), new SetupHost()];
+  const first = new SetupHost();
+  const second = new SetupHost();
   t.after(() => Promise.all([first.kill(), second.kill()]));
   const ports = await freePorts(4);
   const flagsOf = (at: number): string[] =>

@@ -23,14 +23,17 @@ const skip = release === "" && "the checkout lacks release 0.9.1";
 test("a member moves to a tunnel and back once all members can dial one", { skip }, async (t) => {
   const direct = "--advertise=127.0.0.1";
   const member = async (name: string) => {
-    const [host, [client, peer]] = [new SetupHost(), await freePorts(2)];
+    const host = new SetupHost();
+    const [client, peer] = await freePorts(2);
     t.after(() => host.kill());
     const flags = [`--name=${name}`, `--client-port=${client}`, `--peer-port=${peer}`];
     const run = (entry: string, ...args: readonly string[]): Child =>
       host.spawn([process.execPath, entry, ...args, ...flags, `--data-dir=${host.dataDir}`]);
     return { host, run, upstream: `127.0.0.1:${peer}` };
   };
-  const [a, b, c] = [await member("a"), await member("b"), await member("c")];
+  const a = await member("a");
+  const b = await member("b");
+  const c = await member("c");
   using proxy = await WebSocketProxy.start({ upstream: a.upstream });
   const tunnel = `--tunnel=${proxy.url}`;
   let first = await ready(a.run(release, "init", direct));

@@ -215,7 +215,8 @@ test("the watches of a stream get their responses in order, and only a bounded n
       ["Watch/Watch", watch("secret")],
       ...Array(allowed).fill(watch("k")),
     );
-  const [few, many] = [start(1), start(bufferedMessagesMax)];
+  const few = start(1);
+  const many = start(bufferedMessagesMax);
   assert.deepEqual([few.results.length, many.results.length], [0, 1 + bufferedMessagesMax]);
   cluster.tick(1);
   assert.deepEqual(

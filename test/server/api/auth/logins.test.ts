@@ -82,10 +82,8 @@ function start(kind: "simple" | "jwt", size = 1) {
     at = 0,
   ): RecordedCall => {
     const path = `/etcdserverpb.${method}`;
-    const [call, request] = [
-      callOf(credentials, path),
-      encode(findMethod(path)?.request.name ?? "", fields),
-    ];
+    const call = callOf(credentials, path);
+    const request = encode(findMethod(path)?.request.name ?? "", fields);
     callUnary(tables[at]?.unary.get(path), call, request);
     sendToStream(tables[at]?.stream.get(path)?.(call), request);
     cluster.settle();
@@ -195,7 +193,8 @@ test("a change that is rejected when it is applied is reported as rejected", () 
   assert.match(`${calls.map(({ result }) => result)}`, /^ok,.*already exists$/);
 });
 
-const [keepAlive, snapshot] = ["Lease/LeaseKeepAlive", "Maintenance/Snapshot"];
+const keepAlive = "Lease/LeaseKeepAlive";
+const snapshot = "Maintenance/Snapshot";
 const served = "message,drain,halfClose,cancel: no error";
 
 for (const [kind, lifetimeMs] of [
@@ -204,7 +203,8 @@ for (const [kind, lifetimeMs] of [
 ] as const) {
   test(`a ${kind} token has its user's rights until it expires, whatever the certificate`, () => {
     const { clock, logIn, get, open } = start(kind);
-    const [root, ann] = [logIn("root"), { ...logIn("ann"), certificate: "root" }];
+    const root = logIn("root");
+    const ann = { ...logIn("ann"), certificate: "root" };
     assert.deepEqual([get(root, "other"), get(ann)], ["ok", "ok"]);
     assert.match(get(ann, "other"), /permission denied/);
     for (const token of [`a${ann.token}`, `${ann.token}x`, `${"a".repeat(16)}.999`])
@@ -256,7 +256,9 @@ test("an open stream of a certificate ends with its user or the required role", 
   const { send, change, open } = start("simple");
   const ann = { certificate: "ann" };
   change("UserGrantRole", { user: "ann", role: "root" });
-  const [download, kept, ended] = [open(ann, snapshot), open(ann, keepAlive), open(ann, keepAlive)];
+  const download = open(ann, snapshot);
+  const kept = open(ann, keepAlive);
+  const ended = open(ann, keepAlive);
   change("UserRevokeRole", { name: "ann", role: "root" });
   assert.match(download(), /^cancel: .*permission denied/);
   assert.equal(kept(), served);

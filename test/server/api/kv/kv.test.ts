@@ -199,7 +199,8 @@ test("the number of operations in a txn is limited by the member's setting", () 
     [2, []],
     [3, [errTooManyOps]],
   ] as const) {
-    const [member, call] = [new FakeMember(), new FakeCall()];
+    const member = new FakeMember();
+    const call = new FakeCall();
     const success = Array.from({ length: count }, (_, i) => ({
       request_put: { key: utf8(`${i}`) },
     }));

@@ -201,7 +201,8 @@ test("a cleanup that is rejected is repeated after a pause, and logged once", as
     propose: (kind, body, completion) =>
       isFull ? completion.onRejected(errNoSpace) : service.propose(kind, body, completion),
   });
-  const [timers, warnings]: [(() => void)[], unknown[]] = [[], []];
+  const timers: (() => void)[] = [];
+  const warnings: unknown[] = [];
   const claims = new Claims(override(service, { as: () => full }), {
     log: { ...silentLog, warn: (_, fields) => void warnings.push(fields?.error) },
     setTimer: (run) => void timers.push(run),

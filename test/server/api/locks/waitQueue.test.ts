@@ -180,7 +180,8 @@ test("a thousand lock waiters each read the queue once, and then track only thei
 
 test("Lock calls on two members and client-side lock waiters share one queue order", async () => {
   const cluster = started(3);
-  const [one, two] = [queueOf(cluster.leader().service), queueOf(followerOf(cluster).service)];
+  const one = queueOf(cluster.leader().service);
+  const two = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2, 3, 4, 5);
   putQueueKey(cluster, 1);
   const second = enter(two, 2);
@@ -211,7 +212,8 @@ test("a lock survives a leader failure, and passes to the next waiter after its 
   const leader = cluster.leader();
   const queue = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2);
-  const [holder, waiter] = [enter(queue, 1), enter(queue, 2)];
+  const holder = enter(queue, 1);
+  const waiter = enter(queue, 2);
   await settle(cluster, 3);
   cluster.crash(leader.id);
   await settle(cluster, 60);
@@ -250,7 +252,9 @@ test("a waiter cancelled without a leader is removed from the queue after the ne
   const follower = followerOf(cluster);
   const queue = queueOf(follower.service);
   grant(cluster, 1, 2, 3);
-  const [holder, cancelled, last] = [enter(queue, 1), enter(queue, 2), enter(queue, 3)];
+  const holder = enter(queue, 1);
+  const cancelled = enter(queue, 2);
+  const last = enter(queue, 3);
   await settle(cluster, 3);
   for (const id of cluster.ids) cluster.cut.add(id);
   await settle(cluster, 20);
@@ -271,7 +275,8 @@ test("a cancelled Lock does not delete the key of its repetition", async () => {
   const queue = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2);
   enter(queue, 1).cancel();
-  const [repeated, other] = [enter(queue, 1), enter(queue, 2)];
+  const repeated = enter(queue, 1);
+  const other = enter(queue, 2);
   await settle(cluster, 5);
   assert.deepEqual([repeated.status, other.status], ["ours", "waits"]);
   const last = enter(queue, 2);
@@ -302,7 +307,8 @@ test("a waiter acquires the lock after its member installs a snapshot", async ()
   const queue = queueOf(away.service);
   grant(cluster, 1, 2, 3);
   putQueueKey(cluster, 1);
-  const [second, third] = [enter(queue, 2), enter(queue, 3)];
+  const second = enter(queue, 2);
+  const third = enter(queue, 3);
   await settle(cluster, 3);
   cluster.cut.add(away.id);
   revoke(cluster, 1);

@@ -6,7 +6,8 @@ import { type CallState, LocalServer, message } from "../localServer.ts";
 
 const kv = "/etcdserverpb.KV";
 const all = { key: "k", range_end: "l" };
-const [list, clear] = [{ request_range: all }, { request_delete_range: all }];
+const list = { request_range: all };
+const clear = { request_delete_range: all };
 const put = { request_put: { key: "k0" } };
 const requests = [
   ["a range", "Range", all],
@@ -61,7 +62,8 @@ for (const [name, method, fields] of requests) {
   const send = (server: LocalServer): CallState => server.call("a", `${kv}/${method}`, request);
 
   test(`a compaction does not change the response to ${name}`, () => {
-    const [plain, server] = [filledServer(false), filledServer(true)];
+    const plain = filledServer(false);
+    const server = filledServer(true);
     const { state } = server.cluster.leader().service;
     const { revision } = state;
     const call = send(server);

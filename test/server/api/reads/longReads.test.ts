@@ -137,7 +137,8 @@ test("small ranges and read-only txns respect the client's size limit", () => {
     success: [{ request_range: key }, { request_range: key }],
   });
   const serve = (responseBytesMax: number) => {
-    const [asked, guarded] = [new FakeCall(), new FakeCall()];
+    const asked = new FakeCall();
+    const guarded = new FakeCall();
     for (const call of [asked, guarded]) call.responseBytesMax = responseBytesMax;
     member.reads.length = 0;
     callUnary(kv.range, asked, range);
@@ -182,7 +183,8 @@ test("a txn over many keys is sent in parts that concatenate to the complete res
     compare: [{ ...all, target: 2, result: 1, mod_revision: 1 }],
     success: [{ request_range: all }, { request_range: { key: Buffer.from("k7") } }],
   });
-  const [whole, broken] = [new FakeCall(), new FakeCall()];
+  const whole = new FakeCall();
+  const broken = new FakeCall();
   for (const call of [whole, broken]) callUnary(kv.txn, call, asked);
   const [read, other] = member.reads.slice(-2);
   assert.ok(read && other);

@@ -11,7 +11,8 @@ import { FakeCall, FakeMember } from "../fakeMember.ts";
 type Read = ReadDriver<FakeCall>;
 
 function started(body: (read: Read) => ReadSteps) {
-  const [member, call] = [new FakeMember(), new FakeCall()];
+  const member = new FakeMember();
+  const call = new FakeCall();
   const read = new ReadDriver(member, call);
   const counts = { releases: 0 };
   function* steps(): ReadSteps {

@@ -151,7 +151,9 @@ for (const [need, cause] of Object.entries(needs))
 for (const protocol of ["gRPC", "JSON"])
   test(`a streamed response over ${protocol} is counted with the status of its end`, async (t) => {
     const server = await filledServer();
-    const [stats, path, onInternalError] = [new GrpcStats(), `${kv}/Range`, assert.ifError];
+    const stats = new GrpcStats();
+    const path = `${kv}/Range`;
+    const onInternalError = assert.ifError;
     const calls: UnaryCall[] = [];
     const methods = {
       unary: new Map([[path, (call: UnaryCall) => void calls.push(call)]]),

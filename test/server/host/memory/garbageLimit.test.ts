@@ -65,7 +65,8 @@ test("a process near its limit collects early, however little the thread uses", 
 
 test("collections take at most a quarter of the time, unless the memory of the process is known", () => {
   const amounts = [50, 170, 170, 170, 170, 170];
-  const [embedded, server] = [{ collectionMs: 10 }, { collectionMs: 10, processBytes: 100 }];
+  const embedded = { collectionMs: 10 };
+  const server = { collectionMs: 10, processBytes: 100 };
   assert.deepEqual(collectionsAt(amounts, 150, embedded), ["", "full", "", "", "", "full"]);
   assert.deepEqual(collectionsAt(amounts, 150, server), ["", ...Array(5).fill("full")]);
 });

@@ -52,7 +52,8 @@ test("memory that is still in use triggers only one collection", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
   idle.check();
-  thread.used = thread.needed = 50 * grownBytesMin;
+  thread.needed = 50 * grownBytesMin;
+  thread.used = thread.needed;
   for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1);
   thread.used += grownBytesMin - 1;

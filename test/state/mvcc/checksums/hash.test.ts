@@ -72,7 +72,8 @@ test("the hash does not depend on the progress of a compaction", () => {
 });
 
 test("of two puts in one revision, the hash covers the last after a compaction, swept or not", () => {
-  const [unswept, swept] = [new StoreHarness(), new StoreHarness()];
+  const unswept = new StoreHarness();
+  const swept = new StoreHarness();
   for (const harness of [unswept, swept]) {
     harness.txn("a=1", "a=2", "b=3");
     harness.flush();
@@ -95,13 +96,15 @@ test("one changed byte, revision or kind changes the hash", () => {
     other((h) => h.put("a")),
     base,
   );
-  const [put, deleted] = [new StoreHarness(), new StoreHarness()];
+  const put = new StoreHarness();
+  const deleted = new StoreHarness();
   put.put("a", "1");
   put.put("a", "1");
   deleted.put("a", "1");
   deleted.delete("a");
   assert.notEqual(finish(put.store.hash(0)).hash, finish(deleted.store.hash(0)).hash);
-  const [x, y] = [new StoreHarness(), new StoreHarness()];
+  const x = new StoreHarness();
+  const y = new StoreHarness();
   x.put("a", `${"v".repeat(99)}x${"v".repeat(99)}`);
   y.put("a", `${"v".repeat(99)}y${"v".repeat(99)}`);
   assert.notEqual(finish(x.store.hash(0)).hash, finish(y.store.hash(0)).hash);

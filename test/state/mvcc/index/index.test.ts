@@ -110,7 +110,8 @@ function keyOf(n: number): string {
 function check(index: Index, state: Map<string, boolean>, random: Prng, where: string): void {
   const sorted = [...state.keys()].sort();
   assert.equal(index.size, sorted.length, where);
-  const [from, to] = [keyOf(random.integer(3000)), keyOf(random.integer(3000))];
+  const from = keyOf(random.integer(3000));
+  const to = keyOf(random.integer(3000));
   const ranges = [
     { from: "", to: undefined },
     { from, to },
@@ -264,7 +265,8 @@ test("deleting entire chunks is equivalent to deleting single keys, with any ope
   for (let seed = 1; seed <= 40; seed++) {
     const random = new Prng(seed);
     const someKey = () => `${10_000 + random.integer(keyCount)}`;
-    const [long, single] = [new Index(), new Index()];
+    const long = new Index();
+    const single = new Index();
     const same = (ask: (index: Index) => unknown) =>
       assert.deepEqual(ask(long), ask(single), `seed ${seed}`);
     const lists: [SlotList, number[]][] = [];

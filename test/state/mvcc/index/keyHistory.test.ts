@@ -158,10 +158,13 @@ test("a random history compacted at any revision matches a list of all states", 
     fc.property(steps, fc.array(fc.nat(45), { maxLength: 4 }), (changes, floors) => {
       const index = new KeyIndex();
       const states: (number[] | undefined)[] = [undefined];
-      let [main, sub] = [0, 0];
+      let main = 0;
+      let sub = 0;
       for (const [deletes, sameRevision] of changes) {
-        if (main === 0 || !sameRevision) [main, sub] = [main + 1, 0];
-        else sub++;
+        if (main === 0 || !sameRevision) {
+          main = main + 1;
+          sub = 0;
+        } else sub++;
         if (deletes && index.alive) index.tombstone(main, sub);
         else if (!deletes) index.put(main, sub);
         states[main] = seen(index, main);

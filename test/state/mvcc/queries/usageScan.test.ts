@@ -63,7 +63,8 @@ test("a scan counts the state at its start, despite writes and compactions betwe
       if (kind === "flush") harness.flush();
     };
     before.forEach(run);
-    const [seen, { revision, compactedRevision }] = [[...changes], store];
+    const seen = [...changes];
+    const { revision, compactedRevision } = store;
     const task = store.read.usage(request, smallSteps).run(allKeys);
     let step = task.next();
     for (; !step.done; step = task.next()) during.splice(0, 3).forEach(run);
@@ -95,7 +96,8 @@ test("the history of one key is counted in several steps", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 100; i++) harness.put("hot", "12");
   const task = harness.store.read.usage(request, smallSteps).run(allKeys);
-  let [step, steps] = [task.next(), 0];
+  let step = task.next();
+  let steps = 0;
   for (; !step.done; step = task.next()) steps++;
   assert.ok(steps >= 100 / smallSteps.keys, `${steps} steps`);
   assert.deepEqual(step.value.mostRewrittenKeys, [

@@ -39,7 +39,8 @@ test(`lazy copies survive partial batches, compactions and crashes (seed ${seed}
     for (const harness of [lazy, eager]) entry(harness);
   };
   for (let step = 0; step < 1_000; step++) {
-    const [choice, key] = [random.integer(20), keys[random.integer(keys.length)] ?? ""];
+    const choice = random.integer(20);
+    const key = keys[random.integer(keys.length)] ?? "";
     const { revision } = eager.store;
     if (choice < 2) run((harness) => harness.put(key, `${step}`.repeat(300)));
     else if (choice < 3) run((harness) => harness.delete(key));

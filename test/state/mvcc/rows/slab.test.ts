@@ -24,7 +24,8 @@ function put(recent: RecentRows, writer: RowWriter, main: number): void {
 }
 
 test("evicted rows that nobody has read are freed, except in the slab that takes more rows", () => {
-  const [recent, writer] = [new RecentRows(2, 0), new RowWriter(2_048)];
+  const recent = new RecentRows(2, 0);
+  const writer = new RowWriter(2_048);
   const slabs = new Set<Slab>();
   for (let main = 2; main < 100; main++) {
     put(recent, writer, main);
@@ -56,7 +57,8 @@ test("steady writes leave no slabs to the garbage collector", () => {
 
 test(`rows stay intact for their batch, and for readers after their eviction, seed ${seed}`, () => {
   const random = new Prng(seed);
-  const [recent, writer] = [new RecentRows(2, 3_000), new RowWriter(2_048)];
+  const recent = new RecentRows(2, 3_000);
+  const writer = new RowWriter(2_048);
   const read: [main: number, row: Uint8Array][] = [];
   let batch: typeof read | undefined;
   const check = (rows: typeof read): void => {
