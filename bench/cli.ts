@@ -125,9 +125,11 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
     const [first = "--help"] = args;
     if (first === "__complete") {
       for (const line of benchCompletions(program, args.slice(1))) console.log(line);
-    } else if (first === "--help-all") program.outputHelp();
-    else if (["--help", "-h"].includes(first) && args.length <= 1) printMainCommands(program);
-    else {
+    } else if (first === "--help-all") {
+      program.outputHelp();
+    } else if (["--help", "-h"].includes(first) && args.length <= 1) {
+      printMainCommands(program);
+    } else {
       const normalized = normalizeArguments(args, program, Object.keys(requestCommands));
       warnOfRepeatedFlags(program);
       await program.parseAsync(normalized, { from: "user" });
@@ -360,8 +362,9 @@ const layerFlags = (): readonly Option[] =>
 function pipelineFlags(): readonly Option[] {
   const omitted = ["tls", "auth", "start-at", ...conditionFlags().map((flag) => flag.name())];
   const flags = allFlags("put").filter((flag) => !omitted.includes(flag.name()));
-  for (const flag of only(flags, "transport"))
+  for (const flag of only(flags, "transport")) {
     flag.description = "connect the members' threads by MessagePorts (port) or WebSockets (ws)";
+  }
   for (const flag of only(flags, "peer")) flag.description = buildFlag().description;
   for (const flag of only(flags, "data-dir")) flag.description = dataDirFlag().description;
   return withLists(flags);
@@ -377,8 +380,9 @@ async function checkMachine(command: Command): Promise<void> {
     ["headline", "suite", "capacity", "run", "layers"].includes(command.name());
   if (!isLong || usesExisting(options) || !(await warnIfBusy())) return;
   // A repeated run would be disturbed as well.
-  if (command.getOptionValueSource("repeatsMax") === "default")
+  if (command.getOptionValueSource("repeatsMax") === "default") {
     command.setOptionValue("repeatsMax", 0);
+  }
 }
 
 /** Sets the defaults that depend on the other side of a comparison. */
@@ -387,11 +391,13 @@ function adjustToComparison(command: Command): void {
   const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
   const isComparison = peer || against || variants || loadVariants || command.name() === "layers";
   if (!isComparison && isDefault("rounds")) command.setOptionValue("rounds", 1);
-  if (loadVariants && command.getOptionValue("startAt"))
+  if (loadVariants && command.getOptionValue("startAt")) {
     throw new Error("--start-at cannot be used with a list of values: each value has its own runs");
+  }
   // These servers run each member as a process.
-  if (/^(etcd|zookeeper)/.test(peer ?? "") && !endpoints?.length && isDefault("transport"))
+  if (/^(etcd|zookeeper)/.test(peer ?? "") && !endpoints?.length && isDefault("transport")) {
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
+  }
 }
 
 /** Keeps the time limit only if it applies. Further rounds would add to the writes to an existing cluster. */
@@ -448,13 +454,15 @@ function withWarmUp<Options extends BenchOptions>(options: Options, command: Com
 /** Makes the help show the defaults of `withWarmUp` and `fitToListOfRates`. */
 function describeDefaults(flags: readonly Option[]): readonly Option[] {
   for (const flag of only(flags, "warmup")) flag.default(flag.defaultValue, "until steady");
-  for (const flag of only(flags, "warmup-time"))
+  for (const flag of only(flags, "warmup-time")) {
     flag.description += `; by default until the speed is steady, at most ${warmUpMsMax / 1000}s`;
+  }
   for (const flag of only(flags, "rate")) {
     flag.description += "; without --clients, each rate of a list gets as many as it needs";
   }
-  for (const flag of only(flags, "total"))
+  for (const flag of only(flags, "total")) {
     flag.description += `; without this, a rate or a warm-up flag, a new cluster is measured for at least ${warmRunMs / 1000}s`;
+  }
   return flags;
 }
 

@@ -110,10 +110,11 @@ async function main(): Promise<number> {
   // Compiling on the fly, counting and scaling all change the costs.
   if (isBuilt && !options.coverage && options.scale === 1) recordCosts(costs);
   await reportCoverage?.();
-  for (const skip of unexpectedSkips(outcome.skips, process.env[expectedSkipsVariable]))
+  for (const skip of unexpectedSkips(outcome.skips, process.env[expectedSkipsVariable])) {
     outcome.failures.push(
       `${skip.title}\n    unexpectedly skipped in ${skip.path}: ${skip.reason}`,
     );
+  }
   printSummary(outcome, costs, failed);
   return outcome.failures.length > 0 || failed.length > 0 ? 1 : 0;
 }
@@ -240,8 +241,9 @@ function record(outcome: Outcome, event: TestEvent): TestEvent {
   const { type, data } = event;
   if (type === "test:fail") outcome.failures.push(failureSummary(data.name, data.details.error));
   if (type === "test:fail" && data.nesting === 0) outcome.failedSuites.add(data.name);
-  if (type === "test:stderr" && data.message.startsWith(hangPrefix))
+  if (type === "test:stderr" && data.message.startsWith(hangPrefix)) {
     outcome.failures.push(data.message.trim());
+  }
   if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
   if (type === "test:pass" && data.skip) {
     const reason = data.skip === true ? "no reason given" : data.skip;

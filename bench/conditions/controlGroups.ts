@@ -94,7 +94,9 @@ export class ControlGroups implements Disposable {
       setCores: (cores) => change("cpu", { cores }),
       setMemory: (memoryBytes) => change("memory", { memoryBytes }),
       [Symbol.dispose]: () => {
-        if (this.#groups.delete(group)) for (const path of directories) this.#remove(path);
+        if (this.#groups.delete(group)) {
+          for (const path of directories) this.#remove(path);
+        }
       },
     };
     this.#groups.add(group);

@@ -185,7 +185,9 @@ class Runner implements AsyncDisposable {
         if (error instanceof Unavailable) {
           side.unavailable = error.message;
           this.#unavailable.set(server, error.message);
-        } else side.error = errorMessage(error);
+        } else {
+          side.error = errorMessage(error);
+        }
       }
       // The next load gets a new cluster, so that it does not inherit the failure.
       if (hasFailed(side)) await this.#close(server);

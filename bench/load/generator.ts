@@ -223,8 +223,9 @@ class Generator implements Recorder {
   #client(number: number, caller: Caller): Client {
     const onReply: OnReply = (reply, reason) => {
       const nowMs = this.#clock.now();
-      if (reply === undefined) this.#onFailure(reason, nowMs);
-      else {
+      if (reply === undefined) {
+        this.#onFailure(reason, nowMs);
+      } else {
         this.#lastSuccessMs = nowMs;
         if (!this.#scenario.recordsItself) this.record(nowMs - client.dueMs, nowMs);
       }
@@ -259,8 +260,9 @@ class Generator implements Recorder {
     const dueMs = this.#task.ratePerSec > 0 ? this.#nextDueMs() : nowMs;
     if (this.#isOver(nowMs)) {
       if (--this.#activeCount === 0) this.#onEnd?.();
-    } else if (dueMs > nowMs) this.#idle.push(client);
-    else {
+    } else if (dueMs > nowMs) {
+      this.#idle.push(client);
+    } else {
       // With idle clients, a delay is the generator's fault and not the server's.
       if (this.#idle.length > 0) recordMs(this.#sendDelays, nowMs - dueMs);
       this.#startedCount++;

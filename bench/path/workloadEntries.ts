@@ -134,5 +134,7 @@ export class WorkloadEntries implements Entries {
 }
 
 function* keysOf(sets: Iterable<KeySet>): Generator<readonly [KeySet, number], undefined> {
-  for (const set of sets) for (let n = 0; n < set.count; n++) yield [set, n];
+  for (const set of sets) {
+    for (let n = 0; n < set.count; n++) yield [set, n];
+  }
 }

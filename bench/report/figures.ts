@@ -31,8 +31,11 @@ export function experimentTables(results: Side): readonly Table[] {
   const groups: BenchResult[][] = [];
   for (const runs of rowsOf(results.filter(({ figures }) => figures))) {
     const group = groups.find((one) => hasAll(one, runs) || hasAll(runs, one));
-    if (group) for (const run of runs) group.push(run);
-    else groups.push([...runs]);
+    if (group) {
+      for (const run of runs) group.push(run);
+    } else {
+      groups.push([...runs]);
+    }
   }
   // With a line for each case, the names of the clusters would not fit.
   return groups.flatMap((runs) =>

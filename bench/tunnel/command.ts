@@ -119,8 +119,9 @@ async function measureIdleGateway(
 
   try {
     const run = await timed(buildTarget(route), total, () => inParallel(total, 16, open));
-    if (connections.some(({ isGone }) => isGone))
+    if (connections.some(({ isGone }) => isGone)) {
       throw new Error(`${name}: an idle connection was closed`);
+    }
 
     experiment.report(`${name}, ${total} idle connections`, run, {
       "gateway's resident memory, MiB": usageOf([gateway.child.pid]).rssMiB || undefined,

@@ -141,8 +141,9 @@ export class ArchiveWriter {
     const { backupId, writerId } = this.#manifest;
     const numbers = await manifestNumbers(destination);
     const [newest] = numbers;
-    if (newest === undefined) await this.#checkWithoutManifests();
-    else if (newest !== this.#number || this.#lastWriterId !== undefined) {
+    if (newest === undefined) {
+      await this.#checkWithoutManifests();
+    } else if (newest !== this.#number || this.#lastWriterId !== undefined) {
       const stored = await readManifest(destination, newest).catch(asSuperseded);
       const isExpected = newest === this.#number && stored.writerId === this.#lastWriterId;
       // An earlier attempt of this process may have succeeded without a response.

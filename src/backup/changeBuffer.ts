@@ -87,7 +87,9 @@ export class ChangeBuffer {
     if (mark?.[1] !== this.confirmedMs || Math.abs(nowMs - this.#markStartMs) >= markIntervalMs) {
       this.#times.push([this.revision, this.confirmedMs, nowMs]);
       this.#markStartMs = nowMs;
-    } else if (mark[2] !== nowMs) this.#times[this.#times.length - 1] = [mark[0], mark[1], nowMs];
+    } else if (mark[2] !== nowMs) {
+      this.#times[this.#times.length - 1] = [mark[0], mark[1], nowMs];
+    }
   }
 
   discardIncompleteRevision(): void {

@@ -219,8 +219,9 @@ export class Follower {
     if (!isLarge) return false;
     const revision = this.#nextRevision;
     // The last recorded revision must be compared, unless only a snapshot has recorded it.
-    if (revision > this.#buffer.revision || this.#buffer.digests().at(-1)?.[0] === revision)
+    if (revision > this.#buffer.revision || this.#buffer.digests().at(-1)?.[0] === revision) {
       throw this.#gap(`revision ${revision} cannot be received (${error.message})`);
+    }
     this.#startRevisionMin = revision + 1;
     return true;
   }
@@ -240,8 +241,9 @@ export class Follower {
       !signal.aborted;
       await this.#runtime.pause(headIntervalMs, signal)
     ) {
-      if (this.#runtime.uptimeMs() > this.#replayDueMs)
+      if (this.#runtime.uptimeMs() > this.#replayDueMs) {
         throw differentHistory(this.#buffer.revision);
+      }
       const wasBehind = this.#heads.length > 0 && !this.#buffer.isFull;
       if (wasBehind && this.#runtime.uptimeMs() - this.#lastMessageMs > stallTimeoutMs) {
         this.#stream?.abort(errStalled);
@@ -322,8 +324,9 @@ export class Follower {
         // Older releases of etcd remove the deletions of the revision at which they compact.
         const mayLackDeletes = current === startRevision;
         if (current === lastRecorded && mustLackLast) throw differentHistory(current);
-        if (expected === undefined) buffer.addEarlierDigest(repeated);
-        else if (puts !== expected[1] || (deletes !== expected[2] && !mayLackDeletes)) {
+        if (expected === undefined) {
+          buffer.addEarlierDigest(repeated);
+        } else if (puts !== expected[1] || (deletes !== expected[2] && !mayLackDeletes)) {
           throw differentHistory(current);
         }
         if (current === lastRecorded) this.#markVerified();
@@ -369,8 +372,9 @@ export class Follower {
           }
           if (current > lastRecorded) buffer.add(event, change);
           else repeated = extendDigest(repeated, change);
-          if (buffer.incompleteBytes > revisionBytesMax)
+          if (buffer.incompleteBytes > revisionBytesMax) {
             throw this.#gap(`revision ${current} has more than ${revisionBytesMax} bytes`);
+          }
         }
         if (!response.fragment && response.hasEvents) endRevision(nowMs);
         if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
@@ -393,8 +397,9 @@ export class Follower {
   #onCompacted(compactRevision: number): void {
     const { revision } = this.#buffer;
     // The last recorded revision must still exist, to be compared.
-    if (compactRevision > revision)
+    if (compactRevision > revision) {
       throw this.#gap(`the history after revision ${revision} was compacted`);
+    }
     this.#startRevisionMin = compactRevision;
   }
 

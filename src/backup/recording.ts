@@ -178,8 +178,9 @@ export class Recording {
     const { signal } = this.#stop;
     const backoff = new Backoff();
     while (this.#buffer.isFull && !signal.aborted) {
-      if (!(await this.#attempt(() => this.#flush())))
+      if (!(await this.#attempt(() => this.#flush()))) {
         await this.#runtime.pause(backoff.failed(), signal);
+      }
     }
   }
 
@@ -339,8 +340,9 @@ export class Recording {
       const sha256 = await uploadSnapshot(writer.destination, { name, bytes }, transfer);
       await this.#flush();
       const { end } = writer.period;
-      if (end.revision < revision)
+      if (end.revision < revision) {
         throw new Error(`the snapshot has a future revision, ${revision}`);
+      }
       const nextSegment = (ends.findLast((end) => end.revision <= revision) ?? start).segment + 1;
       const { eventBytes } = end;
       const snapshot = {

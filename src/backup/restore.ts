@@ -95,7 +95,9 @@ async function restoreOnce(
     target.revision === undefined && futureEndWarning(manifest),
     (timeMs ?? target.revision) === undefined && catchUpWarning(manifest, period),
   ];
-  for (const doubt of doubts) if (doubt) options.onWarning(doubt);
+  for (const doubt of doubts) {
+    if (doubt) options.onWarning(doubt);
+  }
   const { snapshot, scratch } = await fetchFirstIntact(archive, { period, snapshots }, options);
   try {
     const restored = new RestoredFile(new BoltFile(new SnapshotFile(scratch.fd)), options);

@@ -88,8 +88,9 @@ export function findRestorePoint(
     );
   }
   const period = matches.at(-1)?.period;
-  if (period !== undefined)
+  if (period !== undefined) {
     return { period, snapshots: period.snapshots.filter(isNotLater).reverse() };
+  }
   const before = started.at(-1)?.last;
   const after = allowed.find(({ first }) => !isNotLater(first))?.first;
   const text = (moment: Moment): string => momentText(wallMoment(clock, moment));

@@ -121,8 +121,9 @@ export class RestoredFile {
       bucket.add(key, value);
       if (this.#pendingBytes < chunkBytes) continue;
       await this.#writePages();
-      if (this.#writtenBytes < total)
+      if (this.#writtenBytes < total) {
         this.#transfer.onTransfer("copying keys", this.#writtenBytes, total);
+      }
     }
   }
 

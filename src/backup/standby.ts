@@ -70,12 +70,15 @@ export class Standby {
       const { state, action } = next(this.#state, observation, this.#options.runtime.uptimeMs());
       this.#state = state;
       if (action.kind === "takeOver") return { ...action, archive: this.#archive };
-      if (action.kind === "pause") observation = await this.#pause(action, signal);
-      else if (action.kind === "readCluster") observation = await this.#readCluster(action, signal);
-      else
+      if (action.kind === "pause") {
+        observation = await this.#pause(action, signal);
+      } else if (action.kind === "readCluster") {
+        observation = await this.#readCluster(action, signal);
+      } else {
         observation = await this.#readBackup(
           action.kind === "readBackup" ? "backup" : "finalBackup",
         );
+      }
     }
     return undefined;
   }

@@ -70,7 +70,9 @@ export class Timeline {
     this.#readBetween = [beforeMs, afterMs];
     if (readMs < earliestMs - stepMsMin || readMs > latestMs + stepMsMin) {
       this.#step(earliestMs, readMs - earliestMs, 0);
-    } else this.#nowMs = Math.max(this.#nowMs, readMs);
+    } else {
+      this.#nowMs = Math.max(this.#nowMs, readMs);
+    }
     return this.#nowMs;
   }
 

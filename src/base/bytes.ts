@@ -26,7 +26,9 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 /** Whether `a` sorts before `b`. For short keys, this loop costs less than a call of the runtime. */
 export function precedes(a: Uint8Array, b: Uint8Array): boolean {
   const length = Math.min(a.length, b.length);
-  for (let i = 0; i < length; i++) if (a[i] !== b[i]) return (a[i] ?? 0) < (b[i] ?? 0);
+  for (let i = 0; i < length; i++) {
+    if (a[i] !== b[i]) return (a[i] ?? 0) < (b[i] ?? 0);
+  }
   return a.length < b.length;
 }
 

@@ -398,7 +398,12 @@ const unknownOutcomeMessages = [
  */
 export function isOutcomeUnknown({ code, message }: EtcdError): boolean {
   if (message === errNoLeader.message) return false;
-  if (code === unavailable || code === StatusCode.deadlineExceeded || code === StatusCode.canceled)
+  if (
+    code === unavailable ||
+    code === StatusCode.deadlineExceeded ||
+    code === StatusCode.canceled
+  ) {
     return true;
+  }
   return unknownOutcomeMessages.some((start) => message.startsWith(start));
 }

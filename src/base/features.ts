@@ -27,8 +27,9 @@ export const supportedLevel = Math.max(...rows.map(({ level }) => level));
 export function levelRejection(required: number, supported: number): string | undefined {
   if (supported >= required) return undefined;
   const feature = rows.find(({ level }) => level === required);
-  if (feature === undefined)
+  if (feature === undefined) {
     return `the cluster uses feature level ${required}, but this release supports only level ${supported}: upgrade this member`;
+  }
   return `the cluster uses ${feature.description}, so its members must run Quorlet ${feature.release} or later: upgrade the older member`;
 }
 

@@ -24,8 +24,9 @@ export const requestBytesCeiling = 128 << 20;
 /** @throws {RangeError} for values that cannot be configured. */
 export function requestLimitsOf(wanted: Partial<RequestLimits>): RequestLimits {
   const { txnOpsMax, requestBytesMax } = { ...defaultRequestLimits, ...wanted };
-  if (!isCount(txnOpsMax))
+  if (!isCount(txnOpsMax)) {
     throw new RangeError(`txnOpsMax must be a non-negative integer; received ${txnOpsMax}`);
+  }
   if (!isCount(requestBytesMax) || requestBytesMax > requestBytesCeiling) {
     const range = `from 0 to ${requestBytesCeiling}`;
     throw new RangeError(

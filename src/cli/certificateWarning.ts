@@ -21,8 +21,11 @@ export async function certificateWarning(
     .then((response) => JSON.parse(utf8Text(response)).certificates)
     .catch(() => []);
   // Release 0.7.0 lists all names.
-  if (!certificates.some((one) => one.name === name && !one.revoked && one.expiresMs > Date.now()))
+  if (
+    !certificates.some((one) => one.name === name && !one.revoked && one.expiresMs > Date.now())
+  ) {
     return undefined;
+  }
   const { given } = call.line;
   const repeated = given.has("data-dir") ? /^data-dir$/ : /^(endpoints|cacert|cert|key|user)$/;
   const flags = connectionFlags(call.line).filter((one) =>

@@ -29,8 +29,9 @@ function withExactBytes(
   environment: ExecuteOptions["environment"],
 ): readonly string[] {
   const withNul = command.find((word) => word.includes("\0"));
-  if (withNul !== undefined)
+  if (withNul !== undefined) {
     throw new Failure(`exec: an argument must not contain a NUL byte, got ${quoted(withNul)}`);
+  }
   const variables = Object.entries(environment)
     .map(([name, value]) => `${name}=${value}`)
     .filter((entry) => !isUtf8(entry));
@@ -56,7 +57,9 @@ export function execute(
     const output = onOutput ? "pipe" : "inherit";
     const [file = "", ...words] = withExactBytes([program, ...args], environment);
     const child = spawn(file, words, { env: environment, stdio: ["ignore", output, output] });
-    if (onOutput) for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
+    if (onOutput) {
+      for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
+    }
     child.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && !program.includes("/");
       const reason = isMissing ? "executable file not found in $PATH" : error.message;

@@ -84,10 +84,13 @@ export function globalsOf(
       );
     }
     const problem = valueErrorOf(flag, text);
-    if (problem === undefined) all.set(name, text);
+    if (problem === undefined) {
+      all.set(name, text);
+    }
     // etcdctl ignores an invalid variable.
-    else if (!isStrict)
+    else if (!isStrict) {
       throw new Failure(`invalid value ${quoted(text)} of ${variable}: ${problem}`);
+    }
   }
   return valuesOf(globalFlags, all);
 }

@@ -80,7 +80,9 @@ export async function run(
       if (error.message !== "") io.writeError(`Error: ${error.message}`);
     } else if (error instanceof FileError || isSystemError(error)) {
       io.writeError(`Error: ${error.message}`);
-    } else throw error;
+    } else {
+      throw error;
+    }
     if (failures.size > 0) {
       const hint = (await import("./connection/dataDirHint.ts")).dataDirHint(
         failures,
@@ -90,7 +92,9 @@ export async function run(
     }
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {
-    if (!exitsProcess) for (const one of open.toReversed()) one.close();
+    if (!exitsProcess) {
+      for (const one of open.toReversed()) one.close();
+    }
   }
 }
 
@@ -98,9 +102,12 @@ function validateEncoding(
   { given, words }: ParsedLine,
   firstBinaryArgument: number | undefined,
 ): void {
-  for (const [i, word] of words.slice(0, firstBinaryArgument).entries())
+  for (const [i, word] of words.slice(0, firstBinaryArgument).entries()) {
     requireUtf8(`argument ${i + 1}`, word);
-  for (const [name, value] of given) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
+  }
+  for (const [name, value] of given) {
+    if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
+  }
 }
 
 function readGlobals({ given }: ParsedLine, tool: Tool, io: CommandIo): Globals {

@@ -163,8 +163,9 @@ export class Client extends CoordinationClient implements Disposable {
     options?: unknown,
   ): () => void {
     warnUnknownOptions("client.on", options, {});
-    if (event !== "connection")
+    if (event !== "connection") {
       throw new RangeError(`event must be "connection"; received ${describe(event)}`);
+    }
     return this.#channel.onConnection?.(listener) ?? (() => {});
   }
 

@@ -189,8 +189,9 @@ export function limitsOf(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
     limits[name] === undefined
       ? QuotaLimit.unchanged
       : (parseValue(name, type, `${limits[name]}`) ?? QuotaLimit.none);
-  if (limits?.bytes === undefined && limits?.keys === undefined)
+  if (limits?.bytes === undefined && limits?.keys === undefined) {
     throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
+  }
   return { bytesMax: limitOf("bytes", size), keysMax: limitOf("keys", count) };
 }
 

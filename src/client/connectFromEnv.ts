@@ -28,8 +28,9 @@ export function connectFromEnv(options: ConnectOptions = {}, env: Variables = pr
 }
 
 function tlsOf(env: Variables): TlsFileOptions {
-  if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY)
+  if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY) {
     throw new TypeError("ETCDCTL_CERT and ETCDCTL_KEY must be set together");
+  }
   const pathIn = (name: string): string => {
     const { accessSync, constants, statSync } = process.getBuiltinModule("node:fs");
     const path = env[name] ?? "";

@@ -19,8 +19,9 @@ export function directoryFlags(directory: string, endpoints?: string) {
   const list =
     endpoints ?? parseEndpoints(namingFile("read", path, () => readFileSync(path, "utf8")));
   // An empty ETCDCTL_ENDPOINTS would select the default endpoint.
-  if (endpoints === undefined && list === "")
+  if (endpoints === undefined && list === "") {
     throw new FileError("use", path, new Error("it lists no client URL"));
+  }
   return {
     endpoints: list,
     cacert: file(credentialNames.ca),

@@ -41,9 +41,11 @@ export async function* messagesOf(
   try {
     for (;;) {
       const message = messages.shift();
-      if (message !== undefined) yield message;
-      else if (end !== undefined) break;
-      else {
+      if (message !== undefined) {
+        yield message;
+      } else if (end !== undefined) {
+        break;
+      } else {
         stream.resume();
         await new Promise<void>((resolve) => {
           wake = resolve;

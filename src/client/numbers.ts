@@ -54,8 +54,9 @@ export function ttlSecOf(ttl: number): number {
 export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
   const found = Object.hasOwn(table, key) ? table[key] : undefined;
   if (found !== undefined) return found;
-  for (const [valid, value] of Object.entries(table))
+  for (const [valid, value] of Object.entries(table)) {
     if (valid.toLowerCase() === String(key).toLowerCase()) return value;
+  }
   throw new RangeError(
     `${name} must be one of ${Object.keys(table).join(", ")}; received ${describe(key)}`,
   );

@@ -71,8 +71,9 @@ export const socketOptions: OptionsOf<SocketOptions> = { ...clientOptions, heade
 
 /** A write that ignored the option `if` of a transaction would not be protected by it. */
 export function rejectCondition(method: string, options: unknown): void {
-  if (Object(options).if)
+  if (Object(options).if) {
     rejectOptions(method, options, ["if"], "use txn().if() or client.transaction");
+  }
 }
 
 const selections = ["limit", ...Object.keys(filterOptions)];
@@ -84,8 +85,9 @@ export function checkDeleteOptions(
   options: unknown,
   table: OptionTable,
 ): void {
-  if (typeof range !== "string" && rangeOf(range).rangeEnd.length > 0)
+  if (typeof range !== "string" && rangeOf(range).rangeEnd.length > 0) {
     rejectOptions(method, options, selections, "this method deletes the whole range");
+  }
   checkWriteOptions(method, options, table);
 }
 

@@ -90,8 +90,9 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
     if (!Reflect.get(options, name)) continue;
     const intended = safetyOptions.find((valid) => isNearMiss(normalized(name), normalized(valid)));
     const problem = `${method}: unknown option ${describe(name)}`;
-    if (intended !== undefined && intended in table)
+    if (intended !== undefined && intended in table) {
       throw new TypeError(`${problem}; did you mean "${intended}"?`);
+    }
     if (intended === "dryRun") throw new TypeError(`${problem}; this method has no dry run`);
   }
   if (hasUnknown) warnUnknownOptions(method, options, table);
@@ -113,8 +114,9 @@ export function rejectOptions(
   if (typeof options !== "object" || options === null) return;
   for (const name of names) {
     const value: unknown = Reflect.get(options, name);
-    if (value && !neutralValues.includes(typeof value === "string" ? normalized(value) : value))
+    if (value && !neutralValues.includes(typeof value === "string" ? normalized(value) : value)) {
       throw new TypeError(`${method}: unknown option ${describe(name)}; ${advice}`);
+    }
   }
 }
 

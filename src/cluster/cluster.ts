@@ -90,8 +90,9 @@ export class Cluster implements AsyncDisposable {
     try {
       options.signal?.throwIfAborted();
       await startMembers(cluster.#group, options);
-      if (options.config || options.prefixQuotas)
+      if (options.config || options.prefixQuotas) {
         await cluster.asOwner((channel) => configure(new Client(channel), options));
+      }
     } catch (error) {
       await cluster.close();
       throw options.signal?.aborted === true ? options.signal.reason : error;
@@ -288,8 +289,10 @@ export class Cluster implements AsyncDisposable {
 
 async function configure(client: Client, { config, prefixQuotas }: ClusterOptions): Promise<void> {
   const options = { retryForMs: settleMsMax, repeatable: true };
-  for (const [name, value] of Object.entries(config ?? {}))
+  for (const [name, value] of Object.entries(config ?? {})) {
     if (value !== undefined) await client.config.set(name as SettingName, value, options);
-  for (const [prefix, limits] of Object.entries(prefixQuotas ?? {}))
+  }
+  for (const [prefix, limits] of Object.entries(prefixQuotas ?? {})) {
     await client.quotas.set(prefix, limits, options);
+  }
 }

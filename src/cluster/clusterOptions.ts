@@ -223,8 +223,9 @@ export function checkOptions(options: ClusterOptions): void {
     if (Number.isInteger(value) && value >= 1) continue;
     throw new RangeError(`${name} must be an integer of at least 1; received ${describe(value)}`);
   }
-  if (options.arbiter && options.members !== undefined && members < 3)
+  if (options.arbiter && options.members !== undefined && members < 3) {
     throw new RangeError(`arbiter requires at least 3 members; received ${members}`);
+  }
   const { memoryBudgetBytes: bytes = 0 } = options;
   if (bytes !== 0 && !(Number.isInteger(bytes) && bytes >= configuredBytesMin)) {
     throw new RangeError(
@@ -259,8 +260,9 @@ export function checkOptions(options: ClusterOptions): void {
   for (const name of ["dataDir", "walDir"] as const) {
     if (options[name] === "") throw new RangeError(`${name} must be a directory path; received ""`);
   }
-  for (const [name, value] of Object.entries(options.config ?? {}))
+  for (const [name, value] of Object.entries(options.config ?? {})) {
     if (value !== undefined) normalizeSetting(name, `${value}`);
+  }
   for (const limits of Object.values(options.prefixQuotas ?? {})) limitsOf(limits);
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");

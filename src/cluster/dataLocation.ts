@@ -99,8 +99,9 @@ export async function openDataLocation(
   try {
     if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
     // A directory with another name may also hold the user's files. The cluster works without this one.
-    if (basename(dataDir) === ".quorlet")
+    if (basename(dataDir) === ".quorlet") {
       await writeFile(join(dataDir, ".gitignore"), "*\n", { flag: "wx" }).catch(() => {});
+    }
     return new DiskLocation(directory, { engine, logDirectoryOf });
   } catch (error) {
     await directory.release();
@@ -133,8 +134,9 @@ export async function chooseEngine(
   let choice = await thread.chooseEngine({ wanted, found });
   // node-lmdb registers itself only when the system loads its library, and Node forgets that when the last
   // thread that uses it ends. If the system keeps the library in memory, no later thread could load it.
-  if ("name" in choice && choice.name === "node-lmdb")
+  if ("name" in choice && choice.name === "node-lmdb") {
     choice = engineChoiceOf({ wanted: choice.name, found });
+  }
   if ("error" in choice) throw new StartError(choice.error);
   return choice.name;
 }

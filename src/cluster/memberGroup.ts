@@ -236,8 +236,9 @@ export class MemberGroup {
     for (const proxy of this.faults.proxies.all) proxy.closeNow();
     this.faults.heal();
     // Their keys would block the locks after the next start, and removing them needs a quorum.
-    if (this.#options.dataDir !== undefined)
+    if (this.#options.dataDir !== undefined) {
       await Promise.all(this.supervisors.map((supervisor) => supervisor.endWaiters()));
+    }
     await Promise.all(this.supervisors.map((supervisor) => supervisor.stop({ handOver: false })));
     await this.#location?.release();
     this.#waiters.wake();

@@ -29,7 +29,8 @@ export class SocketMesh {
   /** Stops the others from dialling a member that is down. */
   remove(member: MemberId): void {
     if (!this.#members.delete(member)) return;
-    for (const other of this.#members.values())
+    for (const other of this.#members.values()) {
       other.post({ kind: "peerAddress", peer: member, address: undefined });
+    }
   }
 }

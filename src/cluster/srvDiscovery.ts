@@ -47,8 +47,9 @@ export async function discoverMembers(
       failures.push(errorMessage(error));
     }
   }
-  if (urls.length === 0)
+  if (urls.length === 0) {
     throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);
+  }
   const own = await ownPlaces(self.peerUrls, resolver);
   const members: Omit<MemberSeed, "id">[] = [];
   let found = false;

@@ -351,8 +351,9 @@ export class Supervisor {
     const requester = this.#thread;
     const outcome = await this.#hooks.onAction?.(action);
     // The action may have ended the requesting thread, and the next one has its own request IDs.
-    if (outcome && requester === this.#thread)
+    if (outcome && requester === this.#thread) {
       this.post({ kind: "actionResponse", requestId, outcome });
+    }
   }
 
   #onExit(thread: MemberThread, error: Error | undefined): void {

@@ -107,9 +107,11 @@ export class Admission {
   /** Adds a read to the quorum round of this turn, or rejects it within the call. */
   readIndex(completion: ReadCompletion): void {
     const mayWait = completion.waitsForLeader === true && !this.isStateUnreliable;
-    if (this.#isStopped) completion.onRejected(errStopped);
-    else if (this.#hasNoLeader && !mayWait) completion.onRejected(errNoLeader);
-    else {
+    if (this.#isStopped) {
+      completion.onRejected(errStopped);
+    } else if (this.#hasNoLeader && !mayWait) {
+      completion.onRejected(errNoLeader);
+    } else {
       this.#parts.reads.add(completion);
       this.#context.ports.requestTurn();
     }

@@ -244,12 +244,14 @@ export class AutoMaintenance {
       onOutcome: (outcome) => done(outcome.kind === "rejected" ? outcome.error : undefined),
       onRejected: done,
     };
-    if (!auth.isEnabled) propose(kind, body, completion);
-    else
+    if (!auth.isEnabled) {
+      propose(kind, body, completion);
+    } else {
       propose(
         CommandKind.authenticated,
         this.#commandWriter.write(kind, body, auth.revision),
         completion,
       );
+    }
   }
 }

@@ -75,8 +75,9 @@ export class ClockMonitor {
     const timeMs = wallMs - Math.max(0, this.#doubtfulMs) - ageMs - clockSkewMsMax;
     let lookup = this.lookUpTime(timeMs, wallMs);
     // The clock may have been wrong since an earlier start, or since before this member had data.
-    if (lookup.kind === "found" && timeMs - lookup.timeMs > idleMsMax)
+    if (lookup.kind === "found" && timeMs - lookup.timeMs > idleMsMax) {
       lookup = this.lookUpTime(lookup.timeMs - ageMs - clockSkewMsMax, wallMs);
+    }
     const revision = lookup.kind === "found" ? lookup.revision : 0;
     return revision > state.current.store.compactedRevision ? revision : 0;
   }
@@ -99,10 +100,12 @@ export class ClockMonitor {
     if (latest === undefined || latest === this.#checkedTimestamp) return;
     this.#checkedTimestamp = latest;
     const { timeMs, previousMs } = latest;
-    if (timeMs > wallMs + clockSkewMsMax)
+    if (timeMs > wallMs + clockSkewMsMax) {
       this.#warn("a write is dated ahead of this member's clock", { dated: timeMs, clock: wallMs });
-    if (timeMs < previousMs - clockSkewMsMax)
+    }
+    if (timeMs < previousMs - clockSkewMsMax) {
       this.#warn("a write is dated before an earlier one", { dated: timeMs, earlier: previousMs });
+    }
   }
 
   #warn(event: string, timesMs: Readonly<Record<string, number>>): void {

@@ -10,8 +10,9 @@ import type { PeerMessage } from "./peer/messages.ts";
 export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
   const kind = frameKind(bytes);
   if (!components.histories.admitFrame(from, kind, bytes)) return;
-  if (kind === "raft") dispatchRaftFrame(components, from, bytes);
-  else {
+  if (kind === "raft") {
+    dispatchRaftFrame(components, from, bytes);
+  } else {
     const message = decodeMessage(bytes);
     if (message.kind === "bad") dropFrame(components, from, message.reason);
     else if (message.kind !== "unknown") dispatchMessage(components, from, message);
@@ -29,8 +30,9 @@ function dispatchMessage(components: Components, from: MemberId, message: PeerMe
     case "snapshotAck":
     case "snapshotRejection":
       // Creating a store on a hung disk would block the thread.
-      if (!admission.stalls.isDiskStalled)
+      if (!admission.stalls.isDiskStalled) {
         store.snapshots.onMessage(from, message, histories.mayFollow);
+      }
       break;
     case "leaseQueries":
       leases.onQueries(from, message);
@@ -116,9 +118,11 @@ function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8A
     }
     // Ignore snapshot messages from peers. Only SnapshotTransfers, which holds the chunks, may
     // pass one to raft; otherwise the log would start after a state that the store does not have.
-    else if (message.kind === "snapshot") counters.onBadFrame(from);
-    else if (message.kind !== "append" || admission.acceptsEntries(message.entries))
+    else if (message.kind === "snapshot") {
+      counters.onBadFrame(from);
+    } else if (message.kind !== "append" || admission.acceptsEntries(message.entries)) {
       raft.step(message);
+    }
     if (message.kind === "heartbeat") admission.onHeartbeat();
     else if (message.kind === "voteReply") components.histories.announceLeadership();
   }

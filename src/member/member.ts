@@ -201,8 +201,9 @@ export class Member {
     const startMs = ports.clock.nowMs();
     this.#hasProgress = true;
     for (const entry of entries) {
-      if (entry.kind === EntryKind.normal) this.#applyBatch(entry);
-      else {
+      if (entry.kind === EntryKind.normal) {
+        this.#applyBatch(entry);
+      } else {
         if (entry.kind === EntryKind.membership) {
           membership.apply(entry);
           store.writer.trickle.exemptNextBatch();

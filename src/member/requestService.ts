@@ -114,8 +114,9 @@ export class RequestService implements MemberService {
       return;
     }
     const { rejection } = this.access;
-    if (rejection !== undefined) completion.onRejected(rejection);
-    else {
+    if (rejection !== undefined) {
+      completion.onRejected(rejection);
+    } else {
       const command = this.#commandWriter.write(kind, body, auth.revision);
       this.#proposeWithinQuota(CommandKind.authenticated, command, completion);
     }
@@ -145,9 +146,11 @@ export class RequestService implements MemberService {
     const { admission, store } = this.#components;
     if (!this.#accepts(completion)) return;
     // Creating the new store would block the thread.
-    if (admission.stalls.isDiskStalled)
+    if (admission.stalls.isDiskStalled) {
       completion.onRejected(errDefragmentFailed("the disk is stalled"));
-    else store.defragment.add(completion);
+    } else {
+      store.defragment.add(completion);
+    }
   }
 
   changeMembership(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
@@ -219,8 +222,9 @@ export class RequestService implements MemberService {
   }
 
   #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    if (!rejectsWrite(this.#components, kind, body, completion))
+    if (!rejectsWrite(this.#components, kind, body, completion)) {
       this.#components.admission.accept(kind, body, completion);
+    }
   }
 
   /** Rejects the request if the member has stopped, and otherwise requests a turn for it. */

@@ -109,7 +109,9 @@ export class Scheduler {
       if (isFetching) continue;
       if (typeof wait === "number") {
         if (Number.isFinite(wait)) requestTurnIn(wait);
-      } else if (wait === undefined || wait()) requestTurn();
+      } else if (wait === undefined || wait()) {
+        requestTurn();
+      }
     }
     return true;
   }

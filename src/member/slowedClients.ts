@@ -46,10 +46,13 @@ export class SlowedClients {
   /** Called in each tick with the contents of a queue. Adds the client with the most requests. */
   sample(backlogs: readonly ClientBacklog[], reason: SlowdownReason): void {
     let longest: ClientBacklog | undefined;
-    for (const backlog of backlogs)
-      if (backlog.client !== ownRequests && backlog.count > (longest?.count ?? 0))
+    for (const backlog of backlogs) {
+      if (backlog.client !== ownRequests && backlog.count > (longest?.count ?? 0)) {
         longest = backlog;
-    if (longest !== undefined && longest.count >= waitingRequestsMin)
+      }
+    }
+    if (longest !== undefined && longest.count >= waitingRequestsMin) {
       this.add(longest.client, reason);
+    }
   }
 }

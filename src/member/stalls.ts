@@ -133,8 +133,9 @@ export class Stalls {
     this.#waits.apply.tick(index);
     if (index === undefined) return;
     this.pausedSec += tickMs / 1000;
-    if (this.#waits.apply.ticks === electionTicks)
+    if (this.#waits.apply.ticks === electionTicks) {
       this.#log.warn("applying is paused until the store has written its backlog", { index });
+    }
   }
 
   #watchDisk(file: DiskFile, work: unknown, ticksMax: number): void {

@@ -44,8 +44,9 @@ export class WatchDelivery {
 
   /** Sends the events of the entries that this turn has applied. */
   turn(): void {
-    if (this.hub.watcherCount === 0) this.hub.deliver();
-    else {
+    if (this.hub.watcherCount === 0) {
+      this.hub.deliver();
+    } else {
       this.#send("deliver");
       this.#localClients.report();
     }

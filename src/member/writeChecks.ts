@@ -25,13 +25,16 @@ export function rejectsWrite(
   hasWaited = false,
 ): boolean {
   const error = admission.proposalError;
-  if (error !== undefined) completion.onRejected(error);
-  else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body)) {
+  if (error !== undefined) {
+    completion.onRejected(error);
+  } else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body)) {
     quota.reject(hasWaited ? () => {} : (rejection) => completion.onRejected(rejection));
     if (hasWaited) completion.onRejected(errNoSpace);
-  } else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
+  } else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body)) {
     completion.onRejected(errNoSpace);
-  else return false;
+  } else {
+    return false;
+  }
   return true;
 }
 

@@ -19,8 +19,9 @@ export type Due = "everything" | "entries" | "nothing";
 export const deferredBytesMax = 256 << 10;
 
 export function dueTo(core: Core, leadership: LeaderState, peer: Progress): Due {
-  if (!mayDefer(core, leadership) || peer.state !== "replicate" || hasClients(core, peer))
+  if (!mayDefer(core, leadership) || peer.state !== "replicate" || hasClients(core, peer)) {
     return "everything";
+  }
   const { released } = leadership;
   if (peer.next <= released.index || peer.commitSent < released.commit) return "everything";
   return isInQuorum(core, leadership, peer) ? "entries" : "nothing";

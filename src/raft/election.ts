@@ -144,8 +144,11 @@ export function onVote(core: Core, message: VoteMessage): void {
   if (granted && !pre) {
     core.vote = from;
     core.resetElectionTimer();
-  } else if (granted) yieldTo(core, message);
-  else if (pre) advanceRank(core);
+  } else if (granted) {
+    yieldTo(core, message);
+  } else if (pre) {
+    advanceRank(core);
+  }
   // A rejection carries our own term, so that a candidate that lags behind can catch up.
   const term = granted ? message.term : core.term;
   core.sendAfterPersist({ kind: "voteReply", from: core.id, to: from, term, pre, granted });

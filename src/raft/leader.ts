@@ -144,9 +144,10 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
     // Give up a transfer that takes longer than an election timeout (thesis 3.10).
     leadership.transferee = noMember;
   }
-  for (const peer of leadership.peers.values())
+  for (const peer of leadership.peers.values()) {
     peer.stuckTicks =
       peer.match < core.log.last && isRecent(core, peer.lastContactTick) ? peer.stuckTicks + 1 : 0;
+  }
   if (core.heartbeatElapsed >= core.config.heartbeatTicks) {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
@@ -222,8 +223,9 @@ export function flushLeader(core: Core, leadership: LeaderState): void {
   if (opened || leadership.heartbeatDue) broadcastHeartbeat(core, leadership);
   if (!leadership.appendsDue) return;
   leadership.appendsDue = false;
-  for (const peer of leadership.peers.values())
+  for (const peer of leadership.peers.values()) {
     replicate(core, peer, dueTo(core, leadership, peer));
+  }
 }
 
 function broadcastHeartbeat(core: Core, leadership: LeaderState): void {

@@ -58,8 +58,9 @@ export class EntryLog {
   /** Term of an index in [first - 1, last]; undefined outside. */
   term(index: LogIndex): Term | undefined {
     if (index >= this.#firstTailIndex) return this.#tail[index - this.#firstTailIndex]?.term;
-    if (this.pendingSnapshot)
+    if (this.pendingSnapshot) {
       return index === this.pendingSnapshot.index ? this.pendingSnapshot.term : undefined;
+    }
     return this.#reader.term(index);
   }
 

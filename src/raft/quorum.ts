@@ -81,7 +81,9 @@ export function areQuorum(ids: readonly MemberId[], { voters, outgoing }: Member
 /** Whether these members include a majority of `voters`. */
 export function areMajority(ids: readonly MemberId[], voters: readonly MemberId[]): boolean {
   let count = 0;
-  for (const id of voters) if (ids.includes(id)) count++;
+  for (const id of voters) {
+    if (ids.includes(id)) count++;
+  }
   return count >= majorityOf(voters.length);
 }
 
@@ -94,7 +96,9 @@ function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly M
     const number = acked.get(id) ?? 0;
     if (number <= highest) continue;
     let count = 0;
-    for (const other of voters) if ((acked.get(other) ?? 0) >= number) count++;
+    for (const other of voters) {
+      if ((acked.get(other) ?? 0) >= number) count++;
+    }
     if (count >= majority) highest = number;
   }
   return highest;

@@ -36,9 +36,11 @@ export function takePeerRead(core: Core, leadership: LeaderState, message: ReadI
   const { from, term, requestId } = message;
   const { commit } = core.log;
   const isConfirmed = term === core.term && areQuorum([core.id, from], core.membership);
-  if (isConfirmed && commit >= leadership.barrierIndex)
+  if (isConfirmed && commit >= leadership.barrierIndex) {
     respond(core, [{ from, requestId }], commit);
-  else core.rounds.gather({ from, requestId });
+  } else {
+    core.rounds.gather({ from, requestId });
+  }
 }
 
 const timeOf = ({ time, now }: Core): number => time ?? now;
@@ -75,8 +77,9 @@ function settle(core: Core, leadership: LeaderState): void {
 
 function respond(core: Core, requests: readonly ReadRequest[], index: LogIndex): void {
   for (const { from, requestId } of requests) {
-    if (from === core.id) core.outbox.readStates.push({ requestId, index });
-    else
+    if (from === core.id) {
+      core.outbox.readStates.push({ requestId, index });
+    } else {
       core.send({
         kind: "readIndexReply",
         from: core.id,
@@ -85,5 +88,6 @@ function respond(core: Core, requests: readonly ReadRequest[], index: LogIndex):
         requestId,
         index,
       });
+    }
   }
 }

@@ -24,6 +24,8 @@ export function changesToStandAlone(
   };
   if (now.outgoing.length > 0) make({ kind: "leave" });
   if (now.learners.includes(self)) make({ kind: "promote", id: self });
-  for (const id of everyMember(now)) if (id !== self) make({ kind: "remove", id });
+  for (const id of everyMember(now)) {
+    if (id !== self) make({ kind: "remove", id });
+  }
   return changes;
 }

@@ -61,7 +61,9 @@ function isValidSnapshot({ index, term, membership }: SnapshotMeta): boolean {
 }
 
 function areCounts(...values: readonly number[]): boolean {
-  for (const value of values) if (!Number.isSafeInteger(value) || value < 0) return false;
+  for (const value of values) {
+    if (!Number.isSafeInteger(value) || value < 0) return false;
+  }
   return true;
 }
 

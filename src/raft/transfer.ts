@@ -6,8 +6,9 @@ import type { Progress } from "./progress.ts";
 /** @returns false if `to` cannot lead. Proposals are rejected during a transfer. */
 export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId): boolean {
   const peer = leadership.peers.get(to);
-  if (peer === undefined || core.isArbiter(to) || !core.membership.voters.includes(to))
+  if (peer === undefined || core.isArbiter(to) || !core.membership.voters.includes(to)) {
     return false;
+  }
   leadership.transferee = to;
   // Restart the timer: the transfer has a whole election timeout.
   core.electionElapsed = 0;
@@ -19,8 +20,9 @@ export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId)
 
 /** Completes the transfer if `peer` is the successor and holds the whole log. */
 export function continueTransfer(core: Core, leadership: LeaderState, peer: Progress): void {
-  if (peer.id === leadership.transferee && peer.match === core.log.last)
+  if (peer.id === leadership.transferee && peer.match === core.log.last) {
     sendTimeoutNow(core, leadership, peer);
+  }
 }
 
 /** Makes `peer` campaign now. The other members ignore their leases for this election. */

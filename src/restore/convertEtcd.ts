@@ -90,8 +90,9 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
     const publication = index <= commit ? publicationIn(request) : undefined;
     if (publication !== undefined) members.publish(publication);
     if (memberChange === undefined) continue;
-    if (index > commit || !members.apply(memberChange, { isStored: index <= stored }))
+    if (index > commit || !members.apply(memberChange, { isStored: index <= stored })) {
       throw unknownOutcome("a change of members");
+    }
   }
   const [id = noMember] = integersIn(log.metadata, 1).map(MemberId);
   const [clusterId = 0n] = integersIn(log.metadata, 2);
@@ -144,8 +145,9 @@ function onDenied(entry: Entry, error: EtcdError): void {
   forEachCommand(entry.data, (_kind, from) => {
     const { kind } = readAuthenticated(entry.data, from);
     const isRevocation = kind === CommandKind.leaseRevoke && error !== errPermissionDenied;
-    if (kind === CommandKind.txn || isRevocation)
+    if (kind === CommandKind.txn || isRevocation) {
       throw unknownOutcome("a request that some releases of etcd permit and others do not");
+    }
   });
 }
 
@@ -154,8 +156,9 @@ function readHistory(
   { snapDir, walDir }: { readonly snapDir: string; readonly walDir: string },
   stored: number,
 ): { readonly start: RaftSnapshot; readonly log: EtcdLog } {
-  if (!existsSync(walDir))
+  if (!existsSync(walDir)) {
     throw new SnapshotFileError(`${walDir} is missing: set --wal-dir as it was set for etcd`);
+  }
   const files = snapshotsIn(snapDir).filter(({ index }) => index <= stored);
   let start: RaftSnapshot | undefined;
   for (const { file } of files.toReversed()) start ??= readRaftSnapshot(file);
@@ -167,7 +170,8 @@ function readHistory(
   const log = new EtcdLog(walDir, after, remedy);
   log.require(stored);
   // A snapshot from a leader may have replaced entries that are still in the log.
-  if (damaged.some(({ index, term }) => log.termAt(index) !== term))
+  if (damaged.some(({ index, term }) => log.termAt(index) !== term)) {
     throw new SnapshotFileError(remedy);
+  }
   return { start, log };
 }

@@ -171,8 +171,9 @@ function hashOf(
   header: Uint8Array,
 ): string {
   const { password, passwordHash } = logged;
-  if (passwordHash !== "" || password === "")
+  if (passwordHash !== "" || password === "") {
     return Buffer.from(passwordHash, "base64").toString("latin1");
+  }
   const salt = encodeBase64(createHash("sha256").update(header).digest(), saltBytes);
   return hashSync(password, `$2b$${bcryptCost}$${salt}`);
 }

@@ -131,8 +131,9 @@ export class EtcdMembers {
     if (type === ChangeType.update) {
       const known = this.#attributes.get(id);
       const isApplied = isStored && this.#fromDatabase.has(id);
-      if (known && this.#ids.has(id) && !isApplied && !this.#isUrlInUse(member))
+      if (known && this.#ids.has(id) && !isApplied && !this.#isUrlInUse(member)) {
         this.#attributes.set(id, { ...known, peerUrls: member.peerUrls });
+      }
       return true;
     }
     if (this.#ids.has(id)) {

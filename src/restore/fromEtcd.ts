@@ -46,8 +46,9 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
     const isDirectory = statSync(source).isDirectory();
     const file = isDirectory ? etcdDatabaseIn(source) : source;
     const lock = await lockForReading(file);
-    if (lock === undefined)
+    if (lock === undefined) {
       throw new StartError(`${source} is in use by a running etcd: stop it first`);
+    }
     try {
       warnOfFewerMembers(file, wanted);
       return await (isDirectory ? beginWithDirectory : beginWithFile)(file, wanted);
@@ -96,8 +97,9 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
       );
     }
     if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
-    if (count > 0)
+    if (count > 0) {
       onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
+    }
     // Loaded here, since only this start needs the state machine in the main thread.
     const { replayEtcd } = await import("./replay.ts");
     // Uncommitted entries count too, because a member that is elected would commit them.

@@ -72,8 +72,9 @@ async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise
     await fs.writeFile(path.join(staging, nestedName, "snap"), etcdBarrier);
     await syncDirectoryAsync(path.join(staging, nestedName));
     const { bavail, bsize } = await fs.statfs(dataDir);
-    if (bavail * bsize < freeBytesMin)
+    if (bavail * bsize < freeBytesMin) {
       throw new Error(`less than ${freeBytesMin >> 20} MiB would be left on its device`);
+    }
     if (walDir !== undefined) await moveAside(path.join(walDir, keptLogName));
     await moveAside(`${member}.etcd`);
     await fs.rename(member, `${member}.etcd`);
@@ -103,8 +104,9 @@ async function moveEtcdLog(walDir: string): Promise<void> {
   await makeDirectoryDurably(kept);
   // The files that identify the directory as etcd's go last, so that a repetition finds the rest.
   const isWal = (name: string): number => Number(name.endsWith(".wal"));
-  for (const name of names.toSorted((a, b) => isWal(a) - isWal(b)))
+  for (const name of names.toSorted((a, b) => isWal(a) - isWal(b))) {
     await fs.rename(path.join(walDir, name), path.join(kept, name));
+  }
   await syncDirectoryAsync(kept);
   await syncDirectoryAsync(walDir);
 }

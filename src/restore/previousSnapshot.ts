@@ -47,8 +47,9 @@ function reasonToKeep(path: string, nextPath: string): string | undefined {
 
 /** Snapshot files have no history ID, so their contents are compared. */
 function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | undefined {
-  if (next.revision < previous.revision)
+  if (next.revision < previous.revision) {
     return `the revision went back from ${previous.revision} to ${next.revision}`;
+  }
   if (next.revision - previous.revision >= fixedBump) return "the cluster was restored in between";
   const last = previous.lastChange();
   if (last === undefined) return undefined;

@@ -138,7 +138,9 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
       await remove(path.join(dataDir, restoringName));
       // Another process may have filled the directory before this one got the lock.
       const isTaken = error instanceof DataDirError && error.failure.kind === "foreign";
-      if (!isTaken) for (const directory of made) await remove(directory);
+      if (!isTaken) {
+        for (const directory of made) await remove(directory);
+      }
       throw error;
     } finally {
       await lock.release();
@@ -224,7 +226,9 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     // It is a mount point, or contains the log directory.
     inheritOwner({ file: target, reference: dataDir });
     await moveFiles(staging, target);
-  } else await fs.rename(staging, target);
+  } else {
+    await fs.rename(staging, target);
+  }
   await syncDirectoryAsync(dataDir);
   return revision;
 }

@@ -54,8 +54,9 @@ export class SnapshotFile implements ByteSource {
    * @throws {SnapshotFileError} if the checksum is wrong, or the length fits neither kind of file.
    */
   async checkIntegrity(onProgress: OnProgress = () => {}): Promise<void> {
-    if (this.hasSum) await this.check(onProgress);
-    else if (this.length % sectorBytes !== 0) {
+    if (this.hasSum) {
+      await this.check(onProgress);
+    } else if (this.length % sectorBytes !== 0) {
       throw new SnapshotFileError(
         `the file is truncated or has trailing data: its size must be a multiple of ${sectorBytes} bytes, plus ${sumBytes} if it has a checksum, but is ${this.length}`,
       );

@@ -128,7 +128,9 @@ export class SnapshotKeys {
   }
 
   *#rows(): Generator<EtcdChange, void> {
-    for (const change of this.#database.changes()) if (change.value.length > 0) yield change;
+    for (const change of this.#database.changes()) {
+      if (change.value.length > 0) yield change;
+    }
   }
 }
 

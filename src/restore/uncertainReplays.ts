@@ -31,8 +31,9 @@ export function outcomeCheckOf({ alarms, auth }: Applier, { data }: Entry): Outc
     const grant = change.kind === "roleGrant" ? change.request : undefined;
     const isAmbiguous = grant !== undefined && keepsOldPermission(auth, grant);
     check = (outcome) => {
-      if (outcome.kind !== "rejected")
+      if (outcome.kind !== "rejected") {
         return isAmbiguous ? "a permission that was granted again" : undefined;
+      }
       if (outcome.error === errAuthNameTooLong) return "a user or role with a very long name";
       // Only current releases of etcd reject it.
       const isEmptyRange = grant !== undefined && outcome.error === errInvalidAuthManagement;

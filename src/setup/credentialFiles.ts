@@ -171,8 +171,9 @@ export class CredentialFiles {
       if (!name.startsWith(versionPrefix) || name === previous || name === current) continue;
       const other = path.join(this.path, name);
       const { mtimeMs = Date.now() } = (await fs.lstat(other).catch(() => undefined)) ?? {};
-      if (Math.abs(Date.now() - mtimeMs) > abandonedMs)
+      if (Math.abs(Date.now() - mtimeMs) > abandonedMs) {
         await fs.rm(other, { recursive: true, force: true });
+      }
     }
   }
 
@@ -182,8 +183,9 @@ export class CredentialFiles {
     try {
       for (const part of parts) {
         const file = await fs.realpath(this.file(part));
-        if (!file.startsWith((await fs.realpath(this.path)) + path.sep))
+        if (!file.startsWith((await fs.realpath(this.path)) + path.sep)) {
           throw new StartError(`${this.file(part)} must not be a link to another directory`);
+        }
         const flags = fs.constants.O_WRONLY | fs.constants.O_NOFOLLOW;
         handles.set(part, await namingFile("write", file, () => fs.open(file, flags)));
       }

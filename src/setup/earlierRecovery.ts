@@ -45,7 +45,9 @@ export async function checkNotRecovered(
     server.on("connection", (socket) => sockets.push(socket));
     server.on("upgrade", ({ headers }, socket) => {
       const { clusterId, peerUrls: urls } = callerIn(headers);
-      if (originOf(manifest, clusterId) !== undefined) for (const url of urls) callers.add(url);
+      if (originOf(manifest, clusterId) !== undefined) {
+        for (const url of urls) callers.add(url);
+      }
       socket.destroy();
     });
     // The start of the member reports an address that cannot be used.

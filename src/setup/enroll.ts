@@ -141,8 +141,9 @@ async function joinThrough(
   { token: { secret, cluster }, name, peerUrls, replace, reporter }: JoinOptions,
 ): Promise<Json> {
   let { joinId = newId(), replaces } = await local.record();
-  if (replace === "") replaces = undefined;
-  else if (replaces?.name !== replace) {
+  if (replace === "") {
+    replaces = undefined;
+  } else if (replaces?.name !== replace) {
     const found = await send(target, "resolve", { secret, name: replace });
     replaces = { name: replace, id: textField(found, "id") };
   }

@@ -31,8 +31,9 @@ export async function copyAccess(reference: string, file: fs.FileHandle): Promis
     );
   }
   if (mayHaveAcl(wanted)) {
-    if (!(await copyAcl(reference, file.fd)))
+    if (!(await copyAcl(reference, file.fd))) {
       throw new AclError(`neither cp nor setfacl can copy the ACL of ${reference}`);
+    }
     // Except on Linux, this has also copied the contents, and moved the descriptor's offset.
     await file.truncate();
   }
@@ -47,8 +48,9 @@ async function copyAcl(reference: string, fd: number): Promise<boolean> {
   if (process.platform !== "linux") return succeeds("cp", "-p", reference);
   // The cp of uutils reports success without copying the ACL. Ubuntu installs GNU's beside it.
   for (const cp of ["cp", "gnucp"]) {
-    if ((await run(cp, ["--version"]))?.includes("(GNU coreutils)"))
+    if ((await run(cp, ["--version"]))?.includes("(GNU coreutils)")) {
       return succeeds(cp, "--attributes-only", "--preserve=all", reference);
+    }
   }
   const acl = await run("getfacl", ["--omit-header", "--numeric", "--no-effective", reference]);
   return acl !== undefined && succeeds("setfacl", "--set", acl.trim().replaceAll("\n", ","));
@@ -59,8 +61,9 @@ export async function removeAcl(directory: string): Promise<void> {
   if (process.platform !== "linux") return;
   // In this order, because the ls of BusyBox and of some versions of uutils marks no ACL.
   if ((await run("setfacl", ["-P", "-b", "-k", directory])) !== undefined) return;
-  if ((await run("ls", ["-ld", directory]))?.[10] === "+")
+  if ((await run("ls", ["-ld", directory]))?.[10] === "+") {
     throw new AclError(`setfacl cannot remove the ACL of ${directory}`);
+  }
 }
 
 /** @returns the output; undefined if the program is missing or fails. */

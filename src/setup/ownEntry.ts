@@ -70,8 +70,9 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
   let state = await attempt();
   for (; state === "blocked"; state = await attempt()) await sleep(moveRetryMs);
   void (async () => {
-    for (; state !== "moved"; state = await attempt())
+    for (; state !== "moved"; state = await attempt()) {
       await sleep(moveRetryMs, undefined, { ref: false });
+    }
   })();
 }
 

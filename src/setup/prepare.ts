@@ -88,8 +88,9 @@ export async function prepareJoin(
   // Another command may have finished before this one had the lock.
   if (action !== checked) await checkJoin(local, token);
   if (action === "restart") return finish(undefined);
-  if (token === undefined)
+  if (token === undefined) {
     throw new StartError(`a token is required: ${local.dataDir} has no data`);
+  }
   const restoreSignals = exitOnSignal();
   const options = { token, name, peerUrls: urls.peerUrls, replace, timeoutMs, reporter };
   await finish(await enroll(local, options).finally(restoreSignals));
@@ -123,8 +124,9 @@ async function begin<Command extends "init" | "join">(
   const { peerUrls: stored = urls.peerUrls, config: previous } = await local.record();
   const isMoving = found.kind !== "empty" && stored.join() !== urls.peerUrls.join();
   if (isMoving) await checkStoppedAt(local, stored);
-  if (isMoving && found.kind === "ours" && urls.peerUrls.some(isTunnelUrl))
+  if (isMoving && found.kind === "ours" && urls.peerUrls.some(isTunnelUrl)) {
     await checkTunnelSupport(local, found.marker);
+  }
   const finish = async (firstStart: Json | undefined): Promise<void> => {
     const dropped = Object.keys(previous?.flags ?? {}).filter((flag) => !(flag in config.flags));
     if (previous?.tlsSans.length && config.tlsSans.length === 0) dropped.push("tls-san");

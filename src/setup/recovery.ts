@@ -88,8 +88,9 @@ async function restore(
   const hadKeys = local.pki.hasAuthorities;
   const authority = bundle?.peerAuthority ?? (hadKeys ? local.pki.read("peer-ca") : undefined);
   // `autojoin` has asked all other containers already.
-  if (authority && !request.unattended)
+  if (authority && !request.unattended) {
     await checkNotRecovered(archive.manifest, member, authority);
+  }
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
   // also tells a backup process whether this cluster may continue in the same destination.
   const { members } = seedMembers([{ name, peerUrls }], randomUUID());
@@ -116,10 +117,13 @@ async function restore(
     throw error;
   });
   reporter.info(`Restored ${momentText(restored)}.`);
-  if (bundle)
+  if (bundle) {
     reporter.info("The CAs and revocations are restored: clients keep their credentials.");
-  else if (hadKeys) reporter.info(`The CAs in ${local.pki.path} are kept.`);
-  else reporter.warn("the backup does not include the CAs, so clients need new credentials");
+  } else if (hadKeys) {
+    reporter.info(`The CAs in ${local.pki.path} are kept.`);
+  } else {
+    reporter.warn("the backup does not include the CAs, so clients need new credentials");
+  }
   reporter.info(
     request.isDrill
       ? "This cluster is a drill. The original cluster and its backup are not affected.\n"

@@ -74,8 +74,9 @@ export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<Sn
   const before = fileVersions(sources);
   const requireUnused = async (): Promise<void> => {
     // The files are compared too, because not every system shows a lock to other containers.
-    if ((await isLocked(request.dataDir)) || fileVersions(sources) !== before)
+    if ((await isLocked(request.dataDir)) || fileVersions(sources) !== before) {
       throw new DataDirError({ kind: "inUse", directory: request.dataDir });
+    }
   };
   try {
     return await writeSnapshot(newestOf(sources), request);
@@ -99,8 +100,9 @@ async function sourcesOf({ dataDir, marker, walDir }: SnapshotRequest): Promise<
   const reject = (why: string): DataDirError =>
     new DataDirError({ kind: "io", directory: dataDir, why });
   if (sources.length === 0) throw reject("its member has never started, so it has no data");
-  if (walDir !== undefined && sources.length > 1)
+  if (walDir !== undefined && sources.length > 1) {
     throw reject(`--wal-dir requires one member, but it has ${sources.length}`);
+  }
   return sources;
 }
 
@@ -192,8 +194,11 @@ async function applyRest(
         const context = made.context.length === 0 ? noContext : decodeContext(made.context);
         assert(context !== undefined, `entry ${entry.index} has invalid member attributes`);
         state.applyMembership(entry, { ...context, membership: made.membership });
-      } else if (entry.kind === EntryKind.normal) state.apply(entry, false);
-      else state.skip(entry);
+      } else if (entry.kind === EntryKind.normal) {
+        state.apply(entry, false);
+      } else {
+        state.skip(entry);
+      }
       if (state.unflushedBytes > unflushedBytesMax) await flushState(state, copy);
       doneBytes += entry.data.length;
     }

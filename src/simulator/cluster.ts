@@ -203,8 +203,9 @@ export class SimCluster {
       },
       membership,
     );
-    if (config.features.restoreBump > 0 && membership.voters.length > 0)
+    if (config.features.restoreBump > 0 && membership.voters.length > 0) {
       disk.preload([{ table: Table.meta, ...restoredRow({ revision: 1, isProvisional: true }) }]);
+    }
     const onCrash = (): void => {
       this.workload.onCrash(id);
       this.operator.onCrash(id);

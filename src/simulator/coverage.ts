@@ -46,8 +46,9 @@ export class Coverage {
     if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
     if (indexBytes > 0 && quotaBytes === 0 && alarms.isOutOfSpace) sites.count("memory.alarm");
-    if (memoryBytes > 0 && store.backlogBytes > backlogShare * memoryBytes)
+    if (memoryBytes > 0 && store.backlogBytes > backlogShare * memoryBytes) {
       sites.count("memory.backlogFull");
+    }
     if (chunkKeys > 0 && this.#keyCount !== undefined) {
       if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");
       this.#keyCount = store.keyCount;
@@ -74,7 +75,8 @@ export class Coverage {
     this.#active = active;
     if (this.#seen.has(active)) return;
     this.#seen.add(active);
-    for (const pair of pairsOf(activities.filter((_, bit) => active & (1 << bit))))
+    for (const pair of pairsOf(activities.filter((_, bit) => active & (1 << bit)))) {
       this.#world.sites.count(pair);
+    }
   }
 }

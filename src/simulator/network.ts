@@ -187,16 +187,21 @@ export class Network {
     if (relayed?.kind === "relayForward") onSend(from, relayed.member, relayed.payload);
     else if (relayed?.kind === "relayDeliver") sites.count("network.relayed");
     else onSend(from, to, frame);
-    if (this.#isWithheld(from, to, relayed?.kind === "relayForward" ? relayed.payload : frame))
+    if (this.#isWithheld(from, to, relayed?.kind === "relayForward" ? relayed.payload : frame)) {
       return;
+    }
     const link = this.#links.get(from)?.get(to);
     if (link === undefined || link.inFlight >= inFlightMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, frame)}`);
-    if (link.isPartitioned) sites.count("network.partitioned");
-    else if (link.isClosed) sites.count("network.closed");
-    else if (bytes.length > link.frameBytesMax) sites.count("network.tooLarge");
-    else if (random.oneIn(this.#config.loss)) sites.count("network.loss");
-    else {
+    if (link.isPartitioned) {
+      sites.count("network.partitioned");
+    } else if (link.isClosed) {
+      sites.count("network.closed");
+    } else if (bytes.length > link.frameBytesMax) {
+      sites.count("network.tooLarge");
+    } else if (random.oneIn(this.#config.loss)) {
+      sites.count("network.loss");
+    } else {
       if (random.oneIn(this.#config.duplicate)) {
         sites.count("network.duplicate");
         this.#transmit(from, to, link, frame.slice());
@@ -238,9 +243,11 @@ export class Network {
     const { connection } = link;
     queue.after(atUs - queue.nowUs, () => {
       link.inFlight--;
-      if (link.isPartitioned) sites.count("network.partitioned");
-      else if (link.connection !== connection) sites.count("network.closed");
-      else {
+      if (link.isPartitioned) {
+        sites.count("network.partitioned");
+      } else if (link.connection !== connection) {
+        sites.count("network.closed");
+      } else {
         if (trace.on) trace.line(`m${to} receives ${describeFrame(from, to, bytes)}`);
         deliver(from, to, bytes);
       }

@@ -50,8 +50,9 @@ export class Recorder {
     if (cluster === undefined || this.#lines.length === 0) return;
     const before = this.steps.at(-1);
     const members = cluster.members.map((member) => sceneMemberOf(member, before));
-    if (this.steps.length >= this.#stepsMax)
+    if (this.steps.length >= this.#stepsMax) {
       this.droppedSteps += this.steps.splice(0, this.#stepsMax / 2).length;
+    }
     this.steps.push({
       atMs: cluster.queue.nowUs / 1000,
       members,
@@ -65,8 +66,9 @@ export class Recorder {
 
   #observe(simulated: SimMember): void {
     const incarnation = simulated.member;
-    if (incarnation === undefined || this.#probes.get(simulated)?.incarnation === incarnation)
+    if (incarnation === undefined || this.#probes.get(simulated)?.incarnation === incarnation) {
       return;
+    }
     const probe = new Probe(simulated.id, simulated.clock);
     incarnation.internals.observe(probe);
     this.#probes.set(simulated, { incarnation, probe });

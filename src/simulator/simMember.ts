@@ -195,8 +195,9 @@ export class SimMember implements EventOwner {
       hub: member.internals.hub,
     };
     this.#incarnation = incarnation;
-    if (trace.on)
+    if (trace.on) {
       trace.line(`m${this.id} starts, incarnation ${this.#startCount} at ${applier.applied}`);
+    }
     checkers.onStart(this.id, applier);
     checkers.servedData.poll(member);
     this.#tickLater();
@@ -223,10 +224,12 @@ export class SimMember implements EventOwner {
       ...silentLog,
       info: (message, fields) => {
         if (message.endsWith("is an arbiter")) this.#world.sites.count("arbiter.handedOver");
-        if (message.startsWith("delaying a promotion"))
+        if (message.startsWith("delaying a promotion")) {
           this.#world.sites.count("member.promotionDelayed");
-        if (message.startsWith("defragmenting auto"))
+        }
+        if (message.startsWith("defragmenting auto")) {
           this.#world.sites.count("defragment.automatic");
+        }
         if (!message.startsWith("starting auto")) return;
         this.#world.sites.count("compaction.automatic");
         checkers.watches.onCompact(Number(fields?.revision));
@@ -317,10 +320,12 @@ export class SimMember implements EventOwner {
   crash(reason: string): void {
     if (this.#incarnation === undefined) return;
     const { trace, sites } = this.#world;
-    if (this.#incarnation.applier.isPartlyWritten)
+    if (this.#incarnation.applier.isPartlyWritten) {
       sites.count("store.crash within a long deletion");
-    if (this.#incarnation.member.internals.isPostponingCommit)
+    }
+    if (this.#incarnation.member.internals.isPostponingCommit) {
       sites.count("store.postponedAtCrash");
+    }
     this.#incarnation = undefined;
     this.#epoch++;
     this.#pausedUntilUs = 0;

@@ -15,8 +15,9 @@ export function inheritOwner({
   const { uid, gid } = fs.statSync(reference);
   if (uid === 0) return;
   if (fs.lstatSync(file).isDirectory()) {
-    for (const name of fs.readdirSync(file))
+    for (const name of fs.readdirSync(file)) {
       inheritOwner({ file: path.join(file, name), reference });
+    }
   }
   try {
     fs.lchownSync(file, uid, gid);

@@ -61,8 +61,9 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const idle = await backup.caughtUp();
     assert.equal(idle.end.segment, end.segment, "no segment is stored without writes");
     await run.stop();
-    for (const [timeMs, keys] of states)
+    for (const [timeMs, keys] of states) {
       assert.deepEqual(await backup.restoredKeys(toTime(timeMs)), keys);
+    }
     assert.deepEqual(await backup.restoredKeys(toTime(idle.end.confirmedMs)), states[2]?.[1]);
     assert.equal(statSync(backup.out).mode & 0o777, 0o600);
 
@@ -135,8 +136,9 @@ describe("continuous backup", { concurrency: 3 }, () => {
     );
     assert.match(await run.stop(), /settings or quotas changed/);
     await backup.restoredKeys();
-    for (const row of ["config/setting/retention72h", "config/quota/team/"])
+    for (const row of ["config/setting/retention72h", "config/quota/team/"]) {
       assert.ok(readFileSync(backup.out).includes(row), row);
+    }
   });
 
   test("a change to users starts a snapshot, and only root may run a backup", async () => {
@@ -362,8 +364,9 @@ describe("continuous backup", { concurrency: 3 }, () => {
           assert.equal(code, 1);
           assert.match(stderr, new RegExp(`^Error: ${name} is (damaged|missing).*\n.*${moment}`));
         }
-        if (name !== snapshot)
+        if (name !== snapshot) {
           assert.equal((await backup.restoredKeys("--to-revision=2")).length, 1);
+        }
       }
     }
     const latest = await servedKeys(member.client);

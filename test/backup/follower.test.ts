@@ -272,7 +272,7 @@ test("leases whose TTLs must be requested again do not fill an empty buffer", as
     (await follow(t)).period.end,
   );
   const event = Buffer.of();
-  for (let id = 1n; id <= 10_000n; id++)
+  for (let id = 1n; id <= 10_000n; id++) {
     buffer.add(event, {
       revision: 3,
       isDelete: false,
@@ -280,6 +280,7 @@ test("leases whose TTLs must be requested again do not fill an empty buffer", as
       keyValue: event,
       lease: LeaseId(id),
     });
+  }
   buffer.completeRevision(0);
   await buffer.take();
   assert.equal(buffer.isFull, false);

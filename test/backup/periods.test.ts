@@ -49,8 +49,9 @@ const holdsOf = (periods: readonly Period[]): string =>
 test("a released period, or one without a snapshot, is no rival of its successor", () => {
   const periods = periodsOf("a1 b2 a1");
   const empty = periods.map((one) => (one.number === 2 ? { ...one, snapshots: [] } : one));
-  for (const list of [withoutHolds(periods, [2]), empty])
+  for (const list of [withoutHolds(periods, [2]), empty]) {
     assert.equal(rivalOf(list, list[2] ?? assert.fail()), undefined);
+  }
 });
 
 test("a gap holds the last recoverable period if it may be a reset, and changes no other hold", () => {

@@ -65,8 +65,9 @@ test("each revision and each time is restored with the users of its snapshot", a
     [{ timeMs: epochMs - 1 }, /2019.* is not in the backup.\nThe first/],
     [{ timeMs: epochMs + 5_501 }, /2020.* is not in the backup.\nThe last/],
     [{ period: 2 }, /--period must be one of 1, but is 2/],
-  ] as const)
+  ] as const) {
     await assert.rejects(backup.restore(target), error);
+  }
   const { snapshots, segments, revision } = await backup.verify();
   assert.deepEqual([snapshots, segments, revision], [2, 4, 6]);
 });
@@ -79,8 +80,9 @@ test("a restore can end at any revision or time within a segment", async () => {
   }
   await backup.stop();
   assert.equal(backup.destination.names("segment").length, 1);
-  for (const target of [{ revision: 4 }, { timeMs: epochMs + 510 }, { timeMs: epochMs + 519 }])
+  for (const target of [{ revision: 4 }, { timeMs: epochMs + 510 }, { timeMs: epochMs + 519 }]) {
     assert.equal((await backup.restore(target)).revision, 4);
+  }
 });
 
 test("an idle backup confirms the time at the idle interval, and when its cluster is lost", async () => {
@@ -325,8 +327,9 @@ test("the last three manifests stay, and an older one from which the segments le
   destination.fails = () => false;
   await backup.record("h=1");
   assert.deepEqual([count, destination.names("manifest").length], [5, 5]);
-  for (const name of destination.names("manifest").slice(-3))
+  for (const name of destination.names("manifest").slice(-3)) {
     destination.files.set(name, Buffer.of(1));
+  }
   const { revision, warnings } = await backup.restore();
   assert.equal(revision, 9);
   assert.match(warnings, /manifest-\d+ is damaged/);
@@ -550,8 +553,9 @@ test("revisions that share a time mark are not restored for a time before the la
   for (const [ms, revision] of [
     [504, 2],
     [505, 4],
-  ] as const)
+  ] as const) {
     assert.equal((await backup.restore({ timeMs: epochMs + ms })).revision, revision);
+  }
 });
 
 test("a failed request for a TTL is reported, and is repeated for the next segment", async () => {

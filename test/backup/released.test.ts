@@ -76,7 +76,7 @@ for (const [release, commit] of Object.entries({
   "0.8.0": "46e3ce4d",
   "0.9.1": "e78f615c",
   "0.10.0": "0a17e514",
-}))
+})) {
   test(`a backup of ${release} is verified and restored`, async () => {
     const backup = new TestBackup();
     const folder = join(releases, commit);
@@ -88,3 +88,4 @@ for (const [release, commit] of Object.entries({
       assert.deepEqual(keys, expectedKeys(revision, folder));
     }
   });
+}

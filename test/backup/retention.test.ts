@@ -59,8 +59,9 @@ test("retention keeps every moment of the given age, the newest snapshots, and e
       const total = periods.flatMap(({ snapshots }) => snapshots).length;
       const keptCount = kept.flatMap(({ snapshots }) => snapshots).length;
       assert.ok(keptCount >= Math.min(total, Math.max(1, retention.keepSnapshots)));
-      if (retention.keepMs === 0)
+      if (retention.keepMs === 0) {
         assert.equal(keptCount, Math.min(total, retention.keepSnapshots || total));
+      }
       const removed = unneededFiles({ backupId, periods: kept }, allFiles(periods));
       assert.deepEqual(
         allFiles(periods).filter((name) => !removed.includes(name)),
@@ -142,9 +143,10 @@ test("a period that has no snapshot yet stays with its segments, as do the files
 
 test("the periods are returned unchanged without rules, and while nothing has expired", () => {
   const periods = periodsOf([3]);
-  for (const keepSnapshots of [0, 3])
+  for (const keepSnapshots of [0, 3]) {
     assert.equal(
       retainedPeriods(periods, { keepMs: 0, keepSnapshots, graceMs: 0 }, ageAt(999)),
       periods,
     );
+  }
 });

@@ -195,8 +195,9 @@ test("retention removes expired files from a full destination, and the backup co
     withMethods(real, {
       create: async (name, content) => {
         if (name.startsWith("segment") && filesMax === 0) filesMax = (await real.list()).length;
-        if (filesMax === 0 || (await real.list()).length < filesMax)
+        if (filesMax === 0 || (await real.list()).length < filesMax) {
           return real.create(name, content);
+        }
         rejections++;
         throw new DestinationError("unavailable", "no space left on device");
       },

@@ -69,8 +69,9 @@ export class ScriptedCluster implements Channel {
   }
 
   send(response: Fields): void {
-    for (const watch of this.#watches)
+    for (const watch of this.#watches) {
       watch.onMessage(encode("etcdserverpb.WatchResponse", response));
+    }
   }
 
   sendFrom(first: number): void {
@@ -111,8 +112,9 @@ export class ScriptedCluster implements Channel {
       };
       return historyIdResponse.encode(new Writer(), header, this);
     }
-    if (path.endsWith("/AuthStatus"))
+    if (path.endsWith("/AuthStatus")) {
       return encode("etcdserverpb.AuthStatusResponse", { authRevision: this.authRevision });
+    }
     const grantedTTL =
       this.leases.get(Number(parsed(decodeLeaseTimeToLiveRequest(message)).id)) ?? 0;
     return encode("etcdserverpb.LeaseTimeToLiveResponse", { grantedTTL });
@@ -123,8 +125,9 @@ export class ScriptedCluster implements Channel {
     reader: StreamReader,
     { signal, followsLeader }: StreamOptions = {},
   ): ClientStream {
-    if (path.endsWith("/Watch"))
+    if (path.endsWith("/Watch")) {
       assert.ok(followsLeader, "the watch must leave a member without a leader");
+    }
     const abort = (): void => reader.onEnd(errCanceled);
     signal?.addEventListener("abort", abort);
     return {
@@ -168,15 +171,18 @@ export class ScriptedCluster implements Channel {
     this.watchRequests.push({ startRevision, fragment });
     this.#watches.add(reader);
     this.send({ created: true });
-    if (startRevision < this.compacted)
+    if (startRevision < this.compacted) {
       this.send({ canceled: true, compact_revision: this.compacted });
-    else if (!this.isSilent) this.sendFrom(startRevision);
+    } else if (!this.isSilent) {
+      this.sendFrom(startRevision);
+    }
   }
 
   #sendSnapshot(reader: StreamReader): void {
     const file = etcdFileOf(this.snapshotSender().buckets());
-    for (const blob of [file, createHash("sha256").update(file).digest()])
+    for (const blob of [file, createHash("sha256").update(file).digest()]) {
       reader.onMessage(encode("etcdserverpb.SnapshotResponse", { blob }));
+    }
     reader.onEnd(undefined);
   }
 }

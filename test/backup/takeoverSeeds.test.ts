@@ -63,8 +63,9 @@ class Process {
         standby = undefined;
         await this.#write(takeover);
       } catch (error) {
-        if (![Superseded, DestinationError, EtcdError].some((type) => error instanceof type))
+        if (![Superseded, DestinationError, EtcdError].some((type) => error instanceof type)) {
           throw error;
+        }
         if (this.state === "writing") this.state = "waiting";
       }
     }
@@ -219,8 +220,9 @@ class World implements VirtualWorld {
     const manifest = decodeFile<Manifest>(name, this.files.get(name) ?? assert.fail()).header;
     const process = this.#processes.find((one) => one.host === host) ?? assert.fail();
     this.current = { number: parsed.number, manifest, process };
-    if (before && before.manifest.writerId !== manifest.writerId)
+    if (before && before.manifest.writerId !== manifest.writerId) {
       this.#checkTakeover(before, this.current);
+    }
     this.#writerIds.add(manifest.writerId);
   };
 
@@ -257,14 +259,19 @@ function injectFault(world: World, clustersMax: number): void {
   const cluster = world.pick(clusters);
   const kind = random.integer(13);
   const process = running[random.integer(running.length || 1)];
-  if (process === undefined || (kind < 3 && running.length < 4)) world.start(cluster);
-  else if (kind === 3) process.host.isAlive = false;
-  else if (kind === 4) process.isStopping = true;
-  else if (kind === 5)
+  if (process === undefined || (kind < 3 && running.length < 4)) {
+    world.start(cluster);
+  } else if (kind === 3) {
+    process.host.isAlive = false;
+  } else if (kind === 4) {
+    process.isStopping = true;
+  } else if (kind === 5) {
     process.host.suspendedUntilMs = Math.max(untilMs, process.host.suspendedUntilMs);
-  else if (kind === 6) process.host.lossyUntilMs = untilMs;
-  else if (kind === 7) cluster.unreachableUntilMs = untilMs;
-  else if (kind === 9) {
+  } else if (kind === 6) {
+    process.host.lossyUntilMs = untilMs;
+  } else if (kind === 7) {
+    cluster.unreachableUntilMs = untilMs;
+  } else if (kind === 9) {
     process.host.disconnectedUntilMs = untilMs;
     world.write(process.cluster);
   } else if (kind === 8 && clusters.length < clustersMax) {
@@ -273,7 +280,9 @@ function injectFault(world: World, clustersMax: number): void {
     const emptied = new VirtualCluster(cluster.clusterId, id, [0]);
     const recovered = new VirtualCluster(id, id, cluster.writes);
     clusters.push(world.pick([copy, emptied, recovered]));
-  } else world.write(cluster);
+  } else {
+    world.write(cluster);
+  }
 }
 
 async function runSeed(seed: number, clustersMax: number): Promise<World> {
@@ -282,7 +291,9 @@ async function runSeed(seed: number, clustersMax: number): Promise<World> {
     injectFault(world, clustersMax);
     await world.advance(world.random.integer(world.pick([100, flushIntervalMs, idleIntervalMs])));
   }
-  for (const { host, isStopping } of world.running) if (isStopping) host.isAlive = false;
+  for (const { host, isStopping } of world.running) {
+    if (isStopping) host.isAlive = false;
+  }
   if (world.running.length === 0) world.start(world.pick(world.clusters));
   await world.advance(settleMs);
   const states = (): string[] => world.running.map(({ state }) => state);
@@ -321,8 +332,9 @@ for (const [title, clustersMax] of [
       const { counts } = await runSeed(seed, clustersMax).catch((cause: unknown) => {
         throw new Error(`QUORLET_SEED=${seed} fails`, { cause });
       });
-      for (const name of ["takeovers", "reclaims", "periods"] as const)
+      for (const name of ["takeovers", "reclaims", "periods"] as const) {
         totals[name] += counts[name];
+      }
     }
     t.diagnostic(`QUORLET_SEED=${firstSeed} ${JSON.stringify(totals)}`);
     assert.ok(totals.takeovers > 0);

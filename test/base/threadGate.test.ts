@@ -56,8 +56,9 @@ test("a thread holds its gate while it loads a package or waits for a C function
   loadPackage(file);
   assert.deepEqual(closings, [false]);
   const allocation = allocate(-1, 1);
-  if (process.platform === "linux" && process.arch.endsWith("64"))
+  if (process.platform === "linux" && process.arch.endsWith("64")) {
     assert.equal(gate.close(), false);
+  }
   await allocation;
   assert.equal(gate.close(), true);
 });

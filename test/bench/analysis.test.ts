@@ -96,11 +96,12 @@ test("settings that only one server would get are rejected", () => {
     { peer: "etcd", endpoints: ["https://127.0.0.1:1"] },
     { peer: "etcd", connection: { access: { token: "t" } } },
     { peer: "zookeeper", rtt: 5 },
-  ])
+  ]) {
     assert.throws(
       () => targetsOf({ members: 1, connection: { access: {} }, ...options }),
       /cannot be used with/,
     );
+  }
 });
 
 test("availability distinguishes an outage, slow service, a hang and prompt errors", () => {
@@ -184,8 +185,9 @@ test("merged percentiles come from the histograms, and the timelines are aligned
     [part(9, 1, "00", { row: "range × 1" }), /the load must be/],
     [part(9, 1, "00", { setup: undefined }), /same existing cluster/],
     [part(9, 1, "00", { histogram: undefined }), /can be merged/],
-  ] as const)
+  ] as const) {
     assert.throws(() => mergeResults([fast, other]), message);
+  }
 });
 
 test("tables fit 80 columns, and labels are not Markdown", () => {

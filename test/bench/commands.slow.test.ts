@@ -207,8 +207,9 @@ test("interference reports put latency for each expensive request", async () => 
   }
   const megabytes = (name: string) =>
     results.find(({ row }) => row === name)?.figures?.["data, MB"];
-  for (const row of ["plain", "json", "ws", "delete-prev", "watched-prev"])
+  for (const row of ["plain", "json", "ws", "delete-prev", "watched-prev"]) {
     assert.ok(Number(megabytes(row)) > (250 * 256) / 1e6, `${row} returns all values`);
+  }
 });
 
 test("interference reports how many requests of a flood were served", async () => {
@@ -236,16 +237,18 @@ test("the restart benchmark measures restarts and each step of maintenance", asy
     "scale-restart --maintenance --keys 300 --value-bytes 1024 --settle 1".split(" "),
   );
   assertFigures(results, "150 keys", "restart time, s");
-  for (const step of ["restart a follower", "defragment", "save a snapshot", "replace a member"])
+  for (const step of ["restart a follower", "defragment", "save a snapshot", "replace a member"]) {
     assertFigures(results, step, "duration, s", "p99 of puts, ms", "disk space, MiB");
+  }
 });
 
 test("the backup benchmark measures puts with and without a backup", async () => {
   const results = await experiments(
     "backup --only cost --ms 100 --rounds 1 --clients 2".split(" "),
   );
-  for (const row of ["without a backup", "with a backup"])
+  for (const row of ["without a backup", "with a backup"]) {
     assertFigures(results, row, "puts per second");
+  }
 });
 
 test("the tunnel benchmark measures each route and the gateway's memory", {
@@ -384,8 +387,9 @@ test("each build of a comparison records the options of the command", async () =
     const peer = `--peer=build=${projectRoot}`;
     const sides = (await bench(command, ...flags, peer, "--rounds=1", "--json")).trim().split("\n");
     assert.equal(sides.length, 2);
-    for (const { options } of sides.map((line): BenchResult => JSON.parse(line)))
+    for (const { options } of sides.map((line): BenchResult => JSON.parse(line))) {
       assert.deepEqual({ ...options, ...given }, options, command);
+    }
   }
 });
 

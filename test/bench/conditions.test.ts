@@ -202,18 +202,20 @@ test("a condition is rejected where it would have no effect on one side", () => 
     readIops: 9,
     readMbps: 1,
   };
-  for (const [name, value] of Object.entries(conditions))
+  for (const [name, value] of Object.entries(conditions)) {
     for (const other of [
       { endpoints: ["127.0.0.1:1"] },
       { embedded: true },
       { memory: true },
       { transport: "port" as const },
       { peer: "zookeeper" },
-    ])
+    ]) {
       assert.throws(
         () => targetsOf({ members: 1, connection: { access: {} }, [name]: value, ...other }),
         /^Error: --(sync|cpu|memory|uncached|read)\S* cannot be used with/,
       );
+    }
+  }
 });
 
 /** Quorlet has one of these peaks on each of its clusters, and the peer always has 100 MiB. */

@@ -40,10 +40,15 @@ class Kernel implements KernelFiles {
     if (basename(path) === "cgroup.procs") {
       if (dirname(path) === scope && this.enabled.size > 0) fail("EBUSY");
       this.processes.set(text, dirname(path));
-    } else if (path !== `${scope}/cgroup.subtree_control`) this.settings.set(path, text);
-    else if (text.startsWith("-")) this.enabled.delete(text.slice(1));
-    else if (this.#processesIn(scope).length > 0) fail("EBUSY");
-    else this.enabled.add(text.slice(1));
+    } else if (path !== `${scope}/cgroup.subtree_control`) {
+      this.settings.set(path, text);
+    } else if (text.startsWith("-")) {
+      this.enabled.delete(text.slice(1));
+    } else if (this.#processesIn(scope).length > 0) {
+      fail("EBUSY");
+    } else {
+      this.enabled.add(text.slice(1));
+    }
   }
 
   mkdir(path: string): void {

@@ -38,8 +38,9 @@ const textOf = (results: readonly BenchResult[]): string =>
 test("lists are divided into the variants of the cluster and those of the load", () => {
   const parse = (line: string): Record<string, unknown> => {
     const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
-    for (const flag of withLists([...loadFlags("put"), ...clusterFlags(), ...conditionFlags()]))
+    for (const flag of withLists([...loadFlags("put"), ...clusterFlags(), ...conditionFlags()])) {
       command.addOption(flag);
+    }
     takeLists(command.parse(line.split(" "), { from: "user" }));
     return command.opts();
   };
@@ -154,8 +155,9 @@ test("the CSV file has a row for each point, and labels stay text", () => {
     "\t@a": `"'\t@a"`,
     "a,\nb": `"a,\nb"`,
   };
-  for (const [name, cell] of Object.entries(labels))
+  for (const [name, cell] of Object.entries(labels)) {
     assert.ok(csvOf([resultOf({ name })]).includes(`\r\n${cell},`), name);
+  }
   assert.match(csvOf([resultOf({ name: "größer" })]), /^\uFEFFcluster,/);
 });
 

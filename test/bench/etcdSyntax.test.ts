@@ -49,6 +49,7 @@ test("an unsupported command or flag of etcd fails with the closest equivalent",
     "watch --watched-key-total=10": /count and watchers/,
     "watch-latency --prevkv": /prevKv/,
   };
-  for (const [line, message] of Object.entries(lines))
+  for (const [line, message] of Object.entries(lines)) {
     assert.throws(() => optionsOf(line), message, line);
+  }
 });

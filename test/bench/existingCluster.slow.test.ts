@@ -74,8 +74,9 @@ test("the benchmark removes its keys and leases", async (t) => {
       assert.equal(await child.ended({ timeoutMs }), "ended with 1");
       assert.match(child.output, /FAIL: mix .* exceeds 0.001 ms/);
       assert.doesNotMatch(child.output, /verification failed|KV\/Compact|\(compaction\)/);
-      for (const type of ["jsonl", "md", "html"])
+      for (const type of ["jsonl", "md", "html"]) {
         assert.ok(!readFileSync(join(folder, `run.${type}`), "utf8").includes(password));
+      }
     },
   );
 
@@ -95,8 +96,9 @@ test("the benchmark removes its keys and leases", async (t) => {
     const child = bench("run", "--duration=2m", "--generators=2", "--out", folder);
     const [, prefix = ""] = await child.line({ pattern: /key prefix (\S+)/, timeoutMs });
     using connection = await GrpcConnection.open(endpoint, access);
-    while (child.running && (await range(connection, keysUnder(prefix))).count < 50)
+    while (child.running && (await range(connection, keysUnder(prefix))).count < 50) {
       await delay(20);
+    }
     process.kill(child.pid, "SIGINT");
     assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
     assert.match(child.output, /PARTIAL: the run was interrupted after/);

@@ -148,9 +148,9 @@ const causesOnOneMember: readonly (readonly [Figures, Cause, RegExp])[] = [
 ];
 
 test("a cause on one member is named for the leader and a follower, also on a busy machine", () => {
-  for (const [figures, cause, pattern] of causesOnOneMember)
-    for (const each of [[figures], [{}, figures]])
-      for (const isBusy of [false, true])
+  for (const [figures, cause, pattern] of causesOnOneMember) {
+    for (const each of [[figures], [{}, figures]]) {
+      for (const isBusy of [false, true]) {
         for (const load of [{}, missedTarget]) {
           const all = { stages: fast, clientRoundTripMs: 0.2, runQueueShare: isBusy ? 0.6 : 0 };
           const machine = isBusy ? fullMachine : local.machine;
@@ -158,6 +158,9 @@ test("a cause on one member is named for the leader and a follower, also on a bu
           assert.deepEqual([limit.cause, limit.member], [cause, `m${each.length}`], limit.sentence);
           assert.match(limit.sentence, pattern);
         }
+      }
+    }
+  }
 });
 
 // biome-ignore format: one row per case
@@ -308,7 +311,7 @@ test("a profile is scaled to the thread's CPU time, without idle and blocked tim
 });
 
 test("the waiting in any blocking call is separated from the CPU time that the kernel counted", () => {
-  for (const call of ["sync@node:fs,fdatasync", "writeSync@node:fs,writeBuffer", "commitTxn"])
+  for (const call of ["sync@node:fs,fdatasync", "writeSync@node:fs,writeBuffer", "commitTxn"]) {
     for (const runQueueMs of [0, 400]) {
       const stacks = { "(idle)": 500, "put@a.ts": 70, [`save@b.ts,${call}`]: 430 };
       const kernel = { cpuMs: 100, systemMs: 30, runQueueMs };
@@ -321,6 +324,7 @@ test("the waiting in any blocking call is separated from the CPU time that the k
       const costs = [...functions, ...waits].map(([, file, us]) => `${file} ${us}`);
       assert.deepEqual([costs, flameGraph.us], [["a.ts 70", "b.ts 30", "b.ts 400"], 100], call);
     }
+  }
 });
 
 test("decoding for an observer counts for the observer", () => {

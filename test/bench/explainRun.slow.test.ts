@@ -44,8 +44,9 @@ test("members that the benchmark starts report their stages and are profiled", a
   assert.equal(members.map(({ name }) => name).join(), "m1,m2");
   assert.doesNotMatch(notes.join("\n"), /^No /m);
   assert.equal(cpu?.files.length, 2);
-  for (const file of cpu.files)
+  for (const file of cpu.files) {
     assert.equal(JSON.parse(readFileSync(file, "utf8")).nodes[0].callFrame.functionName, "(root)");
+  }
 });
 
 async function assertNoSyncs(target: string): Promise<void> {

@@ -93,10 +93,11 @@ function parser(t: TestContext): { program: Command; parse(line: string): Promis
   const { mock } = t.mock.method(console, "error", () => {});
   const program = benchCommand("");
   let options: BenchOptions | undefined;
-  for (const command of program.commands)
+  for (const command of program.commands) {
     command.exitOverride().action(() => {
       options = { ...command.opts<BenchOptions>() };
     });
+  }
   const parse = async (line: string): Promise<Parsed> => {
     mock.resetCalls();
     options = undefined;

@@ -47,8 +47,9 @@ test("a ceiling follows other clients and compactions, but not a stalled or sile
   };
   assert.equal(await ceilingAt(store(100)), 800);
   record(allowance, { ...noFootprint, storeBytes: 300, deletionBytes: 50 });
-  for (const text of [store(100), store(100), "", store(350)])
+  for (const text of [store(100), store(100), "", store(350)]) {
     assert.equal(await ceilingAt(text), 800);
+  }
   assert.equal(await ceilingAt(store(550)), 600);
   assert.equal(await ceilingAt(store(50)), 1_100);
 });

@@ -97,8 +97,9 @@ test("with repeated looks, an equal build rarely fails and a loss of 12% rarely 
   for (const [name, machine] of Object.entries(machines)) {
     const failuresOf = async (slowdown: number): Promise<readonly string[]> => {
       const failures: string[] = [];
-      for (let i = 0; i < 200; i++)
+      for (let i = 0; i < 200; i++) {
         failures.push((await simulate(random, machine, slowdown)).failure);
+      }
       return failures.filter(Boolean);
     };
     const equal = await failuresOf(1);

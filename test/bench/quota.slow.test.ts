@@ -97,8 +97,9 @@ test("the quota of a prefix is respected, also by a user who cannot list it", as
     "user add u:x",
     "user grant-role u r",
     "auth enable",
-  ])
+  ]) {
     await run(member, line);
+  }
   const load = `${endless} --user u:x --key-prefix /ä"/b/`;
   assert.match(await run(member, 'check perf --user u:x --prefix /ä"/b/', 1), /only 90 keys/);
   assert.match(await run(member, load, 1), /safely within the quota of keys/);

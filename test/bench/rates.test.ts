@@ -19,8 +19,9 @@ import { CommandKind, forEachCommand } from "../../src/state/apply/command.ts";
 function steady(everyMs: number, elapsedMs: number): LoadResult {
   const latencies = newLatencies();
   const timeline = new TimelineRecorder();
-  for (let atMs = 0; atMs < elapsedMs; atMs += everyMs)
+  for (let atMs = 0; atMs < elapsedMs; atMs += everyMs) {
     timeline.record(atMs, recordMs(latencies, 1));
+  }
   const sample = sampleUsage([]);
   const server = (userMs: number) => ({ userMs, systemMs: 0, rssMiB: 1 });
   return {
@@ -83,8 +84,9 @@ test("the Kubernetes workload gives apply transactions, deletions and leases", (
   entries.next(entries.initialKeys);
   const kinds = new Set<number>();
   forEachCommand(entries.next(500), (kind) => kinds.add(kind));
-  for (const kind of ["txn", "deleteRange", "leaseGrant"] as const)
+  for (const kind of ["txn", "deleteRange", "leaseGrant"] as const) {
     assert.ok(kinds.has(CommandKind[kind]), kind);
+  }
 });
 
 test("every command of a workload succeeds in apply, and reaches its watchers", async () => {

@@ -52,10 +52,12 @@ test("result files are read as people save them, but a damaged result is an erro
     "UTF-16": Buffer.from(`\uFEFF${first}\r\n${second}`, "utf16le"),
     "UTF-16 without a mark": Buffer.from(`${first}\n${second}`, "utf16le"),
   };
-  for (const [form, content] of Object.entries(forms))
+  for (const [form, content] of Object.entries(forms)) {
     assert.deepEqual(read(content), results, form);
-  for (const damaged of [second.slice(0, 50), second.slice(50), indented.slice(0, 50)])
+  }
+  for (const damaged of [second.slice(0, 50), second.slice(50), indented.slice(0, 50)]) {
     assert.throws(() => read(`> npm\n${first}\n${damaged}`), /saved.jsonl:3 is not a result/);
+  }
   assert.throws(() => read("put × 100: 5 per second\n"), /no result written by --json/);
 });
 
@@ -97,8 +99,9 @@ test("a generator that waits for a processor causes a warning for an existing cl
 test("--peer commit does not build another project", () => {
   const cwd = tempDir();
   writeFileSync(join(cwd, "package.json"), JSON.stringify({ name: "shop" }, null, 2));
-  for (const args of ["init", "add .", "-c user.name=a -c user.email=a@example.com commit -m a"])
+  for (const args of ["init", "add .", "-c user.name=a -c user.email=a@example.com commit -m a"]) {
     execFileSync("git", args.split(" "), { cwd, stdio: "pipe" });
+  }
   const args = [serverEntry, "bench", "apply", "--peer=commit=HEAD"];
   const { status, stderr } = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
   assert.equal(status, 1);

@@ -50,8 +50,15 @@ export async function userData(endpoint: string, access: Access = {}): Promise<A
   const connection = await GrpcConnection.open(endpoint, access);
   const everything = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
   await callMethod(connection, paths.grant, { ID: 1_000_000, TTL: 3_600 });
-  for (const key of ["\0".repeat(8), "scale/00000000", "large/0", "steady", "/quorlet-bench/mine"])
+  for (const key of [
+    "\0".repeat(8),
+    "scale/00000000",
+    "large/0",
+    "steady",
+    "/quorlet-bench/mine",
+  ]) {
     await callMethod(connection, paths.put, { key, value: "mine" });
+  }
   const state = async () => ({
     keys: (await range(connection, everything)).kvs,
     history: (await range(connection, { ...everything, revision: 2 })).kvs,

@@ -122,12 +122,14 @@ for (const [type, cachedPath, error] of [
     const { errors } = await run(workloadOf("count: 1", `type: ${type}`), {}, (real) => ({
       call(path, message, onReply) {
         const key = path + Buffer.from(message).toString("hex");
-        if (cache.has(key)) setImmediate(onReply, cache.get(key), "");
-        else
+        if (cache.has(key)) {
+          setImmediate(onReply, cache.get(key), "");
+        } else {
           real.call(path, message, (reply, reason) => {
             if (reply && path === cachedPath) cache.set(key, Buffer.from(reply));
             onReply(reply, reason);
           });
+        }
       },
     }));
     assert.match([...errors.keys()].join(), error);
@@ -300,8 +302,9 @@ test("a YCSB properties file is a workload, and an unsupported value is an error
     ],
   );
   assert.deepEqual(ignored, ["operationcount"]);
-  for (const name of ["site.ycsb.workloads.CoreWorkload", "core"])
+  for (const name of ["site.ycsb.workloads.CoreWorkload", "core"]) {
     assert.deepEqual(parseYcsbProperties(`${text}workload=${name}`, "e").workload, workload);
+  }
   assert.throws(() => parseYcsbProperties(`${text}requestdistribution=hotspot`, "e"), {
     message: /^e:10: requestdistribution must be uniform or zipfian or latest; received hotspot/,
   });

@@ -57,8 +57,9 @@ test("a client subcommand or a client-only flag selects the client", () => {
 test("only an unambiguous put, get or del command uses the small bundle", () => {
   const isShort = (line: string): boolean =>
     isKeyValueLine({ tool: "quorlet", args: line.split(" ") });
-  for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"])
+  for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"]) {
     assert.ok(isShort(line), line);
+  }
   for (const line of ["user get a", "--user put watch a", "--endpoints get top", "--endpoints"]) {
     assert.ok(!isShort(line), line);
   }

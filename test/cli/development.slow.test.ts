@@ -46,8 +46,9 @@ test("development commands work against a running cluster", async (t) => {
       '{\n  // note\n  "a": "1"\n}',
       '{"a": 1 /* note */}',
     ];
-    for (const text of invalid)
+    for (const text of invalid) {
       assert.match(await quorlet("import -", text), /^Error: cannot import/);
+    }
     assert.match(await quorlet("import - --dry-run", record), /^1 written.*dry run/m);
     assert.equal(await quorlet("export"), "");
   });
@@ -131,8 +132,9 @@ test("development commands work against a running cluster", async (t) => {
   });
 
   await t.test("a fault that can have no effect is an error", async () => {
-    for (const line of ["partition m1", "flap m1", "slow-link m1 --latency 9ms"])
+    for (const line of ["partition m1", "flap m1", "slow-link m1 --latency 9ms"]) {
       assert.match(await quorlet(`fault ${line}`), /only one member/);
+    }
     assert.match(await quorlet("fault restart m1"), /it is running/);
   });
 
@@ -150,8 +152,14 @@ test("faults are injected, listed and healed", async () => {
   const quorlet = commandLineOf(cluster);
   assert.match(await quorlet("fault kill m9"), /unknown member "m9"; expected one of m1, m2, m3/);
   assert.equal(await quorlet("fault kill m1"), "m1: down\n");
-  for (const line of ["restart m1", "slow-link m1 m2 --latency 9ms", "flap m2 m3", "hang-disk m3"])
+  for (const line of [
+    "restart m1",
+    "slow-link m1 m2 --latency 9ms",
+    "flap m2 m3",
+    "hang-disk m3",
+  ]) {
     await quorlet(`fault ${line}`);
+  }
   assert.equal(
     await quorlet("fault list"),
     "m3: disk hung\nm1 <-> m2: latency 9 ms\nm2 <-> m3: flapping every 4000 ms\n",

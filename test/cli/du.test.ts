@@ -56,8 +56,9 @@ async function checkCounts(client: Client, report: UsageResult): Promise<void> {
     report.prefixes.slice(0, 3).map(({ name }) => name),
     ["/registry/", "/registry/pods/", "a/"],
   );
-  for (const { name, depth: _, ...counts } of report.prefixes)
+  for (const { name, depth: _, ...counts } of report.prefixes) {
     assert.deepEqual(counts, await countByWatch(client, name), name);
+  }
   assert.equal(report.largestKeys[0]?.name, "/registry/pods/p");
   assert.deepEqual(
     [report.mostRewrittenKeys[0]?.name, report.mostRewrittenKeys[0]?.revisions],
@@ -144,8 +145,9 @@ test("a user sees only the keys that it may read", async () => {
     "role grant-permission some write --prefix b/",
     "user grant-role ann some",
     "auth enable",
-  ])
+  ]) {
     assert.equal((await quorlet(...line.split(" "), where)).code, 0, line);
+  }
   const ann = "--user=ann:secret";
   const root = "--user=root:secret";
   const seen = await du(where, ann, "--depth=2");
@@ -174,8 +176,9 @@ test("under NOSPACE, doctor names the largest prefix and a step that clears the 
   };
   const rewritten = await advice((i) => `/app/state/${i % 6}`);
   assert.match(rewritten, /largest prefix is \/app\/state\/, .* Compaction will help/);
-  for (const [, words = ""] of rewritten.matchAll(/"quorlet ((?:compaction|defrag) [^"]*)"/g))
+  for (const [, words = ""] of rewritten.matchAll(/"quorlet ((?:compaction|defrag) [^"]*)"/g)) {
     assert.equal((await quorlet(...words.split(" "))).code, 0);
+  }
   await retryTransient(
     async () => assert.deepEqual(await writer.maintenance.alarms(), []),
     "alarm",

@@ -110,9 +110,11 @@ async function compareLines(
   }
   for (const line of lines) {
     // A background flush can change the database size between the two requests.
-    if (`${line.args}`.startsWith("endpoint status"))
+    if (`${line.args}`.startsWith("endpoint status")) {
       await retryTransient(() => compare(line), "both clients print the same status");
-    else await compare(line);
+    } else {
+      await compare(line);
+    }
   }
 }
 

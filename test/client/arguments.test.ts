@@ -51,7 +51,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
       (range) => client.follow(range).next(),
       (range) => client.revert(range, { revision: 1 }),
     ];
-    for (const call of calls)
+    for (const call of calls) {
       for (const range of ranges) {
         await assert.rejects(
           async () => call(untyped(range)),
@@ -59,6 +59,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
           `${call} ${JSON.stringify(range)}`,
         );
       }
+    }
   }
   const missing = untyped(undefined);
   for (const call of [
@@ -80,13 +81,15 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
         .commit(),
     () => root.lock("k", { lease: untyped(5n) }),
     () => testCluster(t, { users: { ann: { password: "p", write: [missing] } } }),
-  ])
+  ]) {
     await assert.rejects(async () => call(), /^TypeError: .*received/, String(call));
-  for (const name of ["dryrun", "dry_run", "dry-run", "dyrRun", "isDryRun", "dry"])
+  }
+  for (const name of ["dryrun", "dry_run", "dry-run", "dyrRun", "isDryRun", "dry"]) {
     await assert.rejects(
       root.revert("k", { revision: 1, [name]: true }),
       /^TypeError: .*did you mean "dryRun"/,
     );
+  }
   await assert.rejects(root.put("k", "", untyped({ ignore_value: true })), /"ignoreValue"/);
   const dryRun = untyped({ dryRun: true });
   for (const call of [
@@ -98,8 +101,9 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     () => root.revokeLease(1n, dryRun),
     () => root.txn().commit(dryRun),
     () => op.delete("k", dryRun),
-  ])
+  ]) {
     await assert.rejects(async () => call(), /^TypeError: .*has no dry run/);
+  }
   t.mock.method(process, "emitWarning", () => {});
   assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
   assert.throws(() => root.watch("k", { filters: [untyped("delete")] }), /noDelete/);

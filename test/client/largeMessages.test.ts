@@ -24,8 +24,9 @@ async function limitedClient(t: TestContext, bytesMax: number, error: EtcdError)
   const channel = withChannelMethods(real, {
     stream: (path, reader, options) => {
       const onMessage = (message: Uint8Array): void => {
-        if (message.length <= bytesMax) reader.onMessage(message);
-        else {
+        if (message.length <= bytesMax) {
+          reader.onMessage(message);
+        } else {
           stream.cancel();
           reader.onEnd(error);
         }

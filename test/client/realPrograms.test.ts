@@ -108,8 +108,9 @@ test("pages adapt to the limit of responses and to a slow link", async (t) => {
       return page;
     };
     const sizes: number[] = [];
-    for await (const { pairs } of pagesOf({ getAll }, { prefix: "pages/" }, options))
+    for await (const { pairs } of pagesOf({ getAll }, { prefix: "pages/" }, options)) {
       sizes.push(pairs.length);
+    }
     assert.equal(
       sizes.reduce((a, b) => a + b),
       120,

@@ -28,7 +28,9 @@ test("a lease with keep-alive survives its TTL and a failover, and expires once 
     const { lost } = lease;
     await turnsUntil(() => lost.aborted || performance.now() > until, "its time goes by");
     const isKept = !lost.aborted && (await client.get("kept"))?.text() === "v";
-    for (const member of cluster.members) if (member.state === "down") await member.restart();
+    for (const member of cluster.members) {
+      if (member.state === "down") await member.restart();
+    }
     if (isKept) break;
     assert.notEqual(ttl, ttls.at(-1), `lost in ${ttl} s`);
   }

@@ -26,7 +26,9 @@ after(() => cluster.close());
 /** Reads `count` events, then closes. */
 async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
-  for await (const event of watch) if (events.push(event) === count) break;
+  for await (const event of watch) {
+    if (events.push(event) === count) break;
+  }
   return events;
 }
 

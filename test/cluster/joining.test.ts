@@ -62,7 +62,9 @@ test("a joining member uses the peer that lists it, even if a lagging peer respo
   let hasOldResponded = false;
   // The second responds after the first.
   const goOn = (): void => {
-    if (hasOldResponded) for (const response of late.splice(0)) response.end(current);
+    if (hasOldResponded) {
+      for (const response of late.splice(0)) response.end(current);
+    }
   };
   const id = await planBeside([
     (response) => {

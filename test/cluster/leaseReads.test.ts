@@ -33,8 +33,9 @@ async function readWithoutFollowers(options: { leaseReads?: boolean }): Promise<
     await cluster.faults.applied();
     const response: Response = { alone: undefined, healed: undefined };
     const read = client.get("k").then((pair) => pair?.value);
-    if (options.leaseReads) response.alone = await read;
-    else {
+    if (options.leaseReads) {
+      response.alone = await read;
+    } else {
       void read.then((value) => {
         response.alone = value;
       });

@@ -22,7 +22,9 @@ test("every member can reach every other member, including restarted ones", asyn
   const everyone = ["1>2", "1>3", "2>1", "2>3", "3>1", "3>2"];
   const talk = async (): Promise<void> => {
     received.length = 0;
-    for (const from of ids) for (const to of ids) links.get(from)?.send(to, Uint8Array.of(1));
+    for (const from of ids) {
+      for (const to of ids) links.get(from)?.send(to, Uint8Array.of(1));
+    }
     await turnsUntil(() => received.length === 6, "all are heard");
     assert.deepEqual(received.toSorted(), everyone);
   };

@@ -39,8 +39,9 @@ test("test clusters reuse threads after users, TLS, proxies, faults, every proto
   await withCluster({ ui: "write" }, async (run) => {
     const proxy = await run.proxy();
     for (const at of [...run.handle.endpoints, ...proxy.endpoints]) {
-      for (const path of ["metrics", "health", "ui/"])
+      for (const path of ["metrics", "health", "ui/"]) {
         await (await fetch(`http://${at}/${path}`)).text();
+      }
       for (const scheme of ["http", "ws"]) {
         const client = connect(`${scheme}://${at}`);
         await client.put("a", "1");

@@ -107,8 +107,9 @@ async function section(name: string, row: CommandRow, earlier: readonly Describe
 export async function commandReference(): Promise<string> {
   // The tree's order puts a main command such as `init` before those that borrow its flags.
   const sections: (Described & { readonly text: string })[] = [];
-  for (const [name, row] of Object.entries(treeOf("quorlet")))
+  for (const [name, row] of Object.entries(treeOf("quorlet"))) {
     sections.push(await section(name, row, sections));
+  }
   sections.sort((a, b) => (a.name < b.name ? -1 : 1));
   const words = new Map(sections.toReversed().map(({ name }) => [name.split(" ")[0], name]));
   const index = [...words].map(([word, first]) => link(first, word)).toReversed();

@@ -65,8 +65,9 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
   const { counters, nowMs } = numbers;
   const { sent, sendFailures, received, receiveFailures, sendSec, receiveSec } = counters.snapshots;
   const durations = new Histogram([1]);
-  for (const counts of [sent, sendFailures, received, receiveFailures, counters.badFrames])
+  for (const counts of [sent, sendFailures, received, receiveFailures, counters.badFrames]) {
     counts.set(peer, 1);
+  }
   for (const times of [sendSec, receiveSec]) times.set(peer, durations);
   counters.applySec.set(CommandKind.put, { done: durations, rejected: durations });
   counters.promoteFailures.set("reason", 1);

@@ -64,11 +64,12 @@ test("times are rejected while the leader's clock is far ahead, and work again a
       [6, 6],
     ],
   );
-  for (const event of ["set forward", "set back", "dated ahead of", "dated before"])
+  for (const event of ["set forward", "set back", "dated ahead of", "dated before"]) {
     assert.ok(
       fixture.warnings.some((text) => text.includes(event)),
       event,
     );
+  }
 });
 
 test("a skipped time stays rejected after more steps than the member remembers separately", () => {

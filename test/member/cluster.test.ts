@@ -60,7 +60,9 @@ test("a put sent to a partitioned leader is applied once under the next leader",
 test("without a quorum a put times out, but may still be applied later", () => {
   const cluster = started(4);
   const leader = cluster.leader();
-  for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
+  for (const id of cluster.ids) {
+    if (id !== leader.id) cluster.cut.add(id);
+  }
   const result = put(leader, "k", "v");
   cluster.settle();
   cluster.tick(69);

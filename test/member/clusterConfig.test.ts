@@ -59,10 +59,11 @@ test("all members have the same use after a count, a compaction, a restart and a
   const expectUse = (keys: number, dataBytes: number, usedBytes: number): void => {
     cluster.tick(40);
     const expected = { prefix: "a/", bytesMax: 1_000_000, keysMax: 0, isCounting: false };
-    for (const { service } of cluster.members.values())
+    for (const { service } of cluster.members.values()) {
       assert.deepEqual(service.config.replicated.quotas(), [
         { ...expected, keys, dataBytes, usedBytes },
       ]);
+    }
   };
   expectUse(2, 4 * 8 + 3, 3 * chargeOf(3, 5, true) + chargeOf(3, 5, false));
   compact(leader, storeOf(cluster).revision);
@@ -85,8 +86,9 @@ test("a large deletion across several quotas is counted in each of them", () => 
     "c/": 5,
     "ddd/": 600,
     "e/": 2,
-  }))
+  })) {
     for (let i = 0; i < count; i++) put(leader, `${prefix}${10_000 + i}`, "");
+  }
   cluster.tick(20);
   const range = { key: Buffer.from("a"), rangeEnd: Buffer.from("e/10001"), prevKv: false };
   propose(leader, CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), range));
@@ -144,8 +146,9 @@ test("early compaction keeps the store below its quota, and never removes the mi
     const outcome = outcomeOf(cluster, put(leader, "k", Buffer.alloc(bytes)));
     const { revision, compactedRevision } = storeOf(cluster);
     // There is at most one write in each tick of 100 ms.
-    if (outcome === "put" && bytes === 1_000)
+    if (outcome === "put" && bytes === 1_000) {
       assert.ok(compactedRevision <= Math.max(0, revision - 29));
+    }
     return outcome;
   };
   for (let i = 0; i < 300; i++) assert.equal(write(1_000), "put");

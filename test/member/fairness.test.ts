@@ -86,8 +86,9 @@ class Writes {
   applyOne(): void {
     this.pending.proposeTurn();
     const batch = this.#proposed.shift() ?? assert.fail("no batch is in progress");
-    for (const completion of this.pending.take(batch) ?? [])
+    for (const completion of this.pending.take(batch) ?? []) {
       completion?.onOutcome({ kind: "rejected", error: errCanceled });
+    }
     this.#queue.admit();
   }
 

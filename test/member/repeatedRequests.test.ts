@@ -11,7 +11,9 @@ import { assertEqualStates, kindOf, put, type Result } from "./support.ts";
 
 function start({ isOutdated = false } = {}) {
   const cluster = new LocalCluster(3);
-  if (isOutdated) for (const id of cluster.ids) cluster.outdated.add(id);
+  if (isOutdated) {
+    for (const id of cluster.ids) cluster.outdated.add(id);
+  }
   cluster.tick(100);
   const leader = cluster.leader();
   const [follower, other] = [...cluster.members.values()].filter((member) => member !== leader);

@@ -75,7 +75,8 @@ test("the last write of a series reaches the store within three ticks", () => {
       cluster.settle();
     }
     cluster.tick(3);
-    for (const { internals } of cluster.members.values())
+    for (const { internals } of cluster.members.values()) {
       assert.equal(internals.applier.unflushedRows, 0);
+    }
   }
 });

@@ -38,6 +38,7 @@ test("an unknown name or a bad value is rejected with a suggestion", () => {
     ["storage-quota", "99999999TB", /must be a size/],
     ["user.ann.watchers", "1.5", /must be a positive integer/],
     [`user.${"x".repeat(500)}.watchers`, "1", /at most 480 bytes/],
-  ] as const)
+  ] as const) {
     assert.throws(() => normalizeSetting(name, given), message);
+  }
 });

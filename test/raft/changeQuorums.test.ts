@@ -46,8 +46,9 @@ test("the quorums before and after a change intersect, and a joint membership ca
     const quorums = subsets.filter((alive) => areQuorum(alive, before));
     for (const change of changes) {
       const after = applyChange(before, change);
-      if (before.outgoing.length > 0)
+      if (before.outgoing.length > 0) {
         assert.equal(typeof after !== "string", change.kind === "leave");
+      }
       if (typeof after === "string") continue;
       for (const quorum of quorums) {
         const others = ids.filter((id) => !quorum.includes(id));

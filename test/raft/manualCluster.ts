@@ -134,7 +134,9 @@ export class ManualCluster {
   }
 
   settle(): void {
-    for (let round = 0; round < 100; round++) if (this.deliver() === 0) return;
+    for (let round = 0; round < 100; round++) {
+      if (this.deliver() === 0) return;
+    }
     assert.fail("the cluster never stops sending messages");
   }
 
@@ -189,9 +191,11 @@ export class ManualCluster {
 
   #send(message: Message): void {
     this.#events.push(describeMessage(message));
-    if (this.#isolated.has(message.from) === this.#isolated.has(message.to))
+    if (this.#isolated.has(message.from) === this.#isolated.has(message.to)) {
       this.#network.push(message);
-    else this.#events.push(`${this.#events.pop()} (lost)`);
+    } else {
+      this.#events.push(`${this.#events.pop()} (lost)`);
+    }
   }
 
   #onReady(id: MemberId, { committed, snapshot, readStates, readsLost }: Ready): void {
@@ -202,8 +206,9 @@ export class ManualCluster {
     }
     for (const requestId of readsLost) this.#events.push(`${id} read ${requestId} lost`);
     const texts = this.#applied.get(id) ?? [];
-    for (const { data, kind } of committed)
+    for (const { data, kind } of committed) {
       if (kind === 0) texts.push(Buffer.from(data).toString());
+    }
     this.#applied.set(id, texts);
   }
 

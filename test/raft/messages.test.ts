@@ -36,8 +36,9 @@ const snapshot = (index: number, term: number, members = {}) => ({
 
 function textOf(message: Message): string {
   const to = `to ${message.to} in ${message.term}`;
-  if (message.kind === "appendReply")
+  if (message.kind === "appendReply") {
     return `${message.rejected ? "rejects" : "has"} ${message.index} ${to}`;
+  }
   if (message.kind === "voteReply") return `${message.granted ? "yes" : "no"} ${to}`;
   return message.kind === "readIndexReply" ? `read at ${message.index}` : "";
 }
@@ -50,8 +51,9 @@ function start(config: Partial<RaftConfig> = {}, size = 3) {
   /** Delivers messages in one turn, by default from member 2 in term 3. @returns the replies. */
   const receive = (...messages: readonly object[]): string => {
     cluster.act(self, () => {
-      for (const fields of messages)
+      for (const fields of messages) {
         node.step({ from: 2n, to: self, term: 3, ...fields } as Message);
+      }
     });
     return cluster
       .take(() => true)
@@ -109,8 +111,9 @@ test("a message with an impossible number, address or snapshot has no effect", (
   ];
   const ofStrangers = [appendReply, voteReply].map((reply) => ({ ...reply, from: 9n }));
   const { receive, state } = start();
-  for (const message of [...invalid, ...snapshots, ...ofStrangers])
+  for (const message of [...invalid, ...snapshots, ...ofStrangers]) {
     assert.deepEqual([receive(message), state()], ["", unchanged], `${Object.entries(message)}`);
+  }
   for (const message of valid) {
     const member = start();
     member.receive(message);
@@ -127,8 +130,9 @@ test("entries that no leader can have sent are not stored", () => {
     [entry(4, 3), entry(5, 2)],
     [entry(4, 3, 9)],
     [entry(4, 3, -1)],
-  ])
+  ]) {
     assert.deepEqual([receive({ ...append, entries }), state()], ["", inNextTerm]);
+  }
   assert.equal(
     receive(
       { ...append, prevTerm: 4 },
@@ -265,8 +269,9 @@ test("a candidate counts only real votes of its term, and its own only once it i
   assert.equal(cluster.network.length, 0);
   cluster.act(self, (member) => member.persist());
   receive({ ...voteReply, term: 4 }, { ...voteReply, term: 4, from: 9n });
-  for (const change of [{ term: 3 }, { term: 4, pre: true }, { term: 5, pre: true }])
+  for (const change of [{ term: 3 }, { term: 4, pre: true }, { term: 5, pre: true }]) {
     receive({ ...voteReply, from: 3n, ...change });
+  }
   assert.equal(node.role, "candidate");
   cluster.act(self, (member) => member.persist());
   assert.equal(node.role, "leader");
@@ -311,8 +316,9 @@ test("among three voters, only a voter's read of the current term needs no round
   const { receive, state } = leader(3);
   assert.equal(receive(readIndex, appendReply, conflict), "");
   assert.equal(state(), "leader 3 [1,1,2,3] 4");
-  for (const change of [{ term: 0 }, { term: 4 }, { from: 9n }, { requestId: -1 }])
+  for (const change of [{ term: 0 }, { term: 4 }, { from: 9n }, { requestId: -1 }]) {
     assert.equal(receive({ ...readIndex, ...change }), "");
+  }
   assert.equal(receive(readIndex), "read at 4");
 });
 
@@ -374,9 +380,10 @@ test("waiting reads are limited, and every ending frees their places", () => {
 test("without leases, a completed round confirms no later read", () => {
   const { receive } = leader(3, { checkQuorum: true });
   receive(appendReply);
-  for (const readId of [1, 2])
+  for (const readId of [1, 2]) {
     assert.deepEqual(
       [receive({ ...readIndex, term: 0 }), receive({ ...heartbeatReply, readId })],
       ["", "read at 4"],
     );
+  }
 });

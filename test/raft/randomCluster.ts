@@ -223,7 +223,9 @@ export class RandomCluster {
   #repartition(): void {
     this.#isolated.clear();
     if (this.#random.oneIn(2)) return;
-    for (const id of this.#members.keys()) if (this.#random.oneIn(2)) this.#isolated.add(id);
+    for (const id of this.#members.keys()) {
+      if (this.#random.oneIn(2)) this.#isolated.add(id);
+    }
     this.#network = this.#network.filter(
       ({ from, to }) => this.#isolated.has(from) === this.#isolated.has(to),
     );

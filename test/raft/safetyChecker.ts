@@ -85,9 +85,11 @@ export class SafetyChecker {
     assert.equal(entry.index, before + 1, `${id} applies out of order`);
     this.#applied.set(id, entry.index);
     const known = this.#committed[entry.index - 1];
-    if (entry.index <= member.node.durableIndex)
+    if (entry.index <= member.node.durableIndex) {
       assert.equal(log.durableTerm(entry.index), entry.term, `${id} may store what its disk lacks`);
-    else if (!known) assert.ok(this.#isOnQuorum(entry), `${id} applies what no quorum has on disk`);
+    } else if (!known) {
+      assert.ok(this.#isOnQuorum(entry), `${id} applies what no quorum has on disk`);
+    }
     if (known) {
       assert.equal(entry.term, known.entry.term, `${id} applies another ${entry.index}`);
       assert.deepEqual(entry.data, known.entry.data, `${id} applies another ${entry.index}`);

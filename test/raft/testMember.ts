@@ -106,10 +106,13 @@ export class TestMember {
     assert(commit <= this.log.durableLast(), "a commit on disk before its entries");
     if (writes) this.log.write({ hardState, entries, snapshot, repair, repaired });
     const last = this.#pendingWrites.at(-1);
-    if (writes)
+    if (writes) {
       this.#pendingWrites.push({ writes, persist, afterPersist: [...messagesAfterPersist] });
-    else if (last) last.afterPersist.push(...messagesAfterPersist);
-    else for (const message of messagesAfterPersist) this.#sendAfterPersist(message);
+    } else if (last) {
+      last.afterPersist.push(...messagesAfterPersist);
+    } else {
+      for (const message of messagesAfterPersist) this.#sendAfterPersist(message);
+    }
   }
 
   /** Checks that the acknowledged entries or the granted vote are on disk. */

@@ -36,8 +36,9 @@ function recover(cluster: ManualCluster, reason: string): void {
     cluster.settle();
     const statuses = cluster.ids.map((id) => cluster.member(id).node.status());
     const leader = statuses.find(({ role }) => role === "leader");
-    if (leader && statuses.every((one) => one.leader === leader.id && one.term === leader.term))
+    if (leader && statuses.every((one) => one.leader === leader.id && one.term === leader.term)) {
       return;
+    }
   }
   assert.fail(`no leader: ${reason}`);
 }
@@ -67,7 +68,11 @@ test("trap: etcd #8243, #8501, #9586: no mix of pre-vote and check-quorum deadlo
 function* mixes(): Generator<
   readonly [Partial<RaftConfig>, Partial<RaftConfig>, Partial<RaftConfig>]
 > {
-  for (const a of modes) for (const b of modes) for (const c of modes) yield [a, b, c];
+  for (const a of modes) {
+    for (const b of modes) {
+      for (const c of modes) yield [a, b, c];
+    }
+  }
 }
 
 test("trap: openraft #1796: pre-vote and check-quorum can be turned on one member at a time", () => {
@@ -336,8 +341,9 @@ test("trap: Ongaro 2015: a membership change waits for a committed entry of the 
   cluster.tick([one], 60);
   cluster.tick([two], 1);
   cluster.settle();
-  for (const id of [two, three, four])
+  for (const id of [two, three, four]) {
     assert.deepEqual(membersOf(cluster, id).voters, [two, three, four]);
+  }
 });
 
 test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect when it is appended", () => {

@@ -120,8 +120,9 @@ async function assertWrites(host: Host, load: RecordedLoad): Promise<void> {
   const found = new Map(
     rowsOf(kvs).map((kv) => [`${kv.value}`, `${kv.mod_revision} ${kv.lease ?? 0}`]),
   );
-  for (const [key, wanted] of load.keys)
+  for (const [key, wanted] of load.keys) {
     assert.equal(found.get(key), wanted, `${key} at ${host.name}`);
+  }
   for (const key of load.deleted) assert.ok(!found.has(key), `${key} at ${host.name}`);
   const users = new Set(rowsOf((await host.call("Auth/UserList")).users).map(String));
   for (const user of load.users) assert.ok(users.has(user), `user ${user} at ${host.name}`);

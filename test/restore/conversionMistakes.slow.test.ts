@@ -126,8 +126,9 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
   removed.isRemoved = true;
   const added = await cluster.add(layout, { isLearner: true });
   await put(via, "after");
-  for (const host of [...rest, added])
+  for (const host of [...rest, added]) {
     await host.call("KV/Range", { key: Buffer.of(1), revision: 2, serializable: true });
+  }
   await convert(added, ...rest);
   assert.equal(await keysAt(behind), "after");
   await assertFails(removed, /it was removed.*snapshot save.*and replace it/);

@@ -49,8 +49,9 @@ test("the log decides who is a member, and the database which changes etcd has a
     change(addLearner, 4, ["4"]),
     change(addLearner, 5, ["5"]),
     change(remove, 2),
-  ])
+  ]) {
     assert.ok(members.apply(stored, { isStored: true }));
+  }
   assert.equal(textOf(members), "1=1; 3=3; 4=4 (learner)");
   assert.deepEqual(members.removed, [2n]);
 });
@@ -63,8 +64,9 @@ test("changes that the database lacks are validated as in etcd", () => {
     change(update, 2, ["more"]),
     change(addVoter, 7),
     change(addLearner, 4, ["4"]),
-  ])
+  ]) {
     assert.ok(members.apply(missing, { isStored: false }));
+  }
   assert.equal(textOf(members), "1=1,more; 2=2; 4=4 (learner)");
   assert.equal(members.apply(change(addLearner, 5, ["5"]), { isStored: false }), false);
 });
@@ -80,16 +82,18 @@ test("the snapshot and the log take precedence over the rows of the database", (
     change(update, 1, ["4"]),
     change(remove, 4),
     change(update, 2, ["4"]),
-  ])
+  ]) {
     assert.ok(members.apply(stored, { isStored: true }));
+  }
   assert.equal(textOf(members), "1=moved; 2=4; 3=1");
 });
 
 test("a member publishes its name and client URLs in a request of either version", () => {
   const message = (...fields: readonly (readonly [number, string | Uint8Array])[]): Buffer => {
     const writer = new Writer();
-    for (const [field, value] of fields.toReversed())
+    for (const [field, value] of fields.toReversed()) {
       writer.bytes((field << 3) | 2, Buffer.from(value));
+    }
     return Buffer.from(writer.finish());
   };
   const value = JSON.stringify({ name: "one", clientURLs: ["a", "b"] });

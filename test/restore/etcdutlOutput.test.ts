@@ -58,8 +58,9 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
   fs.rmSync(at("member"), { recursive: true });
   fs.cpSync(at("member.etcd"), at("member"), { recursive: true });
   const unsynced = trackUnsynced(t, dataDir, (published) => {
-    if (published === at("member"))
+    if (published === at("member")) {
       assert.ok(!unsynced().some((name) => /^name of member\.etcd(\.2)?$/.test(name)));
+    }
   });
   await importAndCheck();
   assert.ok(fs.existsSync(at("member.etcd.2/snap/db")));
@@ -84,11 +85,12 @@ test("a snapshot has one fingerprint, whichever program has raised its revision"
     "compact 4 --physical",
     "del b",
     `snapshot save ${file}`,
-  ])
+  ]) {
     assert.equal(
       (await ownCtl({ args: [`--endpoints=${etcd.endpoints}`, ...line.split(" ")] })).code,
       0,
     );
+  }
   const args = ["snapshot", "restore", file, "--bump-revision=1000", "--mark-compacted"];
   await ownCtl({ tool: "quorlet", args: [...args, `--data-dir=${own}`] });
   execFileSync(etcdutlOf(binary), [...args, `--data-dir=${theirs}`], { stdio: "pipe" });

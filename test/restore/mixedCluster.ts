@@ -205,7 +205,9 @@ export class RecordedLoad implements AsyncDisposable {
         ? session.call("Lease/LeaseRevoke", { ID: lease })
         : session.call("KV/DeleteRange", { key }));
       this.deleted.add(name);
-    } else this.keys.set(name, `${revision} ${lease}`);
+    } else {
+      this.keys.set(name, `${revision} ${lease}`);
+    }
     if (id % 23 === 0) {
       await session.call("Auth/UserAdd", { name, password: name });
       this.users.add(name);

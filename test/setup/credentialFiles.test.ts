@@ -98,8 +98,9 @@ function replacePrograms(t: TestContext, scripts: Readonly<Record<string, string
   const { PATH } = process.env;
   const directory = tempDir();
   t.after(() => Object.assign(process.env, { PATH }));
-  for (const [name, script] of Object.entries(scripts))
+  for (const [name, script] of Object.entries(scripts)) {
     writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  }
   process.env.PATH = `${directory}:${PATH}`;
 }
 
@@ -120,8 +121,9 @@ test("files that are overwritten match whenever the daemon can exit", needsLinks
   chmodSync(files.file("key"), 0o640);
   replaceCp(t, "exit 1");
   const replaced = files.replace(version(2)).then(() => true);
-  while (!(await Promise.race([replaced, nextTurn(false)])))
+  while (!(await Promise.race([replaced, nextTurn(false)]))) {
     assert.deepEqual(files.read(), version(files.read().ca === "ca 2" ? 2 : 1));
+  }
   assert.deepEqual(files.read(), version(2));
 });
 
@@ -161,7 +163,7 @@ test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t
   }
 });
 
-for (const hasGetfacl of [true, false])
+for (const hasGetfacl of [true, false]) {
   test(
     `a renewal keeps an ACL that cp silently drops, ${hasGetfacl ? "with" : "without"} getfacl`,
     needsAcls,
@@ -176,14 +178,16 @@ for (const hasGetfacl of [true, false])
       assert.equal(files.wasRenewed, hasGetfacl, "whether the files were replaced in one step");
     },
   );
+}
 
 test("the directory's default ACL neither adds a reader nor keeps one out", needsAcls, async () => {
   const files = await shared();
   chmodSync(files.file("key"), 0o640);
   setfacl("-d", "-m", `u:${app}:r,u:${other}:r`, files.path);
   await files.replace(version(2));
-  for (const file of [files.file("key"), join(files.path, ".current/client.key")])
+  for (const file of [files.file("key"), join(files.path, ".current/client.key")]) {
     assert.deepEqual(readersOf(file), [false, true]);
+  }
 });
 
 test("a default ACL that ls does not show keeps no reader out", needsAcls, async (t) => {

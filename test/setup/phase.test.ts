@@ -45,8 +45,9 @@ function never(
 ): void {
   const selected = all.filter(when);
   assert.ok(selected.length > 0);
-  for (const facts of selected)
+  for (const facts of selected) {
     assert.doesNotMatch(does(command, facts), action, JSON.stringify(facts));
+  }
 }
 
 test("every phase occurs", () => {

@@ -109,8 +109,9 @@ test("a probe result from before all links dropped large frames causes no transf
     leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
     cluster.run(600_000 + phase * 25_000);
     leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
-    for (const member of cluster.members)
+    for (const member of cluster.members) {
       cluster.faults.partial.dropLargeFrames(member, "outbound");
+    }
     cluster.workload.probe(leader, () => {}, { isLarge: true });
     cluster.run(4_000_000);
     assert.equal(leader.member.service.term, term, `seed ${seedFirst}, phase ${phase}`);

@@ -108,8 +108,9 @@ async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number>
   });
   if (process.stderr.isTTY) process.stderr.write("\n");
   for (const line of summary.lines()) console.log(line);
-  if (summary.seeds < count)
+  if (summary.seeds < count) {
     console.log(`${summary.seeds} of ${count} seeds ran within ${budgetSec} s`);
+  }
   return summary.failures === 0 && summary.missed.length === 0 ? 0 : 1;
 }
 

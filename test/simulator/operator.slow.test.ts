@@ -10,8 +10,9 @@ import { scaled } from "../support/scale.ts";
 test("an operator's mistakes keep the rules, and the advice leads to a healthy cluster", (t) => {
   const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };
   const first = Number(process.env.QUORLET_SEED ?? 1);
-  for (let seed = first; seed < first + scaled(80); seed++)
+  for (let seed = first; seed < first + scaled(80); seed++) {
     assert.doesNotThrow(() => checkOperatorSequence(world, seed), `seed ${seed}`);
+  }
   t.diagnostic(`seeds from ${first}: ${[...world.sites.counts].join(" ")}`);
   if (first !== 1) return;
   for (const rule of [
@@ -25,6 +26,7 @@ test("an operator's mistakes keep the rules, and the advice leads to a healthy c
     "rolledBack",
     "rolledBackAndUsed",
     "unusedImport",
-  ])
+  ]) {
     assert.ok(world.sites.counts.has(`operator.${rule}`), rule);
+  }
 });

@@ -43,7 +43,9 @@ test(`the final checks wait for a removal that the next leader commits (seed ${s
   for (const { id } of members) network.partition(id, leader.id);
   removeItself(leader);
   cluster.run(50_000);
-  for (const from of members) for (const to of members) network.partition(from.id, to.id);
+  for (const from of members) {
+    for (const to of members) network.partition(from.id, to.id);
+  }
   cluster.queue.after(3_000_000, () => network.heal());
   assert.deepEqual(checkers.membership.voters, [1n, 2n, 3n]);
   checkProgress(cluster);

@@ -47,7 +47,9 @@ test(`${seedCount} seeds pass all checkers`, () => {
 const seedsMax = 500;
 
 function firstSeedWhere(predicate: (seed: number) => boolean): number {
-  for (let seed = 1; seed <= seedsMax; seed++) if (predicate(seed)) return seed;
+  for (let seed = 1; seed <= seedsMax; seed++) {
+    if (predicate(seed)) return seed;
+  }
   return assert.fail(`none of ${seedsMax} seeds meets the condition`);
 }
 

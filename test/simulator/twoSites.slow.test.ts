@@ -90,8 +90,9 @@ for (const [layout, members] of [
 ] as const) {
   const check = (title: string, run: (sites: TwoSites, label: string) => void): void =>
     void test(`${layout}: ${title} (seeds from ${firstSeed})`, () => {
-      for (let seed = firstSeed; seed < firstSeed + scaled(2); seed++)
+      for (let seed = firstSeed; seed < firstSeed + scaled(2); seed++) {
         run(new TwoSites(members, seed), `seed ${seed}`);
+      }
     });
 
   check("writes do not wait for the arbiter", (sites, label) => {
@@ -114,8 +115,9 @@ for (const [layout, members] of [
     "an arbiter with the only complete log leads until another voter has caught up",
     (sites, label) => {
       const [lost, survivors] = sites.sites;
-      for (const member of lost)
+      for (const member of lost) {
         sites.cluster.faults.partial.delay(member, 10_000_000, [...survivors]);
+      }
       assert.ok(sites.write(lost, 300).length > 0, label);
       const { writesMs, leaderMs, hasArbiterLed } = sites.lose(0);
       assert.ok(hasArbiterLed, label);

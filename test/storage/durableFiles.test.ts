@@ -92,8 +92,9 @@ for (const mode of ["blocking", "background"] as const) {
     if (mode === "background") disk.runInBackground(silentLog);
     const bytes = 4_096;
     for (const name of ["unprepared", "prepared"]) {
-      if (name === "prepared")
+      if (name === "prepared") {
         assert.ifError(await new Promise((done) => disk.prepare(bytes, true, done)));
+      }
       const segment = disk.create(name, Buffer.from("head"), bytes);
       t.after(() => segment.close());
       segment.writeParts([Buffer.from("first")], 512);

@@ -54,8 +54,9 @@ for (const [name, operate] of Object.entries(operations)) {
       disk.faults[fault] = "EIO";
       assert.notEqual(operate(log), true);
       disk.faults[fault] = undefined;
-      for (const mustSync of [false, true])
+      for (const mustSync of [false, true]) {
         assert.equal(log.save({ entries: [] }, mustSync, ignore), false);
+      }
       log.close();
       assert.deepEqual(afterPowerCut(disk), before, fault);
     }
@@ -86,8 +87,9 @@ for (const [term, votes] of Object.entries({ "the current": [0n, 0xa3n], "a new"
   test(`a vote in ${term} term survives the loss of either of its two copies`, () => {
     for (const copy of [-1, -2]) {
       const { disk, log } = start();
-      for (const vote of votes)
+      for (const vote of votes) {
         log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
+      }
       const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
       disk.patch(name, offset, new Uint8Array(bytes));
       assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));

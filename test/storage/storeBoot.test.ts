@@ -62,8 +62,9 @@ test("the newest incoming store gets a durable name, even without an earlier sto
   ]);
   const { root, options } = memberWith(Object.fromEntries(files));
   const unsynced = trackUnsynced(t, root);
-  for (const find of [currentStoreFile, recoverStoreFiles])
+  for (const find of [currentStoreFile, recoverStoreFiles]) {
     assert.equal(fs.readFileSync(find(options).file, "utf8"), "10");
+  }
   assert.doesNotMatch(`${unsynced()}`, /name of/);
 });
 

@@ -25,8 +25,9 @@ export function parseMetrics(text: string): ReadonlyMap<string, Family> {
   let open: { name: string; type: string; samples: Sample[] } | undefined;
   for (const line of text.slice(0, -1).split("\n")) {
     const [, kind, name = "", rest = ""] = head.exec(line) ?? [];
-    if (kind === "HELP") helped = name;
-    else if (kind === "TYPE") {
+    if (kind === "HELP") {
+      helped = name;
+    } else if (kind === "TYPE") {
       assert.equal(helped, name, `help stands before the type of ${name}`);
       assert.ok(!families.has(name), `${name} comes once`);
       assert.match(rest, /^(counter|gauge|histogram|summary)$/);
@@ -82,11 +83,12 @@ function belongs(name: string, { name: family, type }: { name: string; type: str
 function validateFamily({ name, type, samples }: Family): void {
   const series = samples.map(({ name: of, labels }) => `${of} ${JSON.stringify(labels)}`);
   assert.equal(new Set(series).size, series.length, `${name} repeats a series`);
-  if (type === "counter")
+  if (type === "counter") {
     assert.ok(
       samples.every(({ value }) => value >= 0),
       name,
     );
+  }
   if (type !== "histogram") return;
   let before = { value: 0, bound: Number.NEGATIVE_INFINITY };
   for (const { name: of, labels, value } of samples) {

@@ -60,8 +60,9 @@ class Disk {
   /** A rename or a link can reach the disk at once, and declares the files before it complete. */
   onPublish(from: string, to: string): void {
     const isMoved = (file: string): boolean => file === from || file.startsWith(from + path.sep);
-    for (const loss of this.#unsyncedContents(isMoved))
+    for (const loss of this.#unsyncedContents(isMoved)) {
       this.#earlyPublications.push(`${loss} when ${path.relative(this.#root, to)} appeared`);
+    }
   }
 
   losses(): string[] {

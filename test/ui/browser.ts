@@ -33,8 +33,9 @@ export class Tab implements AsyncDisposable {
     page.setDefaultTimeout(waitMsMax);
     page.on("pageerror", (error) => this.#pageErrors.push(error.stack ?? error.message));
     page.on("console", (message) => {
-      if (/Content.Security.Policy|Trusted/i.test(message.text()))
+      if (/Content.Security.Policy|Trusted/i.test(message.text())) {
         this.#pageErrors.push(message.text());
+      }
     });
   }
 

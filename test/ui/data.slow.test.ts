@@ -32,8 +32,9 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         .commit();
     };
     // In batches, so that no request times out in the queue.
-    for (let part = 0; part < 800; part += 20)
+    for (let part = 0; part < 800; part += 20) {
       await Promise.all(Array.from({ length: 20 }, (_, i) => fill(part + i)));
+    }
     await tab.visit("Keys");
     await row("many/ 100,000").waitFor();
     const tree = page.getByRole("tree");
@@ -69,8 +70,9 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await client.put("many/10000x", "");
       await tab.button("Really delete 10 keys?").click();
       await tab.waitForText("Nothing was deleted");
-      for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"])
+      for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"]) {
         await tab.button(label).click();
+      }
       await tab.waitForText("Deleted 11 keys.");
     },
   );

@@ -188,8 +188,9 @@ class Level<Contents> {
     share.cost -= cost;
     if (--share.count === 0) this.shares.delete(share.key);
     if (this.shares.size === 0) this.#rotation.clear();
-    if (share === this.#heaviest && 2 * share.cost <= this.#heaviestCost)
+    if (share === this.#heaviest && 2 * share.cost <= this.#heaviestCost) {
       this.#heaviest = undefined;
+    }
   }
 
   /** The share whose turn it is. It stays the same until it is charged. */
@@ -217,8 +218,9 @@ class Level<Contents> {
    * has lost half of its cost, so the result is within a factor of two of the heaviest.
    */
   heavierThan(cost: number): Share<Contents> | undefined {
-    if (this.#heaviest === undefined)
+    if (this.#heaviest === undefined) {
       for (const share of this.shares.values()) this.#noteCost(share);
+    }
     return this.#heaviest !== undefined && this.#heaviest.cost > cost ? this.#heaviest : undefined;
   }
 

@@ -48,8 +48,9 @@ export class RangeTree<T> {
 
   /** Adds an item for an interval that has none yet. */
   add(interval: Interval, item: T): void {
-    if (isPoint(interval)) this.#points.set(interval.from, item);
-    else {
+    if (isPoint(interval)) {
+      this.#points.set(interval.from, item);
+    } else {
       this.#root = inserted(this.#root, leafOf(interval, item));
       this.#rangeCount++;
     }
@@ -57,8 +58,9 @@ export class RangeTree<T> {
 
   /** Removes the item of an interval, which must have one. */
   delete(interval: Interval): void {
-    if (isPoint(interval)) this.#points.delete(interval.from);
-    else {
+    if (isPoint(interval)) {
+      this.#points.delete(interval.from);
+    } else {
       this.#root = removed(this.#root, interval);
       this.#rangeCount--;
     }
@@ -78,7 +80,9 @@ export class RangeTree<T> {
    * one step for each item with a single key.
    */
   visitWithin(keys: Keys, visit: (item: T) => void): void {
-    for (const [key, item] of this.#points) if (key >= keys.first && key <= keys.last) visit(item);
+    for (const [key, item] of this.#points) {
+      if (key >= keys.first && key <= keys.last) visit(item);
+    }
     visitNode(this.#root, keys, visit);
   }
 }
@@ -121,11 +125,15 @@ function inserted<T>(node: Node<T> | undefined, leaf: Node<T>): Node<T> {
 function removed<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
   if (node === undefined) return undefined;
   const order = compare(interval, node.interval);
-  if (order < 0) node.left = removed(node.left, interval);
-  else if (order > 0) node.right = removed(node.right, interval);
-  else if (node.left === undefined) return node.right;
-  else if (node.right === undefined) return node.left;
-  else {
+  if (order < 0) {
+    node.left = removed(node.left, interval);
+  } else if (order > 0) {
+    node.right = removed(node.right, interval);
+  } else if (node.left === undefined) {
+    return node.right;
+  } else if (node.right === undefined) {
+    return node.left;
+  } else {
     const next = leafOf(firstOf(node.right).interval, firstOf(node.right).item);
     next.left = node.left;
     next.right = removed(node.right, next.interval);

@@ -90,8 +90,9 @@ class OpenAccount implements Account {
     const totals = this.#totals;
     const usedMax = totals.usedMax();
     const lacking = totals.used + amount - usedMax;
-    if (lacking > 0 && (this.used + amount > usedMax || !this.#makeSpace(amount, lacking)))
+    if (lacking > 0 && (this.used + amount > usedMax || !this.#makeSpace(amount, lacking))) {
       return false;
+    }
     this.#add(amount);
     return true;
   }
@@ -107,8 +108,9 @@ class OpenAccount implements Account {
   close(): void {
     this.#add(-this.used);
     const { accounts } = this.#group;
-    if (accounts.delete(this) && accounts.size === 0)
+    if (accounts.delete(this) && accounts.size === 0) {
       this.#totals.groups.delete(this.options.group);
+    }
   }
 
   #makeSpace(amount: number, needed: number): boolean {
@@ -154,6 +156,8 @@ function heaviest<T extends { readonly used: number }>(
   usedMin: number,
 ): T | undefined {
   let found: T | undefined;
-  for (const one of all) if (one.used > usedMin && one.used >= (found?.used ?? 0)) found = one;
+  for (const one of all) {
+    if (one.used > usedMin && one.used >= (found?.used ?? 0)) found = one;
+  }
   return found;
 }

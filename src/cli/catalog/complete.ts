@@ -44,8 +44,9 @@ interface Position {
 
 async function clientPosition(tool: Tool, words: readonly string[]): Promise<Position> {
   const found = findCommand(commandsOf(tool), words);
-  if (found.kind === "none")
+  if (found.kind === "none") {
     return { flags: globalFlags, group: found.unknown === undefined ? found.group : undefined };
+  }
   const own = clientFlagsOf(tool, (await found.row.load()).flags);
   return { flags: { ...own, ...globalFlags }, group: undefined };
 }

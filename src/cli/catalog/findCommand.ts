@@ -36,8 +36,9 @@ export async function resolveCommand(
   if (assumed.size === 0) return found;
   if (found.kind === "command") {
     const { flags } = await found.row.load();
-    if ([...assumed].every((arg) => arg === "--credentials" || takesValue(flags, arg)))
+    if ([...assumed].every((arg) => arg === "--credentials" || takesValue(flags, arg))) {
       return found;
+    }
   }
   return findCommand(table, args);
 }

@@ -64,8 +64,9 @@ function flagError(args: readonly string[]): UsageError | undefined {
 
 async function helpAbout(args: readonly string[], { tool, io }: Context): Promise<number> {
   const found = findCommand(commandsOf(tool), args.toSpliced(args.indexOf("help"), 1));
-  if (found.kind === "none") io.write(listText(found.group, tool));
-  else {
+  if (found.kind === "none") {
+    io.write(listText(found.group, tool));
+  } else {
     const { flags } = await found.row.load();
     io.write(commandHelp(found, { tool, flags }));
   }

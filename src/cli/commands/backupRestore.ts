@@ -148,7 +148,9 @@ export const list = backupCommand(sourceFlags, async (call) => {
   ]);
   const current = manifest.periods.at(-1);
   doubts.push(current && rivalWarning(manifest.periods, current), futureEndWarning(manifest));
-  for (const doubt of doubts) if (doubt) warn(doubt);
+  for (const doubt of doubts) {
+    if (doubt) warn(doubt);
+  }
   if (current?.snapshots.length === 0) {
     const gap = current.gapReason && `, which began because ${current.gapReason},`;
     warn(`period ${current.number}${gap} has no complete snapshot yet`);

@@ -66,9 +66,10 @@ if [[ $funcstack[1] == _${tool} ]]; then _${tool}; else compdef _${tool} ${tool}
 export const completion = command({}, async ({ tool, words, io }) => {
   const [shell = ""] = words;
   const script = Object.hasOwn(scripts, shell) ? scripts[shell] : undefined;
-  if (script === undefined)
+  if (script === undefined) {
     throw badArguments(
       `the shell must be one of ${Object.keys(scripts).join(", ")}, got "${shell}"`,
     );
+  }
   io.write(script(tool));
 });

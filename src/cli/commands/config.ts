@@ -45,8 +45,9 @@ const jsonOf = (setting: SettingStatus, members: readonly MemberConfig[]) => ({
 });
 
 export const list = command({}, async (call) => {
-  if (call.words.length > 0)
+  if (call.words.length > 0) {
     throw badArguments(`config list takes no arguments, got "${call.words[0]}"; use config get`);
+  }
   const cluster = await call.cluster();
   const { settings } = await listConfig(cluster);
   const members = await surveyConfig(cluster);
@@ -79,8 +80,9 @@ export const get = command({}, async (call) => {
 
 export const set = command({}, async (call) => {
   const [name, ...value] = call.words;
-  if (name === undefined || value.length === 0)
+  if (name === undefined || value.length === 0) {
     throw badArguments("config set takes a name and a value, as in: config set retention 72h");
+  }
   await change(call, "set", { name, text: checked(() => normalizeSetting(name, value.join(" "))) });
 });
 

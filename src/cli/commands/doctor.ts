@@ -31,8 +31,9 @@ const flags = {
 } as const satisfies FlagTable;
 
 export const doctor = command(flags, async (call) => {
-  if (call.words.length > 0)
+  if (call.words.length > 0) {
     throw badArguments(`doctor takes no arguments, got "${call.words[0]}"; use --endpoints`);
+  }
   const { given } = call.line;
   const dataDir = given.has("endpoints") ? undefined : given.get("data-dir");
   const walDir = call.flags["wal-dir"] || undefined;

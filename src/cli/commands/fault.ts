@@ -17,8 +17,9 @@ const memberOf = (words: readonly string[]): string =>
   onlyArgument(words, 'expected one member: a name, an ID or "leader"');
 
 function linkOf([member, peer, ...more]: readonly string[]): { member: string; peer: string } {
-  if (member === undefined || peer === "" || more.length > 0)
+  if (member === undefined || peer === "" || more.length > 0) {
     throw badArguments("expected a member and an optional peer");
+  }
   return { member, peer: peer ?? "" };
 }
 
@@ -36,8 +37,9 @@ export const list = command({}, (call) => {
 });
 
 export const heal = command({}, (call) => {
-  if (call.words.length > 0)
+  if (call.words.length > 0) {
     throw badArguments("fault heal takes no arguments; it ends all faults");
+  }
   return send(call, { kind: "mend" });
 });
 
@@ -47,8 +49,9 @@ const partitionFlags = {
 
 export const partition = command(partitionFlags, ({ flags, ...call }) => {
   const link = linkOf(call.words);
-  if (link.peer !== "")
+  if (link.peer !== "") {
     return send(call, { kind: flags["one-way"] ? "cutOneWay" : "cut", ...link });
+  }
   if (flags["one-way"]) throw badArguments("--one-way requires a peer");
   return send(call, { kind: "isolate", member: link.member });
 });
@@ -87,8 +90,9 @@ function delayOf(
   { bandwidth, jitter, latency }: { readonly [Name in keyof typeof delayFlags]: number },
   { line }: Omit<Call, "flags">,
 ): { latencyMs: number; jitterMs: number; bytesPerSecond: number } {
-  if (!Object.keys(delayFlags).some((name) => line.given.has(name)))
+  if (!Object.keys(delayFlags).some((name) => line.given.has(name))) {
     throw badArguments("this fault requires --latency, --jitter or --bandwidth");
+  }
   return { latencyMs: Math.ceil(latency), jitterMs: Math.ceil(jitter), bytesPerSecond: bandwidth };
 }
 
@@ -138,8 +142,9 @@ async function execute(
   const urlsOf = (addresses: readonly string[]): string[] =>
     addresses.map((text) => {
       const endpoint = parseEndpoint(text, isSecure);
-      if (endpoint === undefined || endpoint.socketPath)
+      if (endpoint === undefined || endpoint.socketPath) {
         throw badArguments(`an endpoint must be host:port or an HTTP URL, got "${text}"`);
+      }
       return `${endpoint.origin.replace(/^http/, "ws")}/ui/ws`;
     });
   async function request(

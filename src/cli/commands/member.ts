@@ -73,8 +73,9 @@ export const remove = command({}, async (call) => {
   const isLocal = (await call.memberDirectory()) !== undefined;
   if (!isLocal && cacert === "") return;
   const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
-  if (isLocal || isInitAuthority(cacert))
+  if (isLocal || isInitAuthority(cacert)) {
     for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
+  }
 });
 
 const outcomes = {

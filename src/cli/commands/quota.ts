@@ -25,16 +25,18 @@ const limitFlags = {
 } as const satisfies FlagTable;
 
 export const list = command({}, async (call) => {
-  if (call.words.length > 0)
+  if (call.words.length > 0) {
     throw badArguments(`quota list takes no arguments, got "${call.words[0]}"`);
+  }
   await print(call, await listQuotas(await call.cluster()));
 });
 
 export const set = command(limitFlags, async (call) => {
   const prefix = prefixOf(call, "set");
   const { given } = call.line;
-  if (!given.has("bytes") && !given.has("keys"))
+  if (!given.has("bytes") && !given.has("keys")) {
     throw badArguments("quota set requires --bytes or --keys");
+  }
   const { bytes, keys } = call.flags;
   const wanted = { ...(given.has("bytes") && { bytes }), ...(given.has("keys") && { keys }) };
   const limits = checked(

@@ -46,8 +46,9 @@ export const save = command(saveFlags, async ({ words, io, ...call }) => {
     if (await saveStopped(path, { dataDir, walDir }, io)) return;
   }
   const cluster = await call.cluster();
-  if (cluster.endpoints.length === 1) await saveFrom(cluster, path, io);
-  else if (call.tool === "quorlet") {
+  if (cluster.endpoints.length === 1) {
+    await saveFrom(cluster, path, io);
+  } else if (call.tool === "quorlet") {
     const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
     try {
       await saveFrom(await currentMember(members), path, io);

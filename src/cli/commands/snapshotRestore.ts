@@ -102,8 +102,9 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
     const misplaced = isImage(io.environment) && outsideVolume(thisContainer(), dataDir);
     if (misplaced) io.writeError(`Warning: ${misplaced}`);
-    if (bumpRevision === "auto")
+    if (bumpRevision === "auto") {
       io.writeError("The first leader will raise the revision above those of earlier restores.");
+    }
     if (stored) {
       io.writeError(
         "This is a new cluster with the same CAs. Stop any members of the previous one before you start it, and move their data aside to keep a copy; they must join again with empty data directories.",
@@ -145,8 +146,9 @@ function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: M
     given["initial-cluster-token"],
   );
   const self = seed.members.find((member) => member.name === name);
-  if (self === undefined)
+  if (self === undefined) {
     throw new ConfigError(`--initial-cluster must contain the member ${quoted(name)}`);
+  }
   return { seed, self };
 }
 
@@ -170,7 +172,8 @@ function failureOf(error: unknown, dataDir: string): unknown {
     StartError,
   ].some((kind) => error instanceof kind);
   if (isOwn) return new Failure(error.message, undefined, { cause: error });
-  if ("syscall" in error)
+  if ("syscall" in error) {
     return new Failure(systemText(error, dataDir), undefined, { cause: error });
+  }
   return error;
 }

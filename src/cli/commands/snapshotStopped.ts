@@ -35,12 +35,14 @@ export async function saveStopped(
 ): Promise<boolean> {
   const mayConnect = walDir === undefined && existsSync(join(dataDir, pkiName));
   // If the lock cannot be read, the keys may still be readable.
-  if (mayConnect && (!isInUse(dataDir) || (await isLocked(dataDir).catch(() => true))))
+  if (mayConnect && (!isInUse(dataDir) || (await isLocked(dataDir).catch(() => true)))) {
     return false;
+  }
   try {
     const found = await inspectDataDir(dataDir);
-    if (found.kind !== "ours" || !found.complete)
+    if (found.kind !== "ours" || !found.complete) {
       throw new Failure(`--data-dir must contain the data of a member; ${dataDir} has none`);
+    }
     if (await isLocked(dataDir)) throw new DataDirError({ kind: "inUse", directory: dataDir });
     const source = { dataDir, walDir, marker: found.marker };
     const contents = await writeSnapshotFile(path, io, writerOf(path, source, io.interrupted()));

@@ -179,7 +179,9 @@ class Members {
     const endpoints = await this.#endpoints
       .list()
       .catch(() => (known.length > 0 ? known : this.#cluster.endpoints));
-    for (const endpoint of known) if (!endpoints.includes(endpoint)) this.#disconnect(endpoint);
+    for (const endpoint of known) {
+      if (!endpoints.includes(endpoint)) this.#disconnect(endpoint);
+    }
     this.#rows = await Promise.all(endpoints.map((at) => this.#readRow(at, { depth, groupBy })));
     return this.#rows;
   }

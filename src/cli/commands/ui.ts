@@ -16,8 +16,9 @@ const uiFlags = {
 } as const satisfies FlagTable;
 
 export const ui = command(uiFlags, async ({ flags: { port, write }, words, io, ...call }) => {
-  if (words.length > 0)
+  if (words.length > 0) {
     throw badArguments(`ui takes no arguments, got "${words[0]}"; use --endpoints`);
+  }
   if (port < 0 || port > 65_535) throw badArguments(`--port must be 0 to 65535, got ${port}`);
   const locator = new MemberLocator(await call.cluster());
   const server = new DashboardServer((id) => forwardedMethods(locator, { id, mayWrite: write }));

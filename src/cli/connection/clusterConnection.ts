@@ -98,8 +98,9 @@ export class ClusterConnection {
   /** @throws {Failure} if there are no endpoints. */
   constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}, from?: Derivation) {
     const { endpoints, isSecure } = settings;
-    if (endpoints.length === 0)
+    if (endpoints.length === 0) {
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
+    }
     this.#settings = settings;
     this.#named = from?.named ?? this;
     this.#needsConfirmation = from?.needsConfirmation ?? false;
@@ -321,8 +322,9 @@ export class ClusterConnection {
       const tls = await this.#certificates.current();
       const onStep = (message: string): void => void this.#steps.set(text, message);
       const route = { socketPath, tunnel, proxy: this.#settings.proxy };
-      if (!listener.signal.aborted)
+      if (!listener.signal.aborted) {
         dialGrpc(origin, listener, { ...route, tls, timeoutMs, filter, onStep });
+      }
     };
     const dial: Dial = (text, listener) =>
       void open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
@@ -374,8 +376,9 @@ export class ClusterConnection {
   }
 
   timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
-    for (const [endpoint, reason] of this.#sockets?.errors ?? [])
+    for (const [endpoint, reason] of this.#sockets?.errors ?? []) {
       this.#settings.failures?.set(endpoint, reason);
+    }
 
     const detail = lastError?.message ?? this.#errors({ isLate: true });
     if (!this.#settings.hasDetailedErrors) {

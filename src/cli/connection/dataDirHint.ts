@@ -24,8 +24,9 @@ export function dataDirHint(
   const dataDir = [environment.ETCD_DATA_DIR, serviceDataDir].find(
     (directory) => directory && existsSync(join(directory, pkiName)),
   );
-  if (dataDir && (needsTls || isLocal))
+  if (dataDir && (needsTls || isLocal)) {
     return `To connect to the member on this host, add --data-dir ${shellWord(dataDir)}`;
+  }
   // Without root's rights, the service's directory cannot be examined.
   return needsTls
     ? "On the host of a member that init or join created, add --data-dir with its data\ndirectory, and run the command as root or as the owner of that directory."

@@ -48,8 +48,9 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
     const isFile = async (path: string): Promise<boolean> =>
       path === "" || (await stat(path)).isFile();
     const isRenewed = mayRetry && errorCode(error) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH";
-    if (isRenewed && !(await Promise.all([cacert, cert, key].map(isFile))).includes(false))
+    if (isRenewed && !(await Promise.all([cacert, cert, key].map(isFile))).includes(false)) {
       return tlsOf(flags, false);
+    }
     throw new Failure(
       `${cert} and ${key} must contain a PEM certificate and its key: ${errorMessage(error)}`,
     );

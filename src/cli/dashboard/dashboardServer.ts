@@ -79,9 +79,11 @@ export class DashboardServer {
       void response.writeHead(status, Object.fromEntries(fields)).end(body);
     const path = this.#pathOf(request);
     const name = path === "" ? "index.html" : dashboardFiles.find((file) => file === path);
-    if (path === undefined) respond(403, plainType, forbiddenText);
-    else if (name === undefined) respond(404, plainType, "404 page not found\n");
-    else {
+    if (path === undefined) {
+      respond(403, plainType, forbiddenText);
+    } else if (name === undefined) {
+      respond(404, plainType, "404 page not found\n");
+    } else {
       const fields = this.#rules.fields(new URL(`http://${request.headers.host}`));
       const header = (field: string): string | undefined => request.headers[field]?.toString();
       void sendFile({ name, fields }, { header }, { respond });

@@ -22,8 +22,9 @@ export async function backupNotes(
     return list instanceof Failure ? undefined : list.hasBackup;
   };
   const found = await Promise.all(members.filter((one) => !one.isArbiter).map(hasBackup));
-  if (found.includes(true))
+  if (found.includes(true)) {
     return ["A backup is following the cluster; backup verify checks what it has stored."];
+  }
   if (!found.includes(false)) return [];
   const subject = found.includes(undefined) ? "the members that could be checked" : "the cluster";
   return [`No backup is following ${subject}; backup run starts one.`];

@@ -170,8 +170,9 @@ const isStuck = ({ id }: MemberState, members: Members): boolean =>
 /** Omitted if the member itself reports the cause, or is receiving a snapshot. */
 function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
   if (!isStuck(member, members) || !isWorking(member, members)) return;
-  if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id)))
+  if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id))) {
     return;
+  }
   yield {
     problem: `${member.name} is connected to the leader, but does not accept its entries.`,
     remedy:
@@ -269,8 +270,9 @@ function* memberProblems(
       "Synchronize the clocks with NTP.",
     ],
   ];
-  for (const [failed, problem, remedy] of checks)
+  for (const [failed, problem, remedy] of checks) {
     if (failed) yield { problem: `${name} ${problem}.`, remedy };
+  }
   if (quotaPercent > quotaPercentMax) {
     const problem = `${name} uses ${Math.round(quotaPercent)}% of its quota.`;
     yield { problem, remedy: freeSpace(status) };
@@ -287,11 +289,13 @@ function* memberProblems(
     if (
       text === reasonIndexFull ||
       (alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull))
-    )
+    ) {
       continue;
+    }
     const remedy = remedyOf(text, () => freeSpace(status), commandText("alarm disarm"));
-    if (id === undefined) yield { problem: `${name} reports: ${text.trim()}.`, remedy };
-    else {
+    if (id === undefined) {
+      yield { problem: `${name} reports: ${text.trim()}.`, remedy };
+    } else {
       const hex = BigInt(id).toString(16);
       const owner = members.find((other) => other.id === hex)?.name ?? `Member ${hex}`;
       yield { problem: `${owner} has raised the alarm ${alarm}.`, remedy };
@@ -311,10 +315,12 @@ function freeSpaceRemedy(
   const compaction = commandText("compaction", `${compactableRevision}`, "--physical");
   const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
   if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
-  if (space?.step === "compact" && compactableRevision !== undefined)
+  if (space?.step === "compact" && compactableRevision !== undefined) {
     return `${space.text} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
-  if (space?.step === "delete")
+  }
+  if (space?.step === "delete") {
     return `${space.text} Raise storage-quota or --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
+  }
   const contents = space?.text ?? `${du} shows what fills the store.`;
   return compactableRevision === undefined
     ? `${contents} Raise storage-quota or --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
@@ -323,8 +329,9 @@ function freeSpaceRemedy(
 
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
-  if (error.includes("CORRUPT"))
+  if (error.includes("CORRUPT")) {
     return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
+  }
   if (isRepairError(error)) {
     const cause = error.startsWith("the store")
       ? "Then check its disk."

@@ -79,8 +79,9 @@ export class Inquiry {
         return this.at(url, read, { isLast });
       }
       // A proxy may damage a response in JSON.
-      if (!(error instanceof EtcdError || (isError(error) && error.name === "SyntaxError")))
+      if (!(error instanceof EtcdError || (isError(error) && error.name === "SyntaxError"))) {
         throw error;
+      }
       return new Failure(error.message, ExitCode.error, { cause: error });
     } finally {
       clearTimeout(timer);

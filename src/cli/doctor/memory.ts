@@ -86,8 +86,9 @@ export function memoryNotes(members: readonly MemberState[]): readonly string[] 
   const all = budgetsOf(members);
   const sizes = all.map(({ budgetBytes }) => sizeText(budgetBytes));
   if (all.length === 0) return [];
-  if (all.length === members.length && new Set(sizes).size === 1)
+  if (all.length === members.length && new Set(sizes).size === 1) {
     return [`Memory budget: ${sizes[0]} per member.`];
+  }
   return [
     `Memory budget: ${all.map(({ name }, i) => `${escapeControls(name)} ${sizes[i]}`).join(", ")}.`,
   ];

@@ -56,8 +56,9 @@ export async function readPages(
 
 function metricsFault(text: string, id: string): string | undefined {
   // Quorlet and etcd both write this metric last.
-  if (!/^promhttp_metric_handler_requests_total\{/m.test(text))
+  if (!/^promhttp_metric_handler_requests_total\{/m.test(text)) {
     return "the page is incomplete, or does not come from a member";
+  }
   // A load balancer may pass each request to another member.
   if (!text.includes(`etcd_server_id{server_id="${id}"}`)) return "the page is not this member's";
   return undefined;

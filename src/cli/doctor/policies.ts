@@ -46,8 +46,9 @@ export async function policyProblems(
     const { cause } = result;
     const isUnknown = cause instanceof EtcdError && cause.code === StatusCode.unimplemented;
     const reason = (isUnknown ? cause : result).message;
-    if (!isUnknown || member.status.memory)
+    if (!isUnknown || member.status.memory) {
       inquiry.skipped.push({ checks, member: member.name, reason });
+    }
     return undefined;
   };
   const [quotas, ...configs] = await Promise.all([
@@ -117,8 +118,9 @@ function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem
     isByTime
       ? historyMs === 0 || historyMs >= wanted.periodMs
       : historyRevisions >= wanted.revisions
-  )
+  ) {
     return;
+  }
   const kept = isByTime
     ? durationText(1_000 * Math.round(historyMs / 1_000))
     : `${historyRevisions} revisions`;

@@ -29,15 +29,18 @@ export function reportLines(
   const running = members.flatMap((member) => operationLines(member, members));
   if (running.length > 0) lines.push("", ...running);
   const historyIds = new Set(members.flatMap(({ status }) => status?.historyId ?? []));
-  if (historyIds.size === 1)
+  if (historyIds.size === 1) {
     lines.push("", `History ID: ${escapeControls([...historyIds].join())}`);
+  }
   if (failuresTolerated >= 0) {
     const noun = failuresTolerated === 1 ? "failure" : "failures";
     lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
   }
-  if (skipped.length > 0)
+  if (skipped.length > 0) {
     lines.push("This result is incomplete, because some checks could not be made.");
-  else if (problems.length === 0) lines.push("No problems found.");
+  } else if (problems.length === 0) {
+    lines.push("No problems found.");
+  }
   return [...lines, ...skippedLines(skipped), ...problemLines(problems, ...paragraphs)];
 }
 
@@ -69,14 +72,16 @@ export function problemLines(
   ...paragraphs: readonly (readonly string[])[]
 ): readonly string[] {
   const lines: string[] = [];
-  for (const { problem, remedy } of problems)
+  for (const { problem, remedy } of problems) {
     lines.push(
       "",
       `Problem: ${wrap(escapeControls(problem), 9)}`,
       `Remedy:  ${wrapRemedy(remedy)}`,
     );
-  for (const notes of paragraphs)
+  }
+  for (const notes of paragraphs) {
     if (notes.length > 0) lines.push("", `Note:    ${wrapRemedy(notes.join(" "))}`);
+  }
   return lines;
 }
 

@@ -76,8 +76,9 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
   await sampleAll(first);
   const groups = groupByCluster(samples);
   // With missing permissions, for example, nothing can be said about the quorum.
-  if (groups.length === 0)
+  if (groups.length === 0) {
     throw new Failure([...new Set([...samples.values()].map(({ message }) => message))].join("; "));
+  }
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
     const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
@@ -193,8 +194,9 @@ function statesOf(
     skippedById.set(id, sample.skipped);
     const status = statusOf(message, metrics, { id, ids });
     statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
-    if (compared.instance)
+    if (compared.instance) {
       instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
+    }
   }
   const errorAt = (url: string | undefined): string => {
     if (!url) return "it has never started, or is an arbiter that no member reaches";
@@ -238,8 +240,9 @@ function statesOf(
     };
   });
   states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  for (const { id, name } of states)
+  for (const { id, name } of states) {
     skipped.push(...(skippedById.get(id) ?? []).map((one) => ({ ...one, member: name })));
+  }
   for (const { name } of states.filter(({ isUnchecked }) => isUnchecked)) {
     const reason = "it has no client URL, and the links of the other members are unknown";
     skipped.push({ checks: `whether ${name} is running, and so the fault tolerance`, reason });
@@ -341,10 +344,12 @@ function linkOf(values: MetricValues, id: string, peer: string): Link {
   const state = linkStates.find((one) =>
     values.get(`quorlet_peer_link_state{peer="${peer}",state="${one}"}`),
   );
-  if (state)
+  if (state) {
     return { state, roundTripMs: msOf(values, `quorlet_peer_round_trip_seconds{peer="${peer}"}`) };
-  if (!values.get(`etcd_network_active_peers{Local="${id}",Remote="${peer}"}`))
+  }
+  if (!values.get(`etcd_network_active_peers{Local="${id}",Remote="${peer}"}`)) {
     return { state: "down" };
+  }
   const roundTripMs = meanMs(values, "etcd_network_peer_round_trip_time_seconds", `{To="${peer}"}`);
   return { state: "direct", roundTripMs: roundTripMs || undefined };
 }

@@ -91,8 +91,9 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
       continue;
     }
     const text = rest === "" ? left.shift() : rest.replace(/^=/, "");
-    if (text === undefined)
+    if (text === undefined) {
       throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
+    }
     setFlag(reading, name, flag, text);
     return;
   }

@@ -12,10 +12,12 @@ export function parseCsvRecord(value: string): readonly string[] | string {
     const next = text[field.lastIndex] ?? "\n";
     const error = (column: number, reason: string): string =>
       `parse error on line 1, column ${column}: ${reason}`;
-    if (quoted === undefined && next === '"')
+    if (quoted === undefined && next === '"') {
       return error(field.lastIndex + 1, 'bare " in non-quoted-field');
-    if (closing === "" || !",\n".includes(next))
+    }
+    if (closing === "" || !",\n".includes(next)) {
       return error(field.lastIndex + (closing ? 0 : 1), 'extraneous or missing " in quoted-field');
+    }
     fields.push(quoted?.replaceAll('""', '"') ?? whole);
     if (next === "\n") return fields;
   }

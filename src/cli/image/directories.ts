@@ -46,8 +46,9 @@ export async function chooseDirectories(settings: Settings, container: Container
     const usual = isDefault ? usualDataDirs.map((one) => join(container.root, one)) : [];
     if (!receivesData) await refuseEmptyStart(dataDir, [...etcds, ...usual]);
     set("data-dir", dataDir);
-    if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path))
+    if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path)) {
       set("from-etcd", dataDir);
+    }
   }
   const walDir = settings.text("wal-dir");
   if (walDir !== "" && !isAbsolute(walDir)) {
@@ -99,8 +100,9 @@ async function choose(choice: Choice): Promise<string> {
     (one) => !receivesData || mountOf(container, one)?.isWritable !== false,
   );
   const [first = own, second] = usable.length > 0 ? usable : writable;
-  if (second !== undefined)
+  if (second !== undefined) {
     throw new ConfigError(`etcd could have used ${first} or ${second}: choose one with --${flag}`);
+  }
   if (usable.length === 0 && first !== own && !mayCreate(first)) {
     throw new ConfigError(
       `etcd would use ${first}, which this user cannot write: change the volume's owner, or set --${flag}`,

@@ -39,8 +39,9 @@ export function parseEnv(text: string): ParsedFile {
       ),
     );
     const [, key = "", , value = ""] = entry ?? [];
-    for (const [pattern, warning] of shellDifferences)
+    for (const [pattern, warning] of shellDifferences) {
       if (!warnings.has(pattern) && pattern.test(value)) warnings.set(pattern, warning(key));
+    }
     lineStart.lastIndex = envEntry.lastIndex;
   }
   return { pairs, warning: [...warnings.values()].join("; ") || undefined };
@@ -57,17 +58,20 @@ function envPair(entry: RegExpExecArray | null, following: string): FilePair {
   const invalid = (reason: string): SyntaxError => new SyntaxError(`the value of ${key} ${reason}`);
   if (quote === undefined) {
     const [uncommented = ""] = value.split("#", 1);
-    if (uncommented !== value && !/\s/.test((space + uncommented).slice(-1)))
+    if (uncommented !== value && !/\s/.test((space + uncommented).slice(-1))) {
       throw invalid("has an ambiguous #; put the value in quotes, or a space before the comment");
+    }
     const bare = uncommented.trim();
     const sign = continuationSign(bare, following);
     if (sign === undefined) return pairOf({ key, value: bare });
     throw invalid(`${sign}, so it may continue on the next line; put the whole value in quotes`);
   }
-  if (quote === '"' && /\\[^nr]/.test(value))
+  if (quote === '"' && /\\[^nr]/.test(value)) {
     throw invalid("has an ambiguous backslash; put the value in single quotes");
-  if (value.length < 2 || !value.endsWith(quote) || !/^\s*(#|$)/.test(rest))
+  }
+  if (value.length < 2 || !value.endsWith(quote) || !/^\s*(#|$)/.test(rest)) {
     throw invalid("must end with its closing quote");
+  }
   const inner = value.slice(1, -1);
   const unescaped = quote === '"' ? inner.replaceAll("\\n", "\n").replaceAll("\\r", "\r") : inner;
   return pairOf({ key, value: unescaped });
@@ -109,11 +113,14 @@ export function parseProperties(text: string): ParsedFile {
 
 function checkProperty(source: string): void {
   // The start of a JSON, YAML, XML or INI file.
-  if (/^([{<]|---\s*$|\[[^=:]*$)/.test(source))
+  if (/^([{<]|---\s*$|\[[^=:]*$)/.test(source)) {
     throw new SyntaxError(`expected a property; received ${describe(source)}`);
-  for (const [sequence] of source.matchAll(/\\(u[\da-fA-F]{4}|.)/gs))
-    if (sequence === "\\u")
+  }
+  for (const [sequence] of source.matchAll(/\\(u[\da-fA-F]{4}|.)/gs)) {
+    if (sequence === "\\u") {
       throw new SyntaxError(
         "\\u must be followed by four hexadecimal digits; write a backslash as \\\\",
       );
+    }
+  }
 }

@@ -38,7 +38,9 @@ export function* mapPairs(text: string): Generator<FilePair, void> {
     if (found[4] !== undefined) return;
     matched++;
   }
-  for (const pair of yamlPairs(text)) if (matched-- <= 0) yield pair;
+  for (const pair of yamlPairs(text)) {
+    if (matched-- <= 0) yield pair;
+  }
 }
 
 /** @returns undefined for an invalid entry, which the YAML parser reports with its line. */
@@ -56,8 +58,9 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
   let aliasedCharacters = 0;
   function scalar(node: unknown, isInBraces: boolean | undefined): unknown {
     if (isAlias(node)) {
-      if (!anchors.has(node.source))
+      if (!anchors.has(node.source)) {
         throw new SyntaxError(`*${node.source} must refer to an earlier anchor, or be in quotes`);
+      }
       const value = anchors.get(node.source);
       aliasedCharacters += String(value).length;
       if (aliasedCharacters <= bufferedMiBMax << 20) return value;
@@ -78,11 +81,12 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
     const contents = document?.contents;
     if (!contents || (isScalar(contents) && contents.value === "")) return;
     if (!isMap(contents)) throw new SyntaxError(notAMap);
-    for (const { key, value } of contents.items.slice(repeated))
+    for (const { key, value } of contents.items.slice(repeated)) {
       yield located(
         () => `${lineAt(text, isNode(key) ? key.range[0] : 0)}: key ${describe(String(key))}`,
         () => pairOf({ key: scalar(key, contents.flow), value: scalar(value, contents.flow) }),
       );
+    }
     if (contents.flow) repeated = 1;
   }
 }
@@ -106,24 +110,28 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
       if (!["comment", "newline", "space"].includes(token.type)) tokens.push(token);
     }
     const [document, map, inner] = parser.stack;
-    if (document?.type === "document" && hasDocument)
+    if (document?.type === "document" && hasDocument) {
       throw yamlErrorAt(text, document.offset, multipleDocuments);
+    }
     entrySize += lexeme.length + tokenCharacters;
-    if (entrySize > entryMiBMax << 20)
+    if (entrySize > entryMiBMax << 20) {
       throw yamlErrorAt(text, entryStart, `an entry of a map must be at most ${entryMiBMax} MiB`);
+    }
     if (document?.type !== "document" || map === undefined || !("items" in map)) continue;
     const isDeep = parser.stack.length > nested.depthMax;
     if (map.type === "block-seq" || (map.type === "flow-collection" && map.start.source === "[")) {
-      if (isDeep || parser.offset - map.offset > nested.charactersMax)
+      if (isDeep || parser.offset - map.offset > nested.charactersMax) {
         throw new SyntaxError(notAMap);
+      }
       continue;
     }
     if (
       inner &&
       "items" in inner &&
       (isDeep || parser.offset - inner.offset > nested.charactersMax)
-    )
+    ) {
       throw yamlErrorAt(text, inner.offset, notAScalar);
+    }
     if (map.items.length === entries) continue;
     // The parser may still change the last two entries.
     if (map.items.length > 3 && parser.offset - batchStart >= batchCharacters) {
@@ -155,17 +163,20 @@ function takeBatch(map: CST.BlockMap | CST.FlowCollection): CST.Token {
 
 /** YAML would read some syntax errors in a JSON file as part of a key or value. */
 export function checkJsonScalar(text: string, { type, value, range }: Scalar): void {
-  if (type === "PLAIN" && /(?<!:)\/[/*]|["\u201c-\u201e\u2018\u00a0]/.test(String(value)))
+  if (type === "PLAIN" && /(?<!:)\/[/*]|["\u201c-\u201e\u2018\u00a0]/.test(String(value))) {
     throw new SyntaxError(jsonSyntaxErrors);
+  }
   if (type === "QUOTE_DOUBLE") checkEscapes(text.slice(range?.[0], range?.[1]));
 }
 
 /** YAML has more escapes than JSON, and would change a path such as "C:\Programs". */
 function checkEscapes(source: string): void {
   if (!source.includes("\\")) return;
-  for (const [pair] of source.matchAll(/\\./gs))
-    if (!/^\\["\\/bfnrtu]$/.test(pair))
+  for (const [pair] of source.matchAll(/\\./gs)) {
+    if (!/^\\["\\/bfnrtu]$/.test(pair)) {
       throw new SyntaxError(`JSON has no escape ${pair}; write a backslash as \\\\`);
+    }
+  }
 }
 
 export function yamlErrorAt(text: string, offset: number, reason: string): SyntaxError {

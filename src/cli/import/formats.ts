@@ -28,8 +28,9 @@ const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
 /** @param path only for the advice in errors. */
 export function parseFile(file: TextFile, format?: FormatName, path?: string): ParsedFile {
   const hasRecords = isExport(linesOf(file));
-  if (hasRecords && format === undefined)
+  if (hasRecords && format === undefined) {
     return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
+  }
   const text = wholeText(file);
   if (/^\s*```/.test(text)) throw new SyntaxError("remove the Markdown code fence (```)");
   const defect = isError(text)
@@ -39,8 +40,9 @@ export function parseFile(file: TextFile, format?: FormatName, path?: string): P
     if (isDump(text)) return parseDump(text);
     return defect ? { pairs: repeatable(() => mapPairs(text)), defect } : parseFlatMap(text, path);
   }
-  if (text.length > namedFormatMiBMax << 20)
+  if (text.length > namedFormatMiBMax << 20) {
     throw new RangeError(`with --format, a file must be at most ${namedFormatMiBMax} MiB`);
+  }
   const isSaved =
     (hasRecords && text.trim() !== "") || (isDump(text) && /"revision"\s*:/.test(text));
   const mistake =
@@ -144,22 +146,25 @@ function parseDump(text: string): ParsedFile {
     () => JSON.parse(text),
   );
   const { header, kvs = [], count = 0, more, ...others } = response;
-  if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0)
+  if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0) {
     throw new SyntaxError(`${requirement}; for nested JSON, pass --format json`);
+  }
   const pairs = repeatable(function* () {
-    for (const [i, kv] of kvs.entries())
+    for (const [i, kv] of kvs.entries()) {
       yield located(
         () => `kvs[${i}]`,
         () => pairOf({ keyBase64: kv?.key, valueBase64: kv?.value ?? "", lease: kv?.lease }),
       );
+    }
   });
   const isPartial = Number(count) > kvs.length;
   const share = isPartial ? `only ${kvs.length} of ${count} keys` : "only some of the keys";
-  if (more || (isPartial && kvs.length === 0))
+  if (more || (isPartial && kvs.length === 0)) {
     return {
       pairs,
       defect: `the dump is incomplete: it has ${share}; repeat the get without --limit or --count-only`,
     };
+  }
   // Revision filters and programs such as jq remove keys deliberately.
   if (isPartial) return { pairs, warning: `the dump is incomplete: it has ${share}` };
   const hasNoValues = kvs.length > 0 && kvs.every((kv) => !kv?.value);
@@ -173,12 +178,13 @@ function isError(text: string): boolean {
   if (text.length > errorCharactersMax) return false;
   const fields = jsonFields(text);
   const names = Object.keys(fields);
-  if (names.length > 0 && names.every((name) => errorField.test(name)))
+  if (names.length > 0 && names.every((name) => errorField.test(name))) {
     return (
       names.some((name) => /^error/i.test(name)) ||
       ("message" in fields &&
         typeof (fields.code ?? fields.status ?? fields.statusCode) === "number")
     );
+  }
   // A map may have a key such as "error" among others.
   const lines = text.trim().split("\n");
   return lines.length === 1 || /^[<{]/.test(text.trim())

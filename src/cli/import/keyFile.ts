@@ -48,8 +48,9 @@ export async function readKeyFile(
   const path = typeof source === "string" ? source : undefined;
   try {
     const { pairs, defect, warning = defect } = parseFile(await openText(source), format, path);
-    if (defect !== undefined && !force)
+    if (defect !== undefined && !force) {
       throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
+    }
     const hashes = new KeyHashes();
     let largest: FilePair | undefined;
     let leased = 0;
@@ -65,14 +66,16 @@ export async function readKeyFile(
     if (duplicate) throw new SyntaxError(`key ${quoteKey(duplicate)} must appear only once`);
     const warnings = warning === undefined ? [] : [warning];
     if (largest === undefined && leased === 0) warnings.push("the file contains no keys");
-    if (leased > 0)
+    if (leased > 0) {
       warnings.push(
         skipLeased
           ? `keys with a lease are left out: ${leased}`
           : `${leasedWarning(leased)} To leave them out, export or import with --skip-leased.`,
       );
-    if (prefixed > 0)
+    }
+    if (prefixed > 0) {
       warnings.push(`--prefix is added to each key; keys that already start with it: ${prefixed}`);
+    }
     const file = { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
     return prefix.length === 0 ? file : withPrefix(file, prefix);
   } catch (cause) {

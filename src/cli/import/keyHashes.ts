@@ -20,8 +20,9 @@ export class KeyHashes {
   findDuplicate(pairs: Iterable<FilePair>): Uint8Array | undefined {
     const sorted = this.#hashes.subarray(0, this.#count).sort();
     const repeated = new Set<number>();
-    for (let i = 1; i < sorted.length; i++)
+    for (let i = 1; i < sorted.length; i++) {
       if (sorted[i] === sorted[i - 1]) repeated.add(sorted[i] ?? 0);
+    }
     if (repeated.size === 0) return undefined;
     const seen = new Set<string>();
     for (const { key } of pairs) {

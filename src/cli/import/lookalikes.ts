@@ -19,8 +19,9 @@ const adviceFor = (what: string, format: FormatName): string =>
 
 /** @returns undefined if neither the text nor the file's name suggests another format. */
 export function lookalikeOf(text: string, path = ""): Lookalike | undefined {
-  if (/^\s*\[\s*\{\s*"(key|flags|value)"\s*:/.test(text) && /"flags"\s*:/.test(text))
+  if (/^\s*\[\s*\{\s*"(key|flags|value)"\s*:/.test(text) && /"flags"\s*:/.test(text)) {
     return { advice: adviceFor("the output of consul kv export", "consul"), asYaml: "reject" };
+  }
   const name = basename(path).toLowerCase();
   const hasYamlName = /\.(ya?ml|json)$/.test(name);
   const extension = hasYamlName ? undefined : /\.(env|properties)(\.|$)/.exec(name)?.[1];
@@ -34,15 +35,19 @@ export function lookalikeOf(text: string, path = ""): Lookalike | undefined {
       assignmentCount++;
       isEnv &&= extension === "env" || /^(export[ \t]+)?\w+=/.test(line);
       hasUnambiguousAssignment ||= !yamlKey.test(line);
-    } else if (extension === undefined && assignmentCount === 0) return undefined;
-    else hasOtherLines = true;
+    } else if (extension === undefined && assignmentCount === 0) {
+      return undefined;
+    } else {
+      hasOtherLines = true;
+    }
   }
   if (assignmentCount === 0 && extension === undefined) return undefined;
   const advice = isEnv
     ? adviceFor("a .env file", "env")
     : adviceFor("a properties file", "properties");
-  if (assignmentCount === 0 || (hasOtherLines && extension === undefined))
+  if (assignmentCount === 0 || (hasOtherLines && extension === undefined)) {
     return { advice, asYaml: "accept" };
+  }
   return {
     advice,
     asYaml:

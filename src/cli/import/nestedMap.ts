@@ -35,16 +35,18 @@ function documentOf(text: string): Document {
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) tokens.push(token);
     if (parser.stack.length > depthMax) throw yamlErrorAt(text, parser.offset, tooDeep);
-    if (++count > tokensMax)
+    if (++count > tokensMax) {
       throw new RangeError(`a nested file must have at most ${tokensMax} tokens; split it`);
+    }
   }
   // The parser's own check for duplicate keys takes quadratic time.
   const composer = new Composer({ schema: "failsafe", uniqueKeys: false });
   const [document, second] = composer.compose([...tokens, ...parser.end()], true, text.length);
   const problem = document?.errors[0] ?? document?.warnings[0];
   if (problem !== undefined) throw yamlErrorAt(text, problem.pos[0], problem.message);
-  if (document === undefined || second !== undefined)
+  if (document === undefined || second !== undefined) {
     throw yamlErrorAt(text, second?.range[0] ?? 0, multipleDocuments);
+  }
   return document;
 }
 
@@ -74,8 +76,9 @@ class Flattener {
     if (isMap(node) || isSeq(node)) {
       const children = isMap(node) ? [...this.#entriesOf(node, 0)] : [...node.items.entries()];
       if (children.length === 0 && path.length > 0) this.emptyCount++;
-      for (const [name, child] of children)
+      for (const [name, child] of children) {
         this.add(child, [...path, `${name}`], node.flow === true);
+      }
       return;
     }
     const key = path.join("/");
@@ -98,14 +101,18 @@ class Flattener {
       const name = this.#textOf(this.#resolve(key, depth), map.flow === true);
       if (entries.has(name)) throw this.#error(key, `key ${describe(name)} must appear only once`);
       if (value === null) throw this.#error(key, `key ${describe(name)} must have a value`);
-      if (name !== "<<" || !isScalar(key) || key.type !== "PLAIN") entries.set(name, value);
-      else for (const item of isSeq(value) ? value.items : [value]) merged.push(item);
+      if (name !== "<<" || !isScalar(key) || key.type !== "PLAIN") {
+        entries.set(name, value);
+      } else {
+        for (const item of isSeq(value) ? value.items : [value]) merged.push(item);
+      }
     }
     for (const given of merged) {
       const source = this.#resolve(given, depth);
       if (!isMap(source)) throw this.#error(given, "<< must refer to a map");
-      for (const [name, value] of this.#entriesOf(source, depth + 1))
+      for (const [name, value] of this.#entriesOf(source, depth + 1)) {
         if (!entries.has(name)) entries.set(name, value);
+      }
     }
     return entries;
   }
@@ -122,20 +129,23 @@ class Flattener {
 
   #textOf(node: unknown, isInBraces: boolean): string {
     // A tag such as !!binary yields another type.
-    if (!this.#yaml.isScalar(node) || typeof node.value !== "string")
+    if (!this.#yaml.isScalar(node) || typeof node.value !== "string") {
       throw this.#error(node, "expected plain text");
-    if (isInBraces)
+    }
+    if (isInBraces) {
       located(
         () => this.#lineOf(node),
         () => checkJsonScalar(this.#text, node),
       );
+    }
     return node.value;
   }
 
   #spend(characters: number): void {
     this.#characters += characters;
-    if (this.#characters > bufferedMiBMax << 20)
+    if (this.#characters > bufferedMiBMax << 20) {
       throw new RangeError(`the file must expand to at most ${bufferedMiBMax} MiB`);
+    }
   }
 
   #lineOf(node: unknown): string {

@@ -18,17 +18,19 @@ const chunkBytes = 1 << 16;
 export const bufferedMiBMax = 256;
 
 function checkBuffered(length: number): void {
-  if (length > bufferedMiBMax << 20)
+  if (length > bufferedMiBMax << 20) {
     throw new RangeError(
       `input larger than ${bufferedMiBMax} MiB must be a regular file in the format of quorlet export`,
     );
+  }
 }
 
 function rejectBinary(head: Uint8Array): void {
-  if (startsLikeBoltFile(head))
+  if (startsLikeBoltFile(head)) {
     throw new SyntaxError(
       "it is a snapshot; extract its keys with quorlet export --from-snapshot FILE, or start a new cluster from it with quorlet snapshot restore",
     );
+  }
   const advice = unpackingAdvice(head);
   if (advice !== undefined) throw new SyntaxError(advice);
 }
@@ -37,8 +39,9 @@ function rejectBinary(head: Uint8Array): void {
 export type TextFile = () => Iterable<string>;
 
 export async function openText(source: string | AsyncIterable<Uint8Array>): Promise<TextFile> {
-  if (typeof source === "string" && statSync(source).isFile())
+  if (typeof source === "string" && statSync(source).isFile()) {
     return () => textOf(chunksOf(source));
+  }
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
@@ -54,8 +57,9 @@ function* chunksOf(path: string): Generator<Uint8Array, void> {
   const fd = openSync(path, "r");
   const buffer = new Uint8Array(chunkBytes);
   try {
-    for (let count = readSync(fd, buffer); count > 0; count = readSync(fd, buffer))
+    for (let count = readSync(fd, buffer); count > 0; count = readSync(fd, buffer)) {
       yield buffer.subarray(0, count);
+    }
   } finally {
     closeSync(fd);
   }

@@ -33,8 +33,9 @@ export function exactVariables(): Record<string, string> {
     const original = readOriginals("environ")
       .find((entry) => entry.startsWith(`${name}=`))
       ?.slice(name.length + 1);
-    if ((original ?? value) !== value || name.startsWith("ETCDCTL_"))
+    if ((original ?? value) !== value || name.startsWith("ETCDCTL_")) {
       variables[name] = verified(name, value, original);
+    }
   }
   return variables;
 }
@@ -54,8 +55,9 @@ function readOriginals(file: "cmdline" | "environ"): readonly string[] {
 function verified(name: string, decoded: string, original: string | undefined): string {
   // `npm run` replaces the bytes of the arguments that it forwards, as npx does.
   const isAmbiguous = process.env.npm_lifecycle_event !== undefined && original === decoded;
-  if (original !== undefined && !isAmbiguous && utf8Text(bytesOf(original)) === decoded)
+  if (original !== undefined && !isAmbiguous && utf8Text(bytesOf(original)) === decoded) {
     return original;
+  }
   throw badArguments(
     `${name} must be valid UTF-8 without U+FFFD, because its original bytes are not available; use standard input, or txn with escapes such as "\\xfc"`,
   );

@@ -21,8 +21,9 @@ export function wordsOf(line: string): readonly string[] {
     }
     if (word.startsWith("'")) return word.slice(1, -1);
     const bytes = unquoted(word);
-    if (bytes === undefined)
+    if (bytes === undefined) {
       throw new Failure(`bad quoted string: invalid escape in ${word}`, ExitCode.invalidInput);
+    }
     return stringOf(bytes);
   });
 }

@@ -49,8 +49,9 @@ function messageText(message: Message, style: JsonStyle): string {
       if (values.length > 0) members.push(`"${field.name}":${jsonText(values, style)}`);
     } else {
       const value = values.at(-1);
-      if (value !== undefined && (field.kind === FieldKind.message || !isZero(value)))
+      if (value !== undefined && (field.kind === FieldKind.message || !isZero(value))) {
         members.push(`"${field.name}":${jsonText(value, style)}`);
+      }
     }
   }
   return `{${members.join(",")}}`;

@@ -19,8 +19,9 @@ export async function writeSnapshotFile<T>(
 ): Promise<T> {
   const part = `${path}.part`;
   const existing = await stat(path).catch(() => undefined);
-  if (existing && !existing.isFile() && !existing.isDirectory())
+  if (existing && !existing.isFile() && !existing.isDirectory()) {
     throw interrupted(`${path} must be a regular file, but is a device, pipe or socket`);
+  }
   // A concurrent save to the same path must not write into this file.
   await unlink(part).catch(() => {});
   const file = await open(part, "wx", 0o600).catch((error: unknown) => {
@@ -36,8 +37,9 @@ export async function writeSnapshotFile<T>(
     if (!(await isOwnPart())) throw interrupted(`another process is saving a snapshot to ${path}`);
     await file.close();
     const kept = existing?.isFile() && (await keepIfNotSuperseded(path, part));
-    if (kept)
+    if (kept) {
       io.writeError(`Warning: ${kept.reason}, so the previous file was kept as ${kept.path}`);
+    }
     await rename(part, path).catch((error: unknown) => {
       throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
     });

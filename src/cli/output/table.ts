@@ -17,8 +17,9 @@ export function printTable({ table }: Report, isAscii: boolean): string | undefi
   const widths = titles.map((title, i) =>
     maxOf([widthOf(title), ...rows.map((row) => widthOf(row[i] ?? ""))]),
   );
-  if (widths.reduce((sum, width) => sum + width + 3, 2) * rows.length > tableCharactersMax)
+  if (widths.reduce((sum, width) => sum + width + 3, 2) * rows.length > tableCharactersMax) {
     throw new Failure("the table is too large; use -w simple or -w json");
+  }
   const rule = (left: string, cross: string, right: string): string =>
     isAscii
       ? `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`

@@ -32,8 +32,9 @@ export function checkBitnamiImport(
   if (config.fromEtcd === undefined || config.isInPlace) return;
   const dataDir = resolve(config.dataDir);
   if (!missesVolume(dataDir, exists) || isInUse(dataDir)) return;
-  if (container ? mountOf(container, dataDir)?.isAnonymous === false : settings.isSet("data-dir"))
+  if (container ? mountOf(container, dataDir)?.isAnonymous === false : settings.isSet("data-dir")) {
     return;
+  }
   throw new ConfigError(
     `--from-etcd would import into ${dataDir}, which is not in the volume ${volume}, so later writes would be lost with the container: set ETCD_DATA_DIR=${volume}/data, or name a directory on another volume`,
   );
@@ -50,18 +51,23 @@ export function* bitnamiWarnings(
   const hasVolume = exists("/bitnami");
   if (!password && !environment.ALLOW_NONE_AUTHENTICATION && !hasVolume) return;
   const unlike = "unlike in Bitnami's image";
-  if (password)
+  if (password) {
     yield `${password} does not enable authentication, ${unlike}: anyone who can connect can read and write all keys, unless you have run "etcdctl user add root" and "etcdctl auth enable"`;
+  }
   // In Quorlet's image, every member gets such a warning.
-  if (!settings.isSet("listen-client-urls") && !isImage(environment))
+  if (!settings.isSet("listen-client-urls") && !isImage(environment)) {
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
+  }
   const dataDir = resolve(dataDirOf(settings));
-  if (missesVolume(dataDir, exists))
+  if (missesVolume(dataDir, exists)) {
     yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/data, and convert existing data with ETCD_FROM_ETCD=${volume}/data`;
-  if (exists(configFile) && !settings.isSet("config-file"))
+  }
+  if (exists(configFile) && !settings.isSet("config-file")) {
     yield `${configFile} is not read, ${unlike}: name it in ETCD_CONFIG_FILE`;
+  }
   for (const name of ["ETCD_START_FROM_SNAPSHOT", "ETCD_DISASTER_RECOVERY"]) {
-    if (/^(yes|true|1)$/i.test(environment[name] ?? ""))
+    if (/^(yes|true|1)$/i.test(environment[name] ?? "")) {
       yield `${name} restores no snapshot, ${unlike}: name the file in ETCD_FROM_ETCD`;
+    }
   }
 }

@@ -76,9 +76,9 @@ async function takeOver(
   };
   if (source === undefined || isInPlace) {
     const kept = "the original is kept in member.etcd";
-    if (await importEtcdutlOutput(place))
+    if (await importEtcdutlOutput(place)) {
       printInfo(`imported the restored etcd data in ${dataDir}; ${kept}`);
-    else if (source !== undefined) {
+    } else if (source !== undefined) {
       if (!existsSync(etcdDatabaseIn(dataDir))) throw nothingToConvert(dataDir);
       const { convertEtcd } = await import("../../restore/convertEtcd.ts");
       await convertEtcd({ ...place, leaseTtlSecMin: leaseTtlSecMinOf(settings.timing) });

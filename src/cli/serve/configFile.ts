@@ -88,7 +88,9 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
     const flag = resolveFlag(name, serverFlags);
     if (flag !== undefined) {
       given.push({ flag, key, text: textOf(value, flag, `${path}: ${key}`) });
-    } else warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
+    } else {
+      warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
+    }
   };
   const { errors, root } = parseYaml(path, readFile);
   for (const error of errors) {
@@ -102,12 +104,15 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
   const visit = (written: string, name: string, value: unknown): void => {
     const key = written.toLowerCase();
     const group = own(groups, key);
-    if (group === undefined) add(written, name, value);
-    else if (isRecord(value)) {
+    if (group === undefined) {
+      add(written, name, value);
+    } else if (isRecord(value)) {
       for (const [inner, innerValue] of Object.entries(value)) {
         visit(`${key}.${inner}`, own(group, inner.toLowerCase()) ?? "", innerValue);
       }
-    } else if (!isNothing(value)) throw new ConfigError(`${path}: ${key} must be a map`);
+    } else if (!isNothing(value)) {
+      throw new ConfigError(`${path}: ${key} must be a map`);
+    }
   };
   for (const [written, value] of Object.entries(root)) {
     const key = written.toLowerCase();

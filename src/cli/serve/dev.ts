@@ -52,8 +52,9 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
   const members = settings.integer("members");
   const host = settings.text("host");
-  if (isImage(environment) && !isTemporary && !settings.isSet("host"))
+  if (isImage(environment) && !isTemporary && !settings.isSet("host")) {
     settings.warnings.push(devOnLoopback);
+  }
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
@@ -84,10 +85,12 @@ function scenarioOf(
   seedFiles: readonly string[],
 ): DevScenario {
   const rttMs = parseDuration(settings.text("rtt")) ?? -1;
-  if (rttMs < 0 || rttMs > rttMsMax)
+  if (rttMs < 0 || rttMs > rttMsMax) {
     throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
-  if (settings.isSet("format") && !settings.isSet("seed"))
+  }
+  if (settings.isSet("format") && !settings.isSet("seed")) {
     throw new ConfigError("--format requires --seed");
+  }
   return {
     command,
     rttMs,

@@ -41,8 +41,9 @@ export function preferTextAtTerminal(settings: Settings): void {
   );
   if (!isTerminal || settings.isSet("log-format")) return;
   settings.set("log-format", { text: "console", source: "--log-format" });
-  if (!settings.isSet("log-level"))
+  if (!settings.isSet("log-level")) {
     settings.set("log-level", { text: "warn", source: "--log-level" });
+  }
 }
 
 function rotationOf(settings: Settings): LogRotation {

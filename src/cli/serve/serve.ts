@@ -116,10 +116,11 @@ function advertisedPeers(settings: Settings): readonly ServerUrl[] {
   if (
     texts(found).some(isTunnelUrl) &&
     !settings.sourceOf("peer-cert-file").endsWith("member.json")
-  )
+  ) {
     throw new ConfigError(
       `--${flag}: only a member of init or join can have a tunnel: use their flag --tunnel`,
     );
+  }
   warnOfWildcards(settings, flag, texts(found));
   return found;
 }
@@ -189,8 +190,10 @@ function quotaOf(settings: Settings): QuotaSettings {
 
 function checkPlacement(settings: Settings): void {
   if (!settings.bool("arbiter")) return;
-  if (settings.integer("leader-priority") > 0)
+  if (settings.integer("leader-priority") > 0) {
     throw settings.invalid("leader-priority", "0 on an arbiter, which avoids leadership");
-  if (settings.bool("read-replica"))
+  }
+  if (settings.bool("read-replica")) {
     throw settings.invalid("read-replica", "false on an arbiter, which is a voter without clients");
+  }
 }

@@ -65,8 +65,9 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
     // The process also exits if the other members were killed.
     process.exitCode = 1;
     const cluster = await starting.catch(() => undefined);
-    if (cluster?.members.every(({ state }) => state === "failed"))
+    if (cluster?.members.every(({ state }) => state === "failed")) {
       await cluster.close().finally(() => shutdown.exit());
+    }
   };
   const starting = startDevCluster(
     {
@@ -217,11 +218,12 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
       const status = member.isExcluded ? excludedStatus : 1;
       if (kind === "failed") void member.close().then(() => shutdown.exit(status));
       // Exit without an error, so that the member is not restarted.
-      if (kind === "removed")
+      if (kind === "removed") {
         void member
           .close()
           .then(() => secured?.onRemoved())
           .then(() => shutdown.exit());
+      }
     },
   });
   shutdown.closes(async () => {
@@ -309,12 +311,15 @@ function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptio
 }
 
 function report({ name, kind, reason }: MemberNotice): void {
-  if (kind === "serving") printInfo(`member ${name} is serving again`);
-  else if (kind === "removed") printError(`member ${name} is no longer in the cluster: ${reason}`);
-  else
+  if (kind === "serving") {
+    printInfo(`member ${name} is serving again`);
+  } else if (kind === "removed") {
+    printError(`member ${name} is no longer in the cluster: ${reason}`);
+  } else {
     printError(
       `member ${name} ${kind === "down" ? "is down" : "has failed and will not be restarted"}: ${reason}`,
     );
+  }
 }
 
 /** Scripts that call the program `etcd` read the first line. */

@@ -244,10 +244,13 @@ function readEnvironment(
 ): void {
   const others: string[] = [];
   for (const { name, text, flag } of variables) {
-    if (flag === undefined) others.push(name);
-    else if ((line.get(flag) ?? "") !== "") {
+    if (flag === undefined) {
+      others.push(name);
+    } else if ((line.get(flag) ?? "") !== "") {
       settings.warnings.push(`--${flag} shadows the variable ${name}`);
-    } else settings.set(flag, { text, source: name });
+    } else {
+      settings.set(flag, { text, source: name });
+    }
   }
   // Kubernetes sets such variables for a service named etcd, and images for their version.
   if (others.length > 0) {

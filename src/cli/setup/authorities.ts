@@ -98,7 +98,9 @@ function describe(local: LocalMember, status: RotationStatus): string {
       "daemon there. To end the overlap now:",
       `  ${command(local, "finish")}`,
     );
-  } else lines.push(`The cluster accepts only CA generation ${generation}.`);
+  } else {
+    lines.push(`The cluster accepts only CA generation ${generation}.`);
+  }
   lines.push(...obstacles(status));
   if (isExposed) {
     lines.push(

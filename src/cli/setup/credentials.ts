@@ -61,8 +61,9 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   const { endpoints, user } = isRemote(line)
     ? await withRemote(line, (remote) => issueRemotely(remote, order, files))
     : await issueLocally(new LocalMember(settings.text("data-dir")), order, files);
-  if (chosen !== undefined) await files.chooseEndpoints(chosen);
-  else if (!(await files.saveEndpoints(endpoints)) && files.endpoints !== endpoints) {
+  if (chosen !== undefined) {
+    await files.chooseEndpoints(chosen);
+  } else if (!(await files.saveEndpoints(endpoints)) && files.endpoints !== endpoints) {
     printWarning(
       `${files.path} keeps its own endpoints; to list the members' URLs, delete its file "endpoints" and repeat the command`,
     );
@@ -73,10 +74,11 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       `no user is named ${JSON.stringify(name)}, so the cluster rejects this certificate${when}: check the spelling, or run quorlet user add`,
     );
   }
-  if (files.endpoints.split(",").some(isTunnelUrl))
+  if (files.endpoints.split(",").some(isTunnelUrl)) {
     printWarning(
       "etcd's clients cannot use the tunnel+ endpoints: give them a member's client port, or run quorlet gateway start",
     );
+  }
   printVariables(files.path);
 }
 
@@ -97,8 +99,9 @@ async function grant(remote: RemoteCredentials, name: string, prefix: string): P
   const hasCertificates = listOf((await remote.call("List", { name })).certificates)
     .map(fieldsOf)
     .some((one) => one.name === name && !one.revoked && Number(one.expiresMs) > Date.now());
-  if ((await remote.provisioner(report).grantPrefix(name, prefix)) && hasCertificates)
+  if ((await remote.provisioner(report).grantPrefix(name, prefix)) && hasCertificates) {
     report(`Warning: earlier certificates for ${name} are valid, and have this access too.`);
+  }
 }
 
 async function issueRemotely(
@@ -132,8 +135,9 @@ async function issueLocally(
     );
   }
   await files.write({ ...pair, ca: pki.clientBundle(rotation) });
-  if (isRotating(rotation))
+  if (isRotating(rotation)) {
     printWarning("a CA rotation is in progress: repeat this command afterwards");
+  }
   // If the member is stopped, the certificate is listed from its first use on, and only the member's
   // own URLs are known.
   const user = await local.request("credentials-record", { cert: pair.cert }).catch(() => ({}));

@@ -66,6 +66,7 @@ export const hasFailedLogin = (environment: NodeJS.ProcessEnv): boolean =>
   environment.ETCDCTL_ENDPOINTS === noEndpoint;
 
 function printExports(flags: Readonly<Record<string, string>>): void {
-  for (const [flag, value] of Object.entries(flags))
+  for (const [flag, value] of Object.entries(flags)) {
     process.stdout.write(`export ${variableOf(flag)}=${shellWord(value)}\n`);
+  }
 }

@@ -95,11 +95,13 @@ function optionalToken(line: SetupLine, warn: typeof printWarning): JoinToken | 
 
 function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
   const file = settings.text("token-file");
-  if (file !== "" && operand !== undefined)
+  if (file !== "" && operand !== undefined) {
     throw usageError("pass TOKEN or --token-file, not both");
+  }
   const text = file === "" ? (operand ?? process.env.QUORLET_JOIN_TOKEN) : readText(file);
-  if (!text)
+  if (!text) {
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
+  }
   const token = parseToken(text);
   const servers = settings.list("server");
   if (!servers.every(isServerAddress)) {

@@ -86,11 +86,13 @@ export class Provisioner {
     if (!isGranted) await this.#auth("RoleGrantPermission", { name, perm });
     await this.#addUserWithRole(name);
     this.#report(`The user ${name} can read and write the keys under ${prefix}.`);
-    if (granted.length > 1 || roles.some((role) => role !== name))
+    if (granted.length > 1 || roles.some((role) => role !== name)) {
       this.#report("Warning: this user also has other permissions; see user get --detail.");
+    }
     await this.#warnOfOverlaps(name, prefix);
-    if (!(await this.#auth("AuthStatus")).flag("enabled"))
+    if (!(await this.#auth("AuthStatus")).flag("enabled")) {
       this.#report("Warning: authentication is off, so every certificate has full access.");
+    }
     return !roles.includes(name);
   }
 
@@ -108,8 +110,9 @@ export class Provisioner {
         }
         // A role for all keys, or for a parent directory, is meant to include others.
         const isPrefix = Buffer.compare(perm.bytes("range_end"), prefixEnd(key)) === 0;
-        if (isPrefix && prefix.startsWith(other) && !other.endsWith("/"))
+        if (isPrefix && prefix.startsWith(other) && !other.endsWith("/")) {
           this.#report(`Warning: ${other} of the role ${role} includes ${prefix}.`);
+        }
       }
     }
   }
@@ -128,8 +131,9 @@ export class Provisioner {
 
   async #usersWithAccess(): Promise<ReadonlySet<string>> {
     const roles = new Set(["root"]);
-    for (const role of (await this.#auth("RoleList")).texts("roles"))
+    for (const role of (await this.#auth("RoleList")).texts("roles")) {
       if ((await this.#auth("RoleGet", { role })).parts("perm").length > 0) roles.add(role);
+    }
     const users = new Set<string>();
     for (const name of (await this.#auth("UserList")).texts("users")) {
       const own = (await this.#auth("UserGet", { name })).texts("roles");
@@ -143,8 +147,9 @@ export class Provisioner {
   }
 
   async #isAssigned(role: string): Promise<boolean> {
-    for (const name of (await this.#auth("UserList")).texts("users"))
+    for (const name of (await this.#auth("UserList")).texts("users")) {
       if ((await this.#auth("UserGet", { name })).texts("roles").includes(role)) return true;
+    }
     return false;
   }
 

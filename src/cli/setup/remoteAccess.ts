@@ -20,8 +20,9 @@ export function isRemote(line: SetupLine): boolean {
     throw usageError(`--${flag} cannot be used with --data-dir`);
   }
   if (usesDataDir(line)) return false;
-  if (given.has("credentials") || given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS)
+  if (given.has("credentials") || given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS) {
     return true;
+  }
   throw usageError(`${flag === undefined ? "--data-dir or " : ""}--endpoints is required`);
 }
 

@@ -204,16 +204,18 @@ async function keepRenewed(
       const isReloaded = await reloader.run(holder.certificate);
       try {
         const remainingMs = await holder.remainingMs();
-        if (remainingMs > 0) waitMs = Math.min(remainingMs, isReloaded ? spread(pollMs) : waitMs);
-        else {
+        if (remainingMs > 0) {
+          waitMs = Math.min(remainingMs, isReloaded ? spread(pollMs) : waitMs);
+        } else {
           await holder.renew();
           reopen();
           await reloader.run(holder.certificate);
         }
         warning.succeeded();
       } catch (error) {
-        if (finalCodes.includes(errorCode(error)) || (holder.hasExpired && open().hasExpired))
+        if (finalCodes.includes(errorCode(error)) || (holder.hasExpired && open().hasExpired)) {
           throw error;
+        }
         warning.failed(`${reasonOf(error)}; retrying`);
       }
       await sleep(waitMs);

@@ -92,8 +92,9 @@ export async function runSetup(
     const row: ServerRow = setupCommands[found];
     const expected = row.usage?.split(" ") ?? [];
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
-    if (operands.length < countMin || operands.length > expected.length)
+    if (operands.length < countMin || operands.length > expected.length) {
       throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
+    }
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
     const isOfVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
     const dependsOnLogin = callsMember && "endpoints" in row.flags && found !== "credentials";
@@ -112,8 +113,9 @@ export async function runSetup(
     if (
       word === "credentials" &&
       (name === "credentials env" || !isSetupName(name) || name === word)
-    )
+    ) {
       printFailedLogin(loginSource);
+    }
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
@@ -153,8 +155,9 @@ async function probe(dataDir: string): Promise<void> {
 async function createToken(local: LocalMember, ttlMs: number): Promise<void> {
   printInfo(await local.createToken(ttlMs));
   const shared = sharedFlags((await local.record()).config?.flags ?? {});
-  if (shared.length > 0)
+  if (shared.length > 0) {
     printWarning(`also pass this member's settings to join: ${shared.join(" ")}`);
+  }
 }
 
 async function listTokens(local: LocalMember): Promise<void> {

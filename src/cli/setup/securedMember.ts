@@ -112,8 +112,9 @@ export class SecuredMember {
   async untilReady(): Promise<void> {
     const local = this.#local;
     if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
-    if (this.planned?.self.joined && (await hasDuplicateName(local, this.#onPollError)))
+    if (this.planned?.self.joined && (await hasDuplicateName(local, this.#onPollError))) {
       await this.#withdraw();
+    }
     await publishPeerUrls(local, reporter);
     // After a failure, the next start records it.
     await local.recordHistory().catch(() => {});

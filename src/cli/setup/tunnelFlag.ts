@@ -17,8 +17,9 @@ interface Tunnel {
 export function tunnelOf(settings: Settings): Tunnel | undefined {
   if (!settings.isSet("tunnel")) return undefined;
   const text = settings.text("tunnel").replace(/^tunnel\+/, "");
-  if (/^[^/]*\/\/[^/]*@/.test(text))
+  if (/^[^/]*\/\/[^/]*@/.test(text)) {
     throw usageError("--tunnel must not contain a user name or password: the URL is published");
+  }
   const given = /^(http|ws)s?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
   const host = given && parseHost(hostOf(given));
   if (given !== undefined && host !== undefined && given.search + given.hash === "") {

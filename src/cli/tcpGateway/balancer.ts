@@ -82,8 +82,9 @@ export class Balancer {
 
   /** Only a response ends an outage, since the kernel also accepts connections for a hung member. */
   onResponse(upstream: Upstream): void {
-    if (this.#outages.delete(upstream))
+    if (this.#outages.delete(upstream)) {
       this.#options.log(`endpoint ${upstream.name} responds again`);
+    }
   }
 
   #chooseOrder(): Upstream[] {

@@ -20,9 +20,12 @@ function copy(source: Duplex, destination: Duplex): void {
   });
 
   destination.on("finish", () => {
-    if (destination instanceof Socket)
+    if (destination instanceof Socket) {
       destination.setTimeout(lingerMs, () => destination.destroy());
+    }
     // A WebSocket cannot be closed in only one direction.
-    else destination.destroy();
+    else {
+      destination.destroy();
+    }
   });
 }

@@ -40,8 +40,9 @@ export async function findUpstreams(
     if (discovered.length > 0) return discovered;
 
     // The default endpoint may belong to any cluster.
-    if (!settings.isSet("endpoints"))
+    if (!settings.isSet("endpoints")) {
       throw new ConfigError("--discovery-srv found no usable endpoint");
+    }
   }
 
   const hasCredentials = settings.isSet("credentials");

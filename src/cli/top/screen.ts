@@ -128,8 +128,9 @@ export function screenLines(
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
   if (load === undefined) return lines;
-  for (const { endpoint, status } of reachable)
+  for (const { endpoint, status } of reachable) {
     if (status.load === undefined) lines.push(`The load below does not include ${endpoint}.`);
+  }
   const rest = { width, height: height - lines.length };
   return [...lines, ...loadLines(sortedLoad(load, sortBy), rest)];
 }

@@ -63,10 +63,12 @@ export function json<T>(schema?: StandardSchema<T>): Codec<T>;
 export function json<T>(schema?: StandardSchema<T>, inverse?: (value: T) => unknown): Codec<T> {
   const hasInverse = typeof inverse === "function";
   // `schemas.map(json)` passes an index.
-  if (!hasInverse && isObject(inverse))
+  if (!hasInverse && isObject(inverse)) {
     throw new TypeError(`inverse must be a function; received ${describe(inverse)}`);
-  if (schema === undefined && !hasInverse)
+  }
+  if (schema === undefined && !hasInverse) {
     return { encode: stringifyExactly, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
+  }
   if (typeof schema?.["~standard"]?.validate !== "function") {
     throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
   }
@@ -78,8 +80,9 @@ function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unk
     encode: (output) => {
       const input = inverse(output);
       const text = stringify(input);
-      if (tagOf(input) === "Promise")
+      if (tagOf(input) === "Promise") {
         throw new TypeError("json() does not support an asynchronous inverse");
+      }
       const readBack = readAgain(schema, text);
       // The derived fields of `output` may be outdated, so they are derived from the input.
       checkLoss(input, text, () => ({
@@ -105,13 +108,14 @@ function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
       const text = input ?? stringify(value);
       const readBack = readAgain(schema, text);
       checkLoss(value, text, () => ({ output, readBack }));
-      if (lastRead !== undefined)
+      if (lastRead !== undefined) {
         warnIfConvertedTwice(codec, {
           before: lastRead,
           after: text,
           value: JSON.parse(text),
           decode,
         });
+      }
       return text;
     },
     decode: (bytes) => {

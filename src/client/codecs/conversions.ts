@@ -42,8 +42,9 @@ function findConvertedTwice({ before, after, value, decode }: Rewrite): Path | u
   const isKept = isAsGivenIn(decode(after));
   const converted = repeated.filter((path) => !isKept(path));
   // The earlier input restores a converted field, but not one that is generated or derived from others.
-  for (const path of converted)
+  for (const path of converted) {
     Object(fieldAt(written, path.slice(0, -1)))[`${path.at(-1)}`] = fieldAt(stored, path);
+  }
   return converted.find(isAsGivenIn(decode(JSON.stringify(written.value))));
 }
 

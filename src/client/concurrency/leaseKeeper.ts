@@ -190,10 +190,13 @@ export class LeaseKeeper implements LeaseHost {
   #checkLeases(): void {
     this.#timer = undefined;
     const nowMs = realTime.nowMs();
-    for (const lease of [...this.#releasedLeases]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
-    for (const lease of [...this.#leases.values()]) {
+    for (const lease of [...this.#releasedLeases]) {
       if (lease.deadlineMs <= nowMs) this.#lose(lease);
-      else if (lease.nextKeepAliveMs <= nowMs && nowMs >= this.#reopenMs) {
+    }
+    for (const lease of [...this.#leases.values()]) {
+      if (lease.deadlineMs <= nowMs) {
+        this.#lose(lease);
+      } else if (lease.nextKeepAliveMs <= nowMs && nowMs >= this.#reopenMs) {
         this.#keepAlive(lease, nowMs);
       }
     }
@@ -253,8 +256,9 @@ export class LeaseKeeper implements LeaseHost {
     const pending = this.#sentMs.get(response.id) ?? [];
     const sentMs = pending.shift();
     if (lease === undefined || sentMs === undefined) return;
-    if (response.ttlSec <= 0) this.#lose(lease);
-    else {
+    if (response.ttlSec <= 0) {
+      this.#lose(lease);
+    } else {
       if (pending.length === 0) this.#sentMs.delete(response.id);
       this.#closeSeparate(lease.id);
       lease.nextKeepAliveMs = 0;

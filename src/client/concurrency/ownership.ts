@@ -32,8 +32,9 @@ export async function takeOwnership(
   { entry, first, signal }: { entry: QueueEntry; first: FirstRead; signal: AbortSignal },
 ): Promise<Ownership> {
   const { readRevision, modRevision } = first;
-  if (modRevision === entry.modRevision)
+  if (modRevision === entry.modRevision) {
     return new Ownership(client, entry, key).monitor(readRevision);
+  }
   // No other call knows the lease, but the holder's watch must see the change.
   if (key.owns) return new Ownership(client, entry, key).monitor(modRevision - 1);
   const claimed = await key.claimAgain({ ...entry, modRevision }, signal);
@@ -75,8 +76,9 @@ export class Ownership implements LeaseDependent {
 
   /** Starts to detect a loss. The key must have been ours at `revision`. */
   monitor(revision: number): this {
-    if (this.lease.lost.aborted) this.onLost(this.lease.lost.reason);
-    else {
+    if (this.lease.lost.aborted) {
+      this.onLost(this.lease.lost.reason);
+    } else {
       this.lease.dependents.add(this);
       void this.#watch(revision);
     }

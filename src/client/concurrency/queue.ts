@@ -100,7 +100,9 @@ async function untilDeleted(
 ): Promise<void> {
   const watch = client.watch(key, { from, filters: ["noPut"], signal });
   try {
-    for await (const { kind } of watch) if (kind === "delete") return;
+    for await (const { kind } of watch) {
+      if (kind === "delete") return;
+    }
   } catch (error) {
     // The deletion may be among the compacted revisions, so read the queue again.
     if (!(error instanceof CompactedError)) throw error;

@@ -92,8 +92,9 @@ export class QueueKey implements QueueLease {
       if (this.owns) return entry;
       this.isShared ||= !isWritten;
       // The process that granted an adopted lease may delete a key of version 1; see `#isOwn`.
-      if (isWritten && !(this.lease.isAdopted && entry.modRevision === entry.revision))
+      if (isWritten && !(this.lease.isAdopted && entry.modRevision === entry.revision)) {
         return entry;
+      }
     }
   }
 
@@ -139,8 +140,9 @@ export class QueueKey implements QueueLease {
       }
       if (ownRevision === 0) return;
       const pair = await this.#deleteIf([this.#isUnchanged(ownRevision), this.#tag], signal);
-      if (pair !== undefined && pair.createRevision <= ownRevision)
+      if (pair !== undefined && pair.createRevision <= ownRevision) {
         await this.#deleteOverwritten(pair.createRevision, () => usage.calls === calls);
+      }
     });
   }
 
@@ -272,8 +274,9 @@ export class QueueKey implements QueueLease {
       return { isWritten: false, entry };
     }
     const modRevision = header.revision;
-    if (pair === undefined || pair.modRevision === usage.ownRevision)
+    if (pair === undefined || pair.modRevision === usage.ownRevision) {
       usage.ownRevision = modRevision;
+    }
     const revision = expected?.revision ?? modRevision;
     return { isWritten: true, entry: { key, revision, modRevision } };
   }

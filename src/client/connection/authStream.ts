@@ -67,10 +67,13 @@ export class UserStream implements ClientStream {
   #keep(message: Uint8Array): void {
     if (this.#messagesBeforeFirstResponse === undefined) return;
     this.#bytesBeforeFirstResponse += message.length;
-    if (this.#bytesBeforeFirstResponse <= earlyBytesMax)
+    if (this.#bytesBeforeFirstResponse <= earlyBytesMax) {
       this.#messagesBeforeFirstResponse.push(copyBytes(message));
-    else if (this.#stream !== undefined) this.#messagesBeforeFirstResponse = undefined;
-    else queueMicrotask(() => this.#end(errTooManyRequests));
+    } else if (this.#stream !== undefined) {
+      this.#messagesBeforeFirstResponse = undefined;
+    } else {
+      queueMicrotask(() => this.#end(errTooManyRequests));
+    }
   }
 
   #openLater(): void {
@@ -102,10 +105,13 @@ export class UserStream implements ClientStream {
 
   #onEnd(error: EtcdError | undefined): void {
     this.#stream = undefined;
-    if (error === undefined || !this.#login.isTokenRejected(error)) this.#end(error);
-    else if (this.#messagesBeforeFirstResponse !== undefined && this.#openAttemptsLeft > 0)
+    if (error === undefined || !this.#login.isTokenRejected(error)) {
+      this.#end(error);
+    } else if (this.#messagesBeforeFirstResponse !== undefined && this.#openAttemptsLeft > 0) {
       this.#openLater();
-    else this.#end(errLoggedOut);
+    } else {
+      this.#end(errLoggedOut);
+    }
   }
 
   #end(error: EtcdError | undefined): void {

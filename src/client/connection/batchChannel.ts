@@ -150,8 +150,9 @@ export class BatchChannel implements Channel {
       onSilent: (key) => options.onSilent?.(key) ?? false,
       moveReads: (connection) => this.#moveReads(connection),
       giveUp: (connection) => {
-        for (const call of connection.take(() => true))
+        for (const call of connection.take(() => true)) {
           this.#fail(call, unknownOutcome(errTimeoutLeaderFail));
+        }
       },
     });
     this.#hooks = {
@@ -373,10 +374,13 @@ export class BatchChannel implements Channel {
 
   #send(call: PendingCall, message: Uint8Array): void {
     const connection = this.#pool.best();
-    if (connection === undefined) this.#fail(call, this.#noConnection());
-    else if (connection.hasCapacity(this.#limits.callsAtOnceMax))
+    if (connection === undefined) {
+      this.#fail(call, this.#noConnection());
+    } else if (connection.hasCapacity(this.#limits.callsAtOnceMax)) {
       this.#sendBy(connection, call, message);
-    else this.#waiting.add(call, message);
+    } else {
+      this.#waiting.add(call, message);
+    }
   }
 
   #sendBy(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
@@ -529,8 +533,9 @@ const unknownOutcome = ({ code, message }: EtcdError): CallError =>
 
 function longestOf(calls: readonly PendingCall[]): PendingCall | undefined {
   let longest = calls[0];
-  for (const call of calls)
+  for (const call of calls) {
     if (longest === undefined || call.messageBytes > longest.messageBytes) longest = call;
+  }
   return longest;
 }
 

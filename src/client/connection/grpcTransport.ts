@@ -249,8 +249,11 @@ class GrpcTransport implements Transport {
       onData: (chunk) => {
         const messages = collector.add(chunk);
         if (messages === undefined) return this.#fail(id, outcome ?? compressed);
-        if (isStream) for (const message of messages) this.#listener.onMessage(id, message);
-        else response = messages.at(-1) ?? response;
+        if (isStream) {
+          for (const message of messages) this.#listener.onMessage(id, message);
+        } else {
+          response = messages.at(-1) ?? response;
+        }
         this.credit(id, -messages.reduce((sum, message) => sum + messageCostBytes(message), 0));
       },
       onClose: () => {

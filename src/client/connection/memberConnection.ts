@@ -39,8 +39,9 @@ const clusterErrors = [errLeaderChanged, errTimeoutLeaderFail, errUnhealthy];
 
 /** Whether the member cannot serve requests that another member may be able to serve. */
 export function isMemberFault({ code, message }: Failure, path = ""): boolean {
-  if (code === StatusCode.unavailable)
+  if (code === StatusCode.unavailable) {
     return !clusterErrors.some((error) => error.message === message);
+  }
   // A proxy that works may still have routes only for etcd's own services.
   return isFromProxy({ code, message }) && path.startsWith("/etcdserverpb.");
 }
@@ -217,9 +218,11 @@ export class MemberConnection implements TransportListener {
     const progress = this.#transport?.progress();
     this.#heartbeatTimer = quietTimer(() => {
       if (progress !== this.#transport?.progress()) this.#missedHeartbeats = 0;
-      if (++this.#missedHeartbeats > missedHeartbeatsMax)
+      if (++this.#missedHeartbeats > missedHeartbeatsMax) {
         this.onClose("the member stopped responding");
-      else this.expectHeartbeats();
+      } else {
+        this.expectHeartbeats();
+      }
     }, heartbeatMs);
   }
 
@@ -256,8 +259,9 @@ export class MemberConnection implements TransportListener {
 
   /** Removes a call or stream and cancels it at the member. */
   cancel(id: number): void {
-    if (this.#take(this.#calls, id) ?? this.#take(this.#streams, id))
+    if (this.#take(this.#calls, id) ?? this.#take(this.#streams, id)) {
       this.#write((transport) => transport.cancel(id));
+    }
   }
 
   flush(): void {
@@ -387,8 +391,9 @@ export class MemberConnection implements TransportListener {
 
   #write(write: (transport: Transport) => void): void {
     if (this.#closed) return;
-    if (this.#transport === undefined) this.#deferred.push(write);
-    else {
+    if (this.#transport === undefined) {
+      this.#deferred.push(write);
+    } else {
       write(this.#transport);
       this.#hooks.requestFlush();
     }

@@ -169,11 +169,14 @@ export class MemberPool {
     this.#checkTimer = undefined;
     let hasChanged = false;
     for (const connection of [...this.#connections.values()]) {
-      if (connection.isRetired && !connection.isBusy) connection.close();
-      else if (this.#hooks.check(connection)) {
+      if (connection.isRetired && !connection.isBusy) {
+        connection.close();
+      } else if (this.#hooks.check(connection)) {
         hasChanged = true;
         if (this.#hooks.onSilent(connection.key)) connection.retire();
-      } else hasChanged ||= connection.quietChecks === writeChecksMax;
+      } else {
+        hasChanged ||= connection.quietChecks === writeChecksMax;
+      }
     }
     if (hasChanged) this.leaveSilentMembers();
     this.#leavePartitionedMembers();

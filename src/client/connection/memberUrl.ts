@@ -31,8 +31,9 @@ export function webSocketUrl(url: string): string {
 /** Splits comma-separated addresses, as in ETCDCTL_ENDPOINTS. */
 export function splitAddresses(addresses: string | readonly string[]): readonly string[] {
   return [addresses].flat().flatMap((text) => {
-    if (typeof text !== "string")
+    if (typeof text !== "string") {
       throw new TypeError(`an endpoint must be a string; received ${text}`);
+    }
     // A comma in a query belongs to the URL.
     return text.includes("?") ? [text] : text.split(",").map((part) => part.trim());
   });

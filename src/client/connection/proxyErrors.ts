@@ -51,9 +51,11 @@ export type OutcomeFilter = (outcome: Failure | undefined) => Failure | undefine
 export function finalUntilMemberResponds(): OutcomeFilter {
   let hasMemberResponded = false;
   return (outcome) => {
-    if (outcome === undefined || !isFromProxy(outcome)) hasMemberResponded = true;
-    else if (!hasMemberResponded && outcome.code !== StatusCode.unavailable)
+    if (outcome === undefined || !isFromProxy(outcome)) {
+      hasMemberResponded = true;
+    } else if (!hasMemberResponded && outcome.code !== StatusCode.unavailable) {
       return asFinal(outcome);
+    }
     return outcome;
   };
 }

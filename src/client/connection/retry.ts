@@ -69,8 +69,9 @@ export async function retryTransient<T>(
     try {
       return await run();
     } catch (error) {
-      if (!isTransient(error) || !isSafe(error as EtcdError))
+      if (!isTransient(error) || !isSafe(error as EtcdError)) {
         throw maybeApplied ? asMaybeApplied(error) : error;
+      }
       maybeApplied ||= error instanceof CallError && error.maybeApplied;
       await pause(backoff.failed(), signal);
     }

@@ -16,8 +16,9 @@ export class CleanupTimeout {
     try {
       await cleanUp({ timeoutMs: isOutage ? outageTimeoutMs : revokeTimeoutMs });
     } catch (error) {
-      if (error instanceof CallError && error.reason === "deadline")
+      if (error instanceof CallError && error.reason === "deadline") {
         this.#timedOutAtMs = realTime.nowMs();
+      }
       throw error;
     }
   }

@@ -125,8 +125,9 @@ export class LeaderLoop implements AsyncDisposable {
     await this.#lead(leadership, signal);
     const { lost } = leadership;
     if (isClosed(lost.reason)) throw lost.reason;
-    if (!signal.aborted && !lost.aborted)
+    if (!signal.aborted && !lost.aborted) {
       await this.#resign({ timeoutMs: revokeTimeoutMs, signal });
+    }
   }
 
   async #lead(leadership: Leadership, closed: AbortSignal): Promise<void> {

@@ -216,8 +216,9 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     let result: unknown;
     await this.#task.until(() => {
       result = condition(this);
-      if (typeof Object(result).then === "function")
+      if (typeof Object(result).then === "function") {
         throw new TypeError("condition must be synchronous; it returned a promise");
+      }
       return Boolean(result);
     }, options);
     return result as Exclude<R, Falsy>;

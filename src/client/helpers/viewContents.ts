@@ -71,8 +71,9 @@ export class ViewContents<T> {
     const changes: (ViewChange<T> | undefined)[] = [];
     for (const { kind, pair } of events) {
       const id = toLatin1(pair.key.subarray(this.#prefixBytes));
-      if (kind === "delete") deleted.add(id);
-      else {
+      if (kind === "delete") {
+        deleted.add(id);
+      } else {
         deleted.delete(id);
         changes.push(this.#put(id, pair));
       }

@@ -73,8 +73,9 @@ export async function* pagesOf(
         limit = Math.ceil(limit / resizeFactor);
         adapts = true;
         // The client's default timeout may be shorter than the target.
-        if (error.code === StatusCode.deadlineExceeded)
+        if (error.code === StatusCode.deadlineExceeded) {
           targetMs = Math.min(targetMs, (realTime.nowMs() - startMs) / 4);
+        }
       }
     }
   }

@@ -194,7 +194,9 @@ const toJsonProperty: PropertyDescriptor = {
 /** Makes `JSON.stringify` work on a result and its parts. IDs become decimal strings. */
 export function serializable<T extends object>(result: T): T {
   const parts: readonly unknown[] = Object.values(result);
-  for (const part of parts) if (typeof part === "object" && part !== null) serializable(part);
+  for (const part of parts) {
+    if (typeof part === "object" && part !== null) serializable(part);
+  }
   if ("toJSON" in result || !parts.some((part) => typeof part === "bigint")) return result;
   return Object.defineProperty(result, "toJSON", toJsonProperty);
 }

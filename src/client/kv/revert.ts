@@ -136,8 +136,9 @@ export async function revertRange(
   )) {
     const leased = includeLeased ? undefined : [present, old].find(hasLease);
     if (leased !== undefined) {
-      if (!isDone({ old, lease: old?.lease ?? noLease }, present))
+      if (!isDone({ old, lease: old?.lease ?? noLease }, present)) {
         report({ kind: "skipped", key: copyBytes(leased.key), pair: present && ownPair(present) });
+      }
       continue;
     }
     const step = await stepOf(old, present, leases);
@@ -152,8 +153,11 @@ export async function revertRange(
     }
     steps.push(step);
   }
-  if (dryRun) for (const step of steps) report(changeOf(step));
-  else for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
+  if (dryRun) {
+    for (const step of steps) report(changeOf(step));
+  } else {
+    for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
+  }
   return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
 }
 

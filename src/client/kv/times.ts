@@ -39,8 +39,9 @@ type Send = (path: string, request: Uint8Array) => Promise<Uint8Array>;
 export function timeMsOf(at: PointInTime): number {
   if (typeof at === "string") return parsePointInTime(at, Date.now());
   // The Date may come from another realm, such as a test runner's sandbox.
-  if (typeof at?.getTime !== "function")
+  if (typeof at?.getTime !== "function") {
     throw new TypeError(`a time must be a Date or a string; received ${describe(at)}`);
+  }
   if (at.getTime() >= 0) return at.getTime();
   throw new RangeError(`a time must be a valid Date from 1970 on; received ${at.toJSON() ?? at}`);
 }
@@ -87,7 +88,8 @@ export async function withRevision<Options extends TimeOptions & { readonly revi
   resolve: (at: PointInTime) => Promise<TimedRevision>,
 ): Promise<Omit<Options, "at">> {
   if (at === undefined) return options;
-  if (options.revision !== undefined)
+  if (options.revision !== undefined) {
     throw new TypeError("the options at and revision must not be combined");
+  }
   return { ...options, revision: (await resolve(at)).revision };
 }

@@ -36,7 +36,9 @@ export const leasedWarning = (count: number): string =>
 
 export const withoutLeased = (pairs: Iterable<FilePair>): Iterable<FilePair> => ({
   *[Symbol.iterator]() {
-    for (const pair of pairs) if (!pair.isLeased) yield pair;
+    for (const pair of pairs) {
+      if (!pair.isLeased) yield pair;
+    }
   },
 });
 
@@ -81,7 +83,9 @@ export async function* importPairs(
   for (const group of groupsOf(pairs)) {
     const outcomes = await Promise.allSettled(group.map(write));
     yield { ...counts };
-    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+    for (const outcome of outcomes) {
+      if (outcome.status === "rejected") throw outcome.reason;
+    }
   }
 }
 
@@ -109,8 +113,9 @@ export function pairOf(record: unknown): FilePair {
 function fieldOf(fields: Readonly<Record<string, unknown>>, name: string): Uint8Array {
   const { [name]: text, [`${name}Base64`]: base64 } = fields;
   if (typeof text === "string" && !/\p{Surrogate}/u.test(text)) return utf8Bytes(text);
-  if (typeof base64 !== "string")
+  if (typeof base64 !== "string") {
     throw new SyntaxError(`the ${name} must be a string of valid Unicode`);
+  }
   const binary = atob(base64);
   return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
 }

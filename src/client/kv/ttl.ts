@@ -19,8 +19,9 @@ const revoke = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke" };
 
 /** @returns the TTL in whole seconds. */
 export function checkTtl({ ttl = 0, lease, ignoreLease }: WriteOptions): number {
-  if (!(ttl > 0))
+  if (!(ttl > 0)) {
     throw new RangeError(`ttl must be a positive number of seconds; received ${describe(ttl)}`);
+  }
   if (lease || ignoreLease) throw new TypeError("ttl cannot be combined with lease or ignoreLease");
   return ttlSecOf(ttl);
 }

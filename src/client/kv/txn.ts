@@ -96,14 +96,16 @@ export function compare(range: KeyRange): Comparison {
 /** Operations of a transaction. */
 export const op = {
   get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
-    if (Object(options).at !== undefined)
+    if (Object(options).at !== undefined) {
       throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
+    }
     warnUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(range, options) };
   },
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
-    if (!options.lease)
+    if (!options.lease) {
       rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
+    }
     checkWriteOptions("op.put", options, putOpOptions);
     return { kind: "put", request: putRequest({ key, value }, options) };
   },
@@ -154,9 +156,11 @@ export class Txn {
   then<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~then", Ops> {
     // `await` without `commit` calls this method with two functions and would never end.
     const [, reject]: readonly unknown[] = ops;
-    if (typeof reject === "function")
+    if (typeof reject === "function") {
       reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
-    else for (const operation of ops.map(checkOperation)) this.#success.push(operation);
+    } else {
+      for (const operation of ops.map(checkOperation)) this.#success.push(operation);
+    }
     return this as With<this, "~then", Ops>;
   }
 
@@ -182,8 +186,9 @@ export class Txn {
 
 export function checkCondition(condition: Compare): Compare {
   const { key, target, result } = condition ?? {};
-  if (ArrayBuffer.isView(key) && typeof target === "number" && typeof result === "number")
+  if (ArrayBuffer.isView(key) && typeof target === "number" && typeof result === "number") {
     return condition;
+  }
   throw new TypeError(
     `condition must be a comparison such as compare(key).version("=", 1); received ${describe(condition)}`,
   );

@@ -199,8 +199,9 @@ class Commit {
     const result = await outer.commit({ signal, retryForMs: 0 }).catch((error: unknown) => {
       throw explain(error, conditions.length, operations.length, this.#required.length);
     });
-    if (isNested && !result.succeeded)
+    if (isNested && !result.succeeded) {
       throw failure(StatusCode.failedPrecondition, "a condition of the transaction is false");
+    }
     const [nested] = result.results;
     const isCommitted = isNested ? nested?.kind === "txn" && nested.succeeded : result.succeeded;
     return isCommitted ? result : undefined;

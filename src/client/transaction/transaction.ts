@@ -241,14 +241,17 @@ export class Transaction {
     const range = rangeOfInterval(interval);
     try {
       for await (const { pairs } of pagesOf(store, range, { signal: this.signal }, firstSize)) {
-        for (const pair of pairs) if (!isHidden(toLatin1(pair.key))) stored.push(pair);
+        for (const pair of pairs) {
+          if (!isHidden(toLatin1(pair.key))) stored.push(pair);
+        }
         if (stored.length >= limit) break;
       }
       return stored;
     } catch (error) {
       // The revision was compacted, or the cluster was restored to an earlier one.
-      if (error instanceof EtcdError && error.code === StatusCode.outOfRange)
+      if (error instanceof EtcdError && error.code === StatusCode.outOfRange) {
         this.staleError = error;
+      }
       throw error;
     }
   }

@@ -112,8 +112,9 @@ export class Watch implements AsyncIterable<WatchEvent> {
     const { signal, timeoutMs } = options;
     this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
     const abort = (): void => this.#end(callAborted(signal), { drop: true });
-    if (signal?.aborted) abort();
-    else {
+    if (signal?.aborted) {
+      abort();
+    } else {
       this.#stopListening = onAbort(signal, abort);
       host.begin(this);
     }
@@ -262,7 +263,9 @@ export class Watch implements AsyncIterable<WatchEvent> {
     if (this.#options.progress) {
       this.#push({ revision, events: [] });
       this.#parkIfFull();
-    } else if (this.#buffer.length === 0) this.#read = revision;
+    } else if (this.#buffer.length === 0) {
+      this.#read = revision;
+    }
   }
 
   /**

@@ -139,8 +139,9 @@ export class WatchPool implements WatchHost {
           if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
         },
         onSilent: () => {
-          for (const watch of [...this.#live.values()])
+          for (const watch of [...this.#live.values()]) {
             if (!watch.resumes) watch.onFailed(errSilent);
+          }
         },
       },
       { followsLeader: true },
@@ -179,19 +180,25 @@ export class WatchPool implements WatchHost {
     const watch = this.#live.get(id);
     if (watch === undefined) return;
     const { canceled, compactRevision, cancelReason, events, header } = response;
-    if (this.#isLoggedOut(response)) this.#reopen();
-    else if (canceled && compactRevision > 0) {
+    if (this.#isLoggedOut(response)) {
+      this.#reopen();
+    } else if (canceled && compactRevision > 0) {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
-    } else if (canceled) this.#fail(watch, id, cancelErrorOf(cancelReason));
-    else if (events.length > 0)
+    } else if (canceled) {
+      this.#fail(watch, id, cancelErrorOf(cancelReason));
+    } else if (events.length > 0) {
       watch.onEvents(earlier.length > 0 ? [...earlier, events].flat() : events);
-    else watch.onProgress(header.revision);
+    } else {
+      watch.onProgress(header.revision);
+    }
   }
 
   #onProgress(revision: number): void {
     const unconfirmed = new Set(this.#unconfirmed);
-    for (const [id, watch] of this.#live) if (!unconfirmed.has(id)) watch.onProgress(revision);
+    for (const [id, watch] of this.#live) {
+      if (!unconfirmed.has(id)) watch.onProgress(revision);
+    }
   }
 
   #isLoggedOut({ canceled, cancelReason }: WatchResponse): boolean {
@@ -222,8 +229,9 @@ export class WatchPool implements WatchHost {
       else watch.onFailed(error);
     }
     if (this.#waiting.size === 0) return;
-    if (this.#acceptedMs !== undefined)
+    if (this.#acceptedMs !== undefined) {
       this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
+    }
     this.#timer = realTime.start(() => {
       this.#timer = undefined;
       this.#createAll();
@@ -232,8 +240,9 @@ export class WatchPool implements WatchHost {
 
   /** A proxy can end every stream within the same long message. */
   #countAccepted(lastedMs: number, { message }: EtcdError): void {
-    if (lastedMs >= stableStreamMs) this.#onWorking();
-    else if (++this.#emptyStreamCount === emptyStreamsMax) {
+    if (lastedMs >= stableStreamMs) {
+      this.#onWorking();
+    } else if (++this.#emptyStreamCount === emptyStreamsMax) {
       warnOnce(
         `a watch is interrupted repeatedly before its next event (${message})`,
         () => "check whether a proxy limits the size of messages",

@@ -51,8 +51,9 @@ const actions: {
     { member, peer, latencyMs, jitterMs, bytesPerSecond },
     { faults, nameOf, peersOf },
   ) => {
-    for (const name of peersOf(member, peer))
+    for (const name of peersOf(member, peer)) {
       faults.slowLink(nameOf(member), name, { latencyMs, jitterMs, bytesPerSecond });
+    }
   },
   slowDisk: ({ member, latencyMs }, { faults, nameOf }) =>
     faults.slowDisk(nameOf(member), latencyMs),

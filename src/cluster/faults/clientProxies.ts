@@ -49,10 +49,11 @@ export class ClientProxies {
 
   /** @param credentials the default user of the proxy's clients. */
   async open(options: ProxyOptions = {}, credentials?: Credentials): Promise<ClientProxy> {
-    if (typeof options !== "object" || options === null)
+    if (typeof options !== "object" || options === null) {
       throw new TypeError(
         `options must be an object such as { name: "worker" }; received ${describe(options)}`,
       );
+    }
     warnUnknownOptions("proxy", options, proxyOptions);
     const { name = this.#freeName(), port = 0 } = options;
     this.#check(name, port);
@@ -75,18 +76,22 @@ export class ClientProxies {
 
   #check(name: string, port: number): void {
     const { supervisors, isPaused } = this.#parts;
-    if (typeof name !== "string" || !namePattern.test(name))
+    if (typeof name !== "string" || !namePattern.test(name)) {
       throw new RangeError(
         `a proxy name must be a lowercase letter and up to 62 more letters, digits or hyphens; received ${describe(name)}`,
       );
+    }
     if (this.#proxies.has(name)) throw new RangeError(`proxy ${name} already exists`);
-    if (this.#proxies.size >= proxiesMax)
+    if (this.#proxies.size >= proxiesMax) {
       throw new RangeError(`a cluster can have at most ${proxiesMax} proxies`);
+    }
     const portMax = 65_536 - supervisors.length;
-    if (!Number.isInteger(port) || port < 0 || port > portMax)
+    if (!Number.isInteger(port) || port < 0 || port > portMax) {
       throw new RangeError(`port must be between 0 and ${portMax}; received ${describe(port)}`);
+    }
     const stopped = supervisors.find((member) => member.state !== "serving" || isPaused(member));
-    if (stopped !== undefined)
+    if (stopped !== undefined) {
       throw new RangeError(`cannot open proxy ${name} while ${stopped.name} is down or paused`);
+    }
   }
 }

@@ -106,8 +106,9 @@ export class ClientProxy implements AsyncDisposable {
     this.#checkOpen();
     const hasClients = ([{ state }, { connections }]: readonly [Supervisor, Binding]): boolean =>
       state === "serving" && Atomics.load(connections, 0) > 0;
-    if (![...this.#bindings].some(hasClients))
+    if (![...this.#bindings].some(hasClients)) {
       throw new RangeError(`proxy ${this.name} has no open connection to reset`);
+    }
     this.#post({ kind: "reset" });
     await this.#parts.applied();
   }
@@ -208,8 +209,9 @@ export class ClientProxy implements AsyncDisposable {
   #update(): void {
     const scheme = this.#parts.tls === undefined ? "http" : "https";
     const urls = new Map<bigint, string>();
-    for (const member of this.#bindings.keys())
+    for (const member of this.#bindings.keys()) {
       urls.set(member.id, `${scheme}://${this.#endpointOf(member)}`);
+    }
     this.#post({ kind: "update", conditions: this.#conditions, urls });
   }
 
@@ -221,8 +223,9 @@ export class ClientProxy implements AsyncDisposable {
   #post(command: ProxyCommand): void {
     // Another proxy may have the name by now.
     if (this.#isClosed) return;
-    for (const member of this.#parts.supervisors)
+    for (const member of this.#parts.supervisors) {
       member.post({ kind: "proxy", name: this.name, command });
+    }
   }
 
   #checkOpen(): void {

@@ -26,17 +26,19 @@ export function conditionsOf(
   options: LinkConditions,
   known: OptionsOf<LinkConditions> = conditionOptions,
 ): LinkConditions | undefined {
-  if (typeof options !== "object" || options === null)
+  if (typeof options !== "object" || options === null) {
     throw new TypeError(
       `options must be an object such as { latencyMs: 40 }; received ${describe(options)}`,
     );
+  }
   warnUnknownOptions(method, options, known);
   const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0 } = options;
   checkDuration("latencyMs", latencyMs, 0);
   checkDuration("jitterMs", jitterMs, 0);
   if (bytesPerSecond !== 0) boundOf("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
-  if ((options.latencyMs ?? options.jitterMs ?? options.bytesPerSecond) === undefined)
+  if ((options.latencyMs ?? options.jitterMs ?? options.bytesPerSecond) === undefined) {
     return undefined;
+  }
   return { latencyMs, jitterMs, bytesPerSecond };
 }
 
@@ -45,8 +47,9 @@ export const noConditions = (method: string): RangeError =>
 
 /** @throws {RangeError} if the cluster has no links between members. */
 export function requireLinks(fault: string, members: readonly unknown[]): void {
-  if (members.length < 2)
+  if (members.length < 2) {
     throw new RangeError(
       `${fault} affects the links between members, but the cluster has only one member; start more members, or use a proxy for faults between a client and the cluster`,
     );
+  }
 }

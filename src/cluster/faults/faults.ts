@@ -77,8 +77,9 @@ export class Faults {
   pause(member: MemberSelector, ms: number): void {
     const supervisor = this.#find(member);
     checkDuration("pause duration", ms, 1);
-    if (supervisor.state === "down" || supervisor.state === "failed")
+    if (supervisor.state === "down" || supervisor.state === "failed") {
       throw new RangeError(`cannot pause ${supervisor.name}: it is down`);
+    }
     const fromMs = Math.max(realTime.nowMs(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
     const gate = this.#gates.get(supervisor.id) ?? newGate();
@@ -95,8 +96,9 @@ export class Faults {
     to: MemberSelector,
     direction: PartitionDirection = "both",
   ): void {
-    for (const link of this.#linksOf(from, to, direction, "a partition"))
+    for (const link of this.#linksOf(from, to, direction, "a partition")) {
       this.#links.set(link, { isPartitioned: true });
+    }
   }
 
   /**
@@ -107,8 +109,9 @@ export class Faults {
     const known = { ...conditionOptions, direction: true } as const;
     const slow = conditionsOf("faults.slowLink", options, known);
     const links = this.#linksOf(from, to, options.direction ?? "both");
-    if (slow === undefined && !links.some((link) => this.#links.isSlow(link)))
+    if (slow === undefined && !links.some((link) => this.#links.isSlow(link))) {
       throw noConditions("faults.slowLink");
+    }
     for (const link of links) this.#links.set(link, { slow: slow ?? {} });
   }
 
@@ -161,8 +164,9 @@ export class Faults {
     const pending = new Set(this.#supervisors);
     // Members handle control messages in order, and acknowledge this one unless they are blocked.
     for (const member of pending) void member.advance(0).then(() => pending.delete(member));
-    while (![...pending].every((member) => this.#isBlocked(member)))
+    while (![...pending].every((member) => this.#isBlocked(member))) {
       await new Promise<void>((resolve) => realTime.start(resolve, appliedPollMs));
+    }
   }
 
   /** @deprecated Use `partition`. */
@@ -220,10 +224,11 @@ export class Faults {
   ): readonly DirectedLink[] {
     const a = this.#find(from);
     const b = this.#find(to);
-    if (a === b)
+    if (a === b) {
       throw new RangeError(
         `${fault} requires two different members; received ${describe(from)} twice`,
       );
+    }
     if (direction !== "both" && direction !== "oneWay") {
       throw new RangeError(`direction must be "both" or "oneWay"; received ${describe(direction)}`);
     }

@@ -86,8 +86,9 @@ export class LinkFaults {
       const { slow } = this.#stateOf([member, peer]);
       const latencyMs =
         (slow?.latencyMs ?? 0) + (i % regionCount === region ? 0 : this.regionLatencyMs);
-      if (latencyMs || slow?.jitterMs || slow?.bytesPerSecond)
+      if (latencyMs || slow?.jitterMs || slow?.bytesPerSecond) {
         peers.set(peer.id, { ...slow, latencyMs });
+      }
     }
     member.post({ kind: "slowLinks", peers });
   }

@@ -41,8 +41,9 @@ const faults = {
   /** Every link has 40 to 50 ms of latency in each direction and carries 1 MB/s. */
   slowNetwork: ({ cluster }: FaultTarget) =>
     onEachMember(cluster, (i) => {
-      for (let peer = 0; peer < i; peer++)
+      for (let peer = 0; peer < i; peer++) {
         cluster.faults.slowLink(i, peer, { latencyMs: 40, jitterMs: 10, bytesPerSecond: 1e6 });
+      }
     }),
   /** The links of the current leader are down for two of every four seconds. */
   leaderFlap: async ({ cluster }: FaultTarget) => {
@@ -77,8 +78,9 @@ const faults = {
   /** The history is compacted for clients that read the past or were disconnected for long. */
   compaction: async ({ client }: FaultTarget) => {
     const { header } = await client.getAll("x", { countOnly: true });
-    if (header.revision <= 1)
+    if (header.revision <= 1) {
       throw new RangeError("compaction requires a history, but no key has been written");
+    }
     await client.compact(header.revision);
     return () => {};
   },

@@ -14,8 +14,9 @@ const none = Number.POSITIVE_INFINITY;
  * @returns the lowest index that is known to differ; 0 if the members were restored from different data.
  */
 export function firstDifference(own: History, peer: HistorySummary): number | undefined {
-  if (own.fingerprint !== 0 && peer.fingerprint !== 0 && own.fingerprint !== peer.fingerprint)
+  if (own.fingerprint !== 0 && peer.fingerprint !== 0 && own.fingerprint !== peer.fingerprint) {
     return 0;
+  }
   const byTerm = firstIndexWithOtherTerm(own, peer);
   const index = Math.min(
     byTerm <= Math.min(own.commit, peer.commit) ? byTerm : none,
@@ -55,8 +56,9 @@ function firstIndexWithOtherTerm(own: History, peer: HistorySummary): number {
   for (const theirs of peer.spans) {
     for (const { term, first, last } of own.spans) {
       const from = Math.max(first, theirs.first);
-      if (term !== theirs.term && from <= Math.min(last, theirs.last))
+      if (term !== theirs.term && from <= Math.min(last, theirs.last)) {
         index = Math.min(index, from);
+      }
     }
   }
   return index;

@@ -64,8 +64,9 @@ export class Divergence {
         .map((id) => this.#nameOf(id))
         .sort()
         .join(", ");
-    if (this.#onlyStandsBy)
+    if (this.#onlyStandsBy) {
       return `${self} ${standByText} at ${namesOf(this.#standByTicks.keys())}`;
+    }
     const index = Math.min(...[...this.differences.values()].map((one) => one.index));
     return `the history of ${self} differs from that of ${namesOf(this.differences.keys())} ${positionText(index)}`;
   }
@@ -101,16 +102,18 @@ export class Divergence {
         log.error(`the history of a peer differs ${positionText(difference.index)}`, fields);
       }
       this.differences.set(peer, difference);
-    } else if (this.differences.delete(peer))
+    } else if (this.differences.delete(peer)) {
       log.info("the history of a peer no longer differs", { peer });
+    }
     this.update();
   }
 
   /** Call it in each tick while there are differences, or while this member stands by. */
   update(): void {
     const { settings, ports, raft, turns } = this.#context;
-    for (const [peer, lastTick] of this.#standByTicks)
+    for (const [peer, lastTick] of this.#standByTicks) {
       if (turns.tickCount > lastTick) this.#standByTicks.delete(peer);
+    }
     const hasLeader = raft.leader !== noMember && !this.differences.has(raft.leader);
     if (hasLeader || this.differences.size === 0) this.#leaderlessSinceTick = undefined;
     else this.#leaderlessSinceTick ??= turns.tickCount;

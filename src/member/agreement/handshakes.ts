@@ -140,8 +140,9 @@ export class Handshakes {
       }
       case "standBy":
         divergence.standBy(id);
-        if (self.listing !== "unknown" && self.listing !== "removed")
+        if (self.listing !== "unknown" && self.listing !== "removed") {
           histories.onSeparated(id, { logId, isLeader: true });
+        }
         return "undecided";
       case "stopForLostLog": {
         const hasHadQuorum = self.historyIds.length > 0;

@@ -120,8 +120,9 @@ export class HistoryChecks {
       const peer = this.#peerOf(message.from);
       if (message.term === peer.leaderTerm) continue;
       if (!lacksComparisons(this.#context.ports.link, peer.id)) return this.#postpone(peer, bytes);
-      if (message.kind === "append" && !this.#compareAppend(peer, message))
+      if (message.kind === "append" && !this.#compareAppend(peer, message)) {
         return !this.#isEnforced;
+      }
     }
     return true;
   }
@@ -137,8 +138,9 @@ export class HistoryChecks {
     const peer = this.#peerOf(from);
     const own = this.#history();
     const { request, response } = summary;
-    if (request !== 0)
+    if (request !== 0) {
       this.#send(from, own, { request: response === 0 ? peer.request : 0, to: summary });
+    }
     const isAnnouncement = request === 0 && response === 0;
     if (response === peer.request) this.#onResponse(peer, own, summary);
     else if (!isAnnouncement || !this.#acceptAnnouncement(peer, own, summary)) return;
@@ -172,8 +174,9 @@ export class HistoryChecks {
   onConnected(id: MemberId): void {
     const peer = this.#peerOf(id);
     // A peer of an earlier release is compared again at its next append.
-    if (peer.state === "agreed" || lacksComparisons(this.#context.ports.link, id))
+    if (peer.state === "agreed" || lacksComparisons(this.#context.ports.link, id)) {
       this.#clearDifference(peer, "unverified");
+    }
     peer.leaderTerm = 0;
     this.#agreedMembership = undefined;
     this.#renewRequest(peer);
@@ -197,8 +200,9 @@ export class HistoryChecks {
     if (raft.role !== "leader" || raft.term === this.#announcedTerm) return;
     this.#announcedTerm = raft.term;
     const own = this.#history();
-    for (const { id, state } of this.#peers.values())
+    for (const { id, state } of this.#peers.values()) {
       if (state === "agreed") this.#send(id, own, { request: 0 });
+    }
   }
 
   /**
@@ -210,8 +214,9 @@ export class HistoryChecks {
     const { identity, settings, ports, raft, state } = this.#context;
     const { differences } = this.#divergence;
     if (differences.size > 0 || this.#divergence.isStandingBy) this.#divergence.update();
-    if (differences.size === 0 && this.#agreedMembership === raft.latestMembership)
+    if (differences.size === 0 && this.#agreedMembership === raft.latestMembership) {
       return this.#divergence.isStandingBy;
+    }
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
@@ -222,8 +227,9 @@ export class HistoryChecks {
       if (isUnknown || (isDifferent && state.current.members.isRemoved(id))) {
         this.#clearDifference(peer, "unverified");
         this.#peers.delete(id);
-      } else if (peer.state !== "agreed" || differences.size > 0)
+      } else if (peer.state !== "agreed" || differences.size > 0) {
         this.#request(peer, settings.timing.electionTicks);
+      }
     }
     const isAgreed = [...this.#peers.values()].every(
       (peer) => peer.state === "agreed" && members.includes(peer.id),
@@ -243,14 +249,16 @@ export class HistoryChecks {
       this.#clearDifference(peer, "agreed");
       // Raft deposes the leader of an earlier term, so its log may end before the committed entries.
       const last = theirs.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : theirs.last;
-      if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last }))
+      if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last })) {
         this.#follow(peer, theirs.leaderTerm);
+      }
       return;
     }
     // Without this checksum, the difference would be forgotten when the log is compacted.
     const entry = firstEntryWithOtherData(own, theirs);
-    if (entry !== undefined && entry.index <= state.current.applied)
+    if (entry !== undefined && entry.index <= state.current.applied) {
       state.current.terms.keepChecksum(entry);
+    }
     this.#onDifference(peer, { index, isLeader: theirs.leaderTerm > 0 });
     if (this.#isEnforced && theirs.membershipIndex > 0 && raft.leader !== noMember) {
       this.#onSecondLeader(peer, own, { theirs, index });
@@ -313,7 +321,9 @@ export class HistoryChecks {
     peer.leaderTerm = 0;
     peer.requestTick = this.#context.turns.tickCount;
     this.#divergence.set(peer.id, difference);
-    if (isNew) for (const other of this.#peers.values()) this.#request(other);
+    if (isNew) {
+      for (const other of this.#peers.values()) this.#request(other);
+    }
   }
 
   #clearDifference(peer: Peer, state: "unverified" | "agreed"): void {
@@ -329,8 +339,9 @@ export class HistoryChecks {
    */
   #follow(leader: Peer, term: number): void {
     assert(!this.#isEnforced || leader.state !== "different", "no other history is followed");
-    if (term >= this.#context.raft.term)
+    if (term >= this.#context.raft.term) {
       for (const peer of this.#peers.values()) peer.leaderTerm = 0;
+    }
     leader.leaderTerm = term;
   }
 
@@ -340,8 +351,9 @@ export class HistoryChecks {
     if (peer.state !== "different") this.#request(peer);
     if (!this.#isEnforced) return true;
     const { waiting } = peer;
-    while (waiting.length >= waitingFramesMax || totalBytes(waiting) > waitingBytesMax)
+    while (waiting.length >= waitingFramesMax || totalBytes(waiting) > waitingBytesMax) {
       waiting.shift();
+    }
     waiting.push(frame);
     return false;
   }

@@ -121,7 +121,9 @@ export class StateChecks {
 
   #updatePeers(): void {
     const ids = everyMember(this.#context.raft.membership);
-    for (const id of this.#peers.keys()) if (!ids.includes(id)) this.#peers.delete(id);
+    for (const id of this.#peers.keys()) {
+      if (!ids.includes(id)) this.#peers.delete(id);
+    }
     for (const id of ids) {
       if (id === this.#context.identity.id || this.#peers.has(id)) continue;
       const sentMs = Number.NEGATIVE_INFINITY;
@@ -138,9 +140,11 @@ export class StateChecks {
     if (scans.length === 0) return;
     const newest = scans.reduce((a, b) => (b.index > a.index ? b : a), scan);
     if (newest.index > state.current.applied) return;
-    if (ageMs >= scanEveryMs) this.#scanner.start();
-    else if (newest !== scan) this.#scanner.start(newest);
-    else if (scan.values !== NoDigest.interrupted) {
+    if (ageMs >= scanEveryMs) {
+      this.#scanner.start();
+    } else if (newest !== scan) {
+      this.#scanner.start(newest);
+    } else if (scan.values !== NoDigest.interrupted) {
       if (scan.values !== NoDigest.running) this.#retries = 0;
     } else if (ageMs >= Math.min(retryMsMax, retryMsMin * 2 ** this.#retries)) {
       const message =
@@ -161,8 +165,9 @@ export class StateChecks {
     }
     const { scan } = this.#scanner;
     for (const part of scan.index === digests.scan.index ? scanParts : []) {
-      if (isDigest(scan[part]) && isDigest(digests.scan[part]))
+      if (isDigest(scan[part]) && isDigest(digests.scan[part])) {
         peer.differs.set(part, scan[part] !== digests.scan[part]);
+      }
     }
     const parts = differingParts(peer);
     if (parts.join() !== before.join()) this.#logChange(id, parts);
@@ -171,8 +176,9 @@ export class StateChecks {
   #logChange(peer: MemberId, parts: readonly StatePart[]): void {
     const { ports, state } = this.#context;
     const name = state.current.members.get(peer)?.name ?? "";
-    if (parts.length === 0) ports.log.info("the state of a peer no longer differs", { peer, name });
-    else {
+    if (parts.length === 0) {
+      ports.log.info("the state of a peer no longer differs", { peer, name });
+    } else {
       const remedy = `run doctor, and see ${runbookText}`;
       ports.log.error("the state of a peer differs", { peer, name, parts: parts.join(), remedy });
     }

@@ -66,8 +66,9 @@ export class StateScanner {
   *#digestValues(store: Store): Task<number> {
     const { ports, memory } = this.#context;
     if (!this.#isReadable(store)) return NoDigest.interrupted;
-    if (ports.backend.engine.size().inUseBytes > memoryShareMax * memory.budget.bytes)
+    if (ports.backend.engine.size().inUseBytes > memoryShareMax * memory.budget.bytes) {
       return NoDigest.tooLarge;
+    }
     const run = store.hash(this.scan.revision, "peer");
     try {
       return yield* this.#complete(store, (rows) => run.step(rows)?.hash);

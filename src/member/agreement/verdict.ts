@@ -44,8 +44,9 @@ export interface StandingFacts {
  */
 export function standingOf(facts: StandingFacts): Standing {
   const { origin, isLogCommitted, includesPeer, hasWrites } = facts;
-  if (origin === "restore" || origin === "conversion")
+  if (origin === "restore" || origin === "conversion") {
     return isLogCommitted ? "established" : "restored";
+  }
   const isInUse = includesPeer || (origin === "empty" && hasWrites);
   return isLogCommitted && isInUse ? "established" : "provisional";
 }

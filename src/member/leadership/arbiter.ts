@@ -24,8 +24,9 @@ export class Arbiter {
     if (raft.role === "follower" && raft.leader !== noMember) this.#avoided = raft.leader;
     if (turns.tickCount < this.#reportTick) return;
     this.#reportTick = turns.tickCount + settings.timing.electionTicks / 2;
-    for (const id of raft.latestMembership.voters)
+    for (const id of raft.latestMembership.voters) {
       if (id !== identity.id) this.#probes.send(id, { kind: "arbiter" });
+    }
   }
 
   /**

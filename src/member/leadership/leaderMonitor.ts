@@ -108,10 +108,12 @@ export class LeaderMonitor {
     this.#probes.tick(0);
     if (raft.leader === noMember) return true;
     this.#reportPlacement();
-    if (this.#parts.isDiskFull() || this.#parts.isDiskHung())
+    if (this.#parts.isDiskFull() || this.#parts.isDiskHung()) {
       this.#probes.send(raft.leader, { kind: "diskFault" });
-    if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity))
+    }
+    if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity)) {
       this.#probes.send(raft.leader, { kind: "writesStalled" });
+    }
     const { readReplica, arbiter } = settings.placement;
     return wasProbing || this.#priority > 0 || readReplica || arbiter;
   }
@@ -120,29 +122,34 @@ export class LeaderMonitor {
     from: MemberId,
     message: ProbeMessage | PeerMessage<"writesStalled" | "leadershipOffer">,
   ): void {
-    if (message.kind === "writesStalled") this.#rules?.onStallReported();
-    else if (message.kind === "leadershipOffer")
+    if (message.kind === "writesStalled") {
+      this.#rules?.onStallReported();
+    } else if (message.kind === "leadershipOffer") {
       this.#priorityRule?.onOffer(from, message.priority, message.diskLatencyMs);
-    else this.#probes.onMessage(from, message);
+    } else {
+      this.#probes.onMessage(from, message);
+    }
   }
 
   #reportPlacement(): void {
     const { raft } = this.#context;
     const { isDiskFull } = this.#parts;
-    if (this.#context.settings.placement.readReplica)
+    if (this.#context.settings.placement.readReplica) {
       this.#probes.send(raft.leader, { kind: "readReplica" });
+    }
     const diskLatencyMs = this.#syncTimer?.tick();
     if (
       diskLatencyMs !== undefined &&
       raft.mayCampaign &&
       !isDiskFull() &&
       this.#isOver(this.#offerBackoff)
-    )
+    ) {
       this.#probes.send(raft.leader, {
         kind: "leadershipOffer",
         priority: this.#priority,
         diskLatencyMs,
       });
+    }
   }
 
   /** Each leadership starts without measurements. */
@@ -150,8 +157,9 @@ export class LeaderMonitor {
     const { raft } = this.#context;
     const term = raft.role === "leader" ? raft.term : 0;
     if (term === this.#rulesTerm) return this.#rules;
-    if (this.#attempt?.reason === "slowLinks")
+    if (this.#attempt?.reason === "slowLinks") {
       this.#linkBackoff = this.#nextBackoff(this.#linkBackoff, backoffTimeouts);
+    }
     if (term === 0) this.#offerBackoff = this.#nextBackoff(this.#offerBackoff, backoffTimeouts);
     this.#attempt = undefined;
     this.#rulesTerm = term;

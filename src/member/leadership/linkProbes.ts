@@ -145,8 +145,9 @@ export class LinkProbes {
     const delays: number[] = [];
     for (let end = this.#probes.length; end >= electionTicks; end -= electionTicks) {
       let sumMs = 0;
-      for (const probe of this.#probes.slice(end - electionTicks, end))
+      for (const probe of this.#probes.slice(end - electionTicks, end)) {
         sumMs += (probe.echoedMs ?? nowMs) - probe.sentMs - probe.localDelayMs;
+      }
       delays.push(sumMs / electionTicks);
     }
     return delays;
@@ -175,12 +176,17 @@ export class LinkProbes {
   }
 
   onMessage(from: MemberId, message: ProbeMessage): void {
-    if (message.kind === "probe") this.#onProbe(from, message);
-    else if (message.kind === "largeProbe") {
+    if (message.kind === "probe") {
+      this.#onProbe(from, message);
+    } else if (message.kind === "largeProbe") {
       if (this.#storesEntries) this.sendLarge(from, { kind: "largeEcho", urgent: message.urgent });
-    } else if (!this.isActive) return;
-    else if (message.kind === "echo") this.#onEcho(from, message);
-    else this.#lastLargeEchoTickByPeer.set(from, this.#tick);
+    } else if (!this.isActive) {
+      return;
+    } else if (message.kind === "echo") {
+      this.#onEcho(from, message);
+    } else {
+      this.#lastLargeEchoTickByPeer.set(from, this.#tick);
+    }
   }
 
   send(to: MemberId, message: PeerMessage, isLong = false): void {
@@ -225,8 +231,9 @@ export class LinkProbes {
     if (
       echo.sequence > this.#sequence ||
       echo.sequence <= (this.#echoedSequenceByPeer.get(from) ?? 0)
-    )
+    ) {
       return;
+    }
     this.#noteEcho(from, echo.sequence, echo.slowDisk);
     this.#reports.set(from, { echo, tick: this.#tick });
     const counted = new Map([...this.#echoedSequenceByPeer].filter(([id]) => this.counts(id)));

@@ -96,8 +96,9 @@ export class PriorityRule {
   tick(commitMs: number): MemberId | undefined {
     if (this.#offers.size === 0) return undefined;
     const { raft, probes, timing } = this.#parts;
-    if (this.#recentCommitIndexes.push(raft.status().commit) > timing.electionTicks / 2)
+    if (this.#recentCommitIndexes.push(raft.status().commit) > timing.electionTicks / 2) {
       this.#recentCommitIndexes.shift();
+    }
     for (const [id, offer] of this.#offers) {
       const isVoter = raft.latestMembership.voters.includes(id);
       if (!isVoter || ++offer.ageTicks > timing.electionTicks) this.#offers.delete(id);
@@ -112,8 +113,9 @@ export class PriorityRule {
       const ticks = offer.healthyTicks + (isHealthy ? 1 : -unhealthyWeight);
       offer.healthyTicks = Math.max(0, Math.min(ticks, requiredTicks));
       // Waiting for a higher priority that is nearly ready saves a second transfer.
-      if (2 * ticks >= requiredTicks && offer.priority > (best?.priority ?? 0))
+      if (2 * ticks >= requiredTicks && offer.priority > (best?.priority ?? 0)) {
         best = { ...offer, id: peer.id };
+      }
     }
     return best?.healthyTicks === requiredTicks ? best.id : undefined;
   }
@@ -122,8 +124,9 @@ export class PriorityRule {
     const { raft, probes, timing } = this.#parts;
     const { delayMs, large } = probes.reportOf(id) ?? {};
     if (delayMs === undefined || !large) return false;
-    if (silentTicks > timing.heartbeatTicks + 1 || match < (this.#recentCommitIndexes[0] ?? 0))
+    if (silentTicks > timing.heartbeatTicks + 1 || match < (this.#recentCommitIndexes[0] ?? 0)) {
       return false;
+    }
     const others = raft.latestMembership.voters.flatMap(
       (voter) => probes.reportOf(voter)?.delayMs ?? [],
     );

@@ -122,8 +122,9 @@ export class TransferRules {
   /** Whether the peer should take over for this reason. */
   prefers({ id, silentTicks }: PeerStatus, reason: TransferReason): boolean {
     const { probes, timing } = this.#parts;
-    if (reason === "stalled")
+    if (reason === "stalled") {
       return this.#largeProbeFailureTicks >= timing.electionTicks && this.#unblockedPeers.has(id);
+    }
     if (silentTicks > timing.heartbeatTicks) return false;
     if (reason === "slowDisk") return this.#fasterDisks.includes(id);
     const delayMs = probes.reportOf(id)?.delayMs;

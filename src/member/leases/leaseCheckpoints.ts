@@ -63,8 +63,9 @@ export class LeaseCheckpoints {
    */
   mayRenew({ id, remainingSec }: GrantedLease): boolean {
     const isClear = remainingSec === 0 && !this.#checkpointing.has(id);
-    if (isClear && !this.#checkpointsToClear.has(id) && !this.#checkpointsBeingCleared.has(id))
+    if (isClear && !this.#checkpointsToClear.has(id) && !this.#checkpointsBeingCleared.has(id)) {
       return true;
+    }
     if (!this.#checkpointsBeingCleared.has(id)) this.#checkpointsToClear.add(id);
     return false;
   }
@@ -81,8 +82,9 @@ export class LeaseCheckpoints {
       const { lessor, leftMs, period } = this.#parts;
       this.#leasesToCheckpoint = dueCheckpoints(lessor.all(), leftMs, period.sec);
     }
-    if (this.#leasesToCheckpoint.length > 0 && !this.#checkpointsInFlight)
+    if (this.#leasesToCheckpoint.length > 0 && !this.#checkpointsInFlight) {
       this.#proposeCheckpoints();
+    }
   }
 
   turn(): void {
@@ -99,7 +101,9 @@ export class LeaseCheckpoints {
     this.#checkpointsInFlight = true;
     this.#propose(checkpoints, (applied) => {
       this.#checkpointsInFlight = false;
-      if (applied) for (const { id } of checkpoints) this.#checkpointing.delete(id);
+      if (applied) {
+        for (const { id } of checkpoints) this.#checkpointing.delete(id);
+      }
     });
   }
 

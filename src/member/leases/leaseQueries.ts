@@ -43,7 +43,9 @@ export interface LeaseTimes {
 export function respondToLocal(query: LocalQuery, { ttlSec, grantedTtlSec }: LeaseTimes): void {
   if (query.kind === "renew") {
     query.sink.onRenewed(query.id, { ttlSec, revision: query.revision });
-  } else query.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
+  } else {
+    query.completion.onResponse({ ttlSec, grantedTtlSec, keys: [] });
+  }
 }
 
 export function rejectLocal(query: LocalQuery, error: EtcdError): void {

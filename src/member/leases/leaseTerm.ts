@@ -145,8 +145,9 @@ export class LeaseTerm implements LeaseSink {
   onBusy(): void {
     const { heartbeatTicks, electionTicks, tickMs } = this.#parts.timing;
     this.#busyTicks += heartbeatTicks;
-    if (this.#busyTicks * tickMs > this.#graceMs / 2)
+    if (this.#busyTicks * tickMs > this.#graceMs / 2) {
       this.#graceEndsAtTick = this.#tick + electionTicks;
+    }
   }
 
   /**
@@ -155,8 +156,9 @@ export class LeaseTerm implements LeaseSink {
    */
   setPaused(isPaused: boolean): void {
     this.#pausedTicks = isPaused ? this.#pausedTicks + 1 : 0;
-    if (this.#pausedTicks * this.#parts.timing.tickMs > this.#graceMs / 2)
+    if (this.#pausedTicks * this.#parts.timing.tickMs > this.#graceMs / 2) {
       this.#retryTick = this.#tick + retryTicks;
+    }
   }
 
   tick(): void {
@@ -168,8 +170,9 @@ export class LeaseTerm implements LeaseSink {
     assert(this.#expiring.size <= this.lessor.count, "only existing leases are expiring");
     this.#tick++;
     this.#busyTicks = 0;
-    if (this.#recentTickTimesMs.push(clock.nowMs()) > timing.electionTicks)
+    if (this.#recentTickTimesMs.push(clock.nowMs()) > timing.electionTicks) {
       this.#recentTickTimesMs.shift();
+    }
     this.expireDue();
     this.#checkpoints.tick();
   }
@@ -226,7 +229,9 @@ export class LeaseTerm implements LeaseSink {
     this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {
       this.#expiriesInFlight--;
       if (!applied) this.#retryTick = this.#tick + retryTicks;
-      for (const [id, keys] of attached ?? []) if (!this.lessor.exists(id)) onExpired?.(id, keys);
+      for (const [id, keys] of attached ?? []) {
+        if (!this.lessor.exists(id)) onExpired?.(id, keys);
+      }
       // Applied expiries have removed their leases. The others may still be applied, so those
       // leases stay blocked for renewal and are proposed again.
       for (const id of ids) this.#deadlines.reinsert(id);

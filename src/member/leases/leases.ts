@@ -111,8 +111,9 @@ export class Leases implements LeaseRequests {
   renew(id: LeaseId, sink: RenewSink): void {
     const { revision } = this.#context.state.current;
     const ttlSec = this.#renewImmediately(id);
-    if (ttlSec !== undefined) sink.onRenewed(id, { ttlSec, revision });
-    else
+    if (ttlSec !== undefined) {
+      sink.onRenewed(id, { ttlSec, revision });
+    } else {
       this.#addLocal({
         kind: "renew",
         requestType: "renew",
@@ -121,6 +122,7 @@ export class Leases implements LeaseRequests {
         revision,
         sink,
       });
+    }
   }
 
   timeToLive(id: LeaseId, { keys }: { keys: boolean }, completion: TimeToLiveCompletion): void {
@@ -183,7 +185,9 @@ export class Leases implements LeaseRequests {
     this.#leadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
       if (this.#queuedQueries.length > 0 || this.#proof.isDue) this.#confirm();
-    } else if (this.#queuedQueries.length > 0 && this.#leader !== noMember) this.#forward();
+    } else if (this.#queuedQueries.length > 0 && this.#leader !== noMember) {
+      this.#forward();
+    }
   }
 
   /** Sends the replies to peers. Call it after the reads of the turn. */
@@ -197,8 +201,9 @@ export class Leases implements LeaseRequests {
   }
 
   onQueries(peer: MemberId, { queries }: PeerMessage<"leaseQueries">): void {
-    for (const { requestType, id, request } of queries)
+    for (const { requestType, id, request } of queries) {
       this.#onRequest({ kind: "peer", requestType, id, createdTick: this.#tick, peer, request });
+    }
   }
 
   onReplies({ replies }: PeerMessage<"leaseReplies">): void {
@@ -313,10 +318,13 @@ export class Leases implements LeaseRequests {
     // Time-to-live requests may use only half of the limit, so that they cannot displace renewals.
     const { waitingRequests } = this.#context.limits;
     const countMax = query.kind === "renew" ? waitingRequests : waitingRequests / 2;
-    if (this.#isStopped) rejectLocal(query, errStopped);
-    else if (this.#context.raft.isRepairing) rejectLocal(query, errNoLeader);
-    else if (this.#count >= countMax) rejectLocal(query, errTooManyRequests);
-    else {
+    if (this.#isStopped) {
+      rejectLocal(query, errStopped);
+    } else if (this.#context.raft.isRepairing) {
+      rejectLocal(query, errNoLeader);
+    } else if (this.#count >= countMax) {
+      rejectLocal(query, errTooManyRequests);
+    } else {
       this.#count++;
       this.#queuedQueries.push(query);
       this.#context.ports.requestTurn();
@@ -334,7 +342,9 @@ export class Leases implements LeaseRequests {
           const lessor = this.#lessor;
           if (this.hasManyKeys(id)) {
             completion.onResponse({ ...response, manyKeys: () => this.#manyKeysOf(id) });
-          } else completion.onResponse({ ...response, keys: lessor.keysOf(id).map(fromLatin1) });
+          } else {
+            completion.onResponse({ ...response, keys: lessor.keysOf(id).map(fromLatin1) });
+          }
         };
         this.#admission.readIndex({ onReady, onRejected });
       },
@@ -376,8 +386,9 @@ export class Leases implements LeaseRequests {
 
   #renew(leadership: LeaseTerm, query: LeaseQuery): void {
     const ttlSec = this.#renewAsLeader(leadership, query.id);
-    if (ttlSec !== "wait") this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
-    else {
+    if (ttlSec !== "wait") {
+      this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
+    } else {
       this.#waitingRenewals.push(query);
       // The next turn may have to propose something for this renewal.
       this.#context.ports.requestTurn();

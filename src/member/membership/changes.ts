@@ -152,14 +152,16 @@ export class Changes {
 
   onRequest(from: MemberId, message: PeerMessage<"changeRequest">): void {
     const isMember = this.#directory.get(from) !== undefined;
-    if (isMember && this.#context.raft.role === "leader")
+    if (isMember && this.#context.raft.role === "leader") {
       this.#receive(from, { number: message.number, request: requestIn(message) });
+    }
   }
 
   onRejection(from: MemberId, message: PeerMessage<"changeRejection">): void {
     const { incarnation, sequence } = message.number;
-    if (incarnation === this.#context.identity.incarnation && from === this.#recipient)
+    if (incarnation === this.#context.identity.incarnation && from === this.#recipient) {
       this.#onRejected(sequence, errorIn(message));
+    }
   }
 
   /**
@@ -188,7 +190,9 @@ export class Changes {
     if (!this.#isRequested) {
       this.#isRequested = true;
       this.#sequence++;
-    } else if (this.#tick < this.#resendAtTick) return;
+    } else if (this.#tick < this.#resendAtTick) {
+      return;
+    }
     this.#resendAtTick = this.#tick + this.#repeatTicks;
     const number = { incarnation, sequence: this.#sequence };
     this.#recipient = leader;
@@ -296,8 +300,9 @@ export class Changes {
     const { learners } = raft.latestMembership;
     if (raft.role !== "leader" || learners.length === 0) this.#responsiveTicksByLearner.clear();
     for (const { id, silentTicks } of raft.peers()) {
-      if (learners.includes(id) && silentTicks <= timing.heartbeatTicks)
+      if (learners.includes(id) && silentTicks <= timing.heartbeatTicks) {
         this.#responsiveTicksByLearner.set(id, (this.#responsiveTicksByLearner.get(id) ?? 0) + 1);
+      }
     }
   }
 
@@ -308,8 +313,9 @@ export class Changes {
     for (const { id, name, isLearner } of view.members) {
       if (
         (this.#responsiveTicksByLearner.get(id) ?? 0) < this.#context.settings.timing.electionTicks
-      )
+      ) {
         continue;
+      }
       const isReady = isLearner && name !== "" && view.isActive(id);
       if (!isReady || changeRejectionOf({ kind: "promote", id }, view) !== undefined) continue;
       this.#context.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));

@@ -59,8 +59,9 @@ export class FeatureAgreement {
     const { settings, turns } = this.#context;
     const deadlineTick = turns.tickCount + waitTimeouts * settings.timing.electionTicks;
     const request = { feature, completion, deadlineTick };
-    if (this.#level >= features[feature].level) completion.onResult();
-    else {
+    if (this.#level >= features[feature].level) {
+      completion.onResult();
+    } else {
       // A member that lags may not know every member yet.
       this.#admission.readIndex({
         onReady: () => this.#decide(request),
@@ -129,11 +130,13 @@ export class FeatureAgreement {
       .links()
       .filter(({ id }) => (this.supportOf(id)?.level ?? 0) < level);
     const isCertain = lacking.some(({ id }) => lacksFeatureLevels(ports.link, id));
-    if (this.#level >= level) completion.onResult();
-    else if (lacking.length === 0) this.#raiseLevel(level, completion);
-    else if (isCertain || turns.tickCount >= deadlineTick)
+    if (this.#level >= level) {
+      completion.onResult();
+    } else if (lacking.length === 0) {
+      this.#raiseLevel(level, completion);
+    } else if (isCertain || turns.tickCount >= deadlineTick) {
       completion.onRejected(this.#errorOf(feature, lacking));
-    else {
+    } else {
       this.#waiting.push(request);
       ports.requestTurn();
     }

@@ -44,8 +44,9 @@ export function forceAlone(
       "the previous start had this flag too, and members were added since or were still running. Remove the flag. To remove those members after all, start once without it",
     );
   }
-  if (raft.latestMembershipIndex === 0)
+  if (raft.latestMembershipIndex === 0) {
     throw new NotForcedError("the cluster was never initialized");
+  }
   const { term: before, commit } = raft.status();
   const term = Term(before + 1);
   const entries = [

@@ -152,8 +152,9 @@ export class MemberDirectory {
     const found = new Map<MemberId, LinkInfo>();
     // A joining member uses the list that it was given until the log contains its own addition.
     const isListed = this.#state.current.members.get(this.#self) !== undefined;
-    if (!isListed && !this.isRemoved(this.#self))
+    if (!isListed && !this.isRemoved(this.#self)) {
       for (const member of this.#initialMembers) found.set(member.id, { logId: 0, ...member });
+    }
     for (const member of this.list()) found.set(member.id, { logId: 0, ...member });
     for (const { context, membership } of this.#raft.unappliedConfigurations()) {
       for (const member of decodeContext(context)?.members ?? []) {

@@ -120,8 +120,9 @@ export class FrameWriter {
     frame[1] = raftKind;
     for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
     // The header is too short for creating a view to pay off.
-    for (let i = 0; i < headerBytes; i++)
+    for (let i = 0; i < headerBytes; i++) {
       frame[prefixBytes + i] = header.bytes[header.from + i] ?? 0;
+    }
     let offset = prefixBytes + headerBytes;
     for (const data of payload) {
       frame.set(data, offset);

@@ -127,13 +127,15 @@ function readMessage(frame: Buffer): PeerMessage {
   const headerEnd = prefixBytes + headerBytes;
   if (headerBytes > codec.headerBytesMax) rejectFrame("the header is too large");
   if (headerEnd + checksumBytes > frame.length) rejectFrame("the frame is truncated");
-  if (frame.readUInt32LE(headerEnd) !== crc32c(frame, 0, headerEnd))
+  if (frame.readUInt32LE(headerEnd) !== crc32c(frame, 0, headerEnd)) {
     rejectFrame("the checksum is wrong");
+  }
   const header = unpackHeader(frame.subarray(prefixBytes, headerEnd));
   const message: Record<string, unknown> = codec.header.read(header, "header");
   message.kind = codec.kind;
-  if (codec.payload !== undefined)
+  if (codec.payload !== undefined) {
     message.payload = codec.payload.read(frame.subarray(headerEnd + checksumBytes), "payload");
+  }
   if (codec.isValid?.(message) === false) rejectFrame(`the ${codec.kind} message is inconsistent`);
   return message as PeerMessage;
 }

@@ -247,8 +247,9 @@ function readMembership(reader: FrameReader): Membership {
   const count = voterCount + outgoingCount + learnerCount;
   const part = readPart(reader, idBytes * count);
   const ids: MemberId[] = [];
-  while (ids.length < count)
+  while (ids.length < count) {
     ids.push(MemberId(asBuffer(readPiece(part, idBytes)).readBigUInt64LE()));
+  }
   return {
     voters: ids.slice(0, voterCount),
     outgoing: ids.slice(voterCount, voterCount + outgoingCount),

@@ -269,9 +269,11 @@ export class RelayLink implements PeerLink {
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
     const version = Math.min(probe.version, peerProtocolVersion);
     if (via !== undefined) this.#pairs.onDirect(via, peer, this.#tick);
-    if (via === undefined) routes.direct = pong;
-    else if (routes.relay?.via === via) routes.relay = { ...pong, via, version };
-    else if (routes.relay === undefined && !this.#isDirectUp(peer)) {
+    if (via === undefined) {
+      routes.direct = pong;
+    } else if (routes.relay?.via === via) {
+      routes.relay = { ...pong, via, version };
+    } else if (routes.relay === undefined && !this.#isDirectUp(peer)) {
       routes.relay = { ...pong, via, version };
       routes.lastDirectFailureTick = this.#tick;
       this.#dueTick = 0;
@@ -301,9 +303,12 @@ export class RelayLink implements PeerLink {
     const ping = (via: MemberId | undefined): boolean =>
       this.#sendVia(via, peer, encodeMessage({ kind: "ping", sentMs, confirms }), false);
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
-    if (relay !== undefined) ping(relay.via);
-    else if (!this.#isDirectUp(peer)) {
-      for (const via of this.#peers.keys()) if (this.#canCarry(via)) ping(via);
+    if (relay !== undefined) {
+      ping(relay.via);
+    } else if (!this.#isDirectUp(peer)) {
+      for (const via of this.#peers.keys()) {
+        if (this.#canCarry(via)) ping(via);
+      }
     }
   }
 

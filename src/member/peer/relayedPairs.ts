@@ -38,8 +38,9 @@ export class RelayedPairs {
 
   /** Forgets the pairs of all other members. */
   keep(peers: readonly MemberId[]): void {
-    for (const [key, { members }] of this.#pairs)
+    for (const [key, { members }] of this.#pairs) {
       if (!members.every((id) => peers.includes(id))) this.#pairs.delete(key);
+    }
   }
 
   onRequest(members: Pair["members"], forwarded: Forwarded, tick: number, nowMs: number): void {

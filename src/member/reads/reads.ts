@@ -269,7 +269,9 @@ export class Reads {
     const rejected = this.#queuedReads.filter(failsWithoutLeader);
     this.#queuedReads = this.#queuedReads.filter((read) => !failsWithoutLeader(read));
     for (const [id, round] of [...this.#rounds]) {
-      for (const read of round.completions) if (failsWithoutLeader(read)) rejected.push(read);
+      for (const read of round.completions) {
+        if (failsWithoutLeader(read)) rejected.push(read);
+      }
       const completions = round.completions.filter((read) => !failsWithoutLeader(read));
       if (completions.length === 0) this.#rounds.delete(id);
       else this.#rounds.set(id, { ...round, completions });

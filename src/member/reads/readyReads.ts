@@ -40,8 +40,9 @@ export class ReadyReads {
     const hasBacklog = this.#backlog.length > 0;
     let isInOrder = !hasBacklog;
     for (const read of arrived) {
-      if (!isInOrder) this.#backlog.push(clientOf(read), read);
-      else {
+      if (!isInOrder) {
+        this.#backlog.push(clientOf(read), read);
+      } else {
         serveOne(read);
         isInOrder = hasTime();
       }

@@ -43,8 +43,9 @@ export class RowFetches {
     const wanted = this.#rows().takeWanted();
     if (wanted === undefined) return false;
     const fetch = { requester, done, partsLeft: 0 };
-    for (const ahead of wanted.runs)
+    for (const ahead of wanted.runs) {
       if (ahead.afterFetch(() => finishPart(fetch))) fetch.partsLeft++;
+    }
     const client = clientOf(requester);
     for (let at = 0; at < wanted.keys.length; at += portionBytes) {
       // A copy, since a view would keep the keys of the portions that are left out.
@@ -82,8 +83,9 @@ export class RowFetches {
       if (portion === undefined) break;
       const { fetch, keys } = portion;
       // The last portion of a cancelled read is kept, because its completion ends the read.
-      if (fetch.requester.call?.cancelled === true && fetch.partsLeft > 1) fetch.partsLeft--;
-      else {
+      if (fetch.requester.call?.cancelled === true && fetch.partsLeft > 1) {
+        fetch.partsLeft--;
+      } else {
         portions.push(portion);
         bytes += keys.length;
       }

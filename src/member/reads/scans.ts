@@ -44,8 +44,9 @@ export class Scans {
     const { length } = this.#running;
     if (length < runningScansMax && this.#waiting.length > 0) return true;
     let pausedCount = 0;
-    for (const { scans } of this.#clients)
+    for (const { scans } of this.#clients) {
       if (scans[0] !== undefined && this.#paused.has(scans[0])) pausedCount++;
+    }
     return pausedCount < length;
   }
 
@@ -88,8 +89,9 @@ export class Scans {
 
   #scansOf(client: Client): ClientScans {
     const { group, connection } = client;
-    for (const own of this.#clients)
+    for (const own of this.#clients) {
       if (own.client.group === group && own.client.connection === connection) return own;
+    }
     const scans: ReadCompletion[] = [];
     const account = this.#budget.open({
       group,

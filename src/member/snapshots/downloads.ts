@@ -85,10 +85,13 @@ export class Downloads implements DownloadRequests {
       isPaused: false,
       stalledTicks: 0,
     };
-    if (this.#isStopped) sink.onRejected(errStopped);
-    else if (this.#context.raft.isRepairing) sink.onRejected(errNoLeader);
-    else if (this.#runs.size >= downloadsMax) sink.onRejected(errTooManyRequests);
-    else {
+    if (this.#isStopped) {
+      sink.onRejected(errStopped);
+    } else if (this.#context.raft.isRepairing) {
+      sink.onRejected(errNoLeader);
+    } else if (this.#runs.size >= downloadsMax) {
+      sink.onRejected(errTooManyRequests);
+    } else {
       this.#runs.add(run);
       job.start();
     }
@@ -117,8 +120,9 @@ export class Downloads implements DownloadRequests {
     for (const run of this.#runs) {
       if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
       const { allocatedBytes } = this.#context.ports.backend.engine.size();
-      if (allocatedBytes > Math.max(bytesMax, run.storeBytes))
+      if (allocatedBytes > Math.max(bytesMax, run.storeBytes)) {
         this.#fail(run, errDownloadInterrupted);
+      }
     }
   }
 

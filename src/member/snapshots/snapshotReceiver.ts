@@ -107,8 +107,9 @@ export class SnapshotReceiver {
     if (
       !this.#isNext(chunk.sequence) ||
       this.#nextExpected - this.#writtenSequence >= windowFramesMax
-    )
+    ) {
       return;
+    }
     this.#nextExpected++;
     this.#chunks.push(chunk);
   }
@@ -187,8 +188,9 @@ export class SnapshotReceiver {
       this.cancel(error.message, "damaged");
       return;
     }
-    if (rows.length > 0) this.#add(rows);
-    else {
+    if (rows.length > 0) {
+      this.#add(rows);
+    } else {
       this.#note(this.#decodedSequence);
       if (this.#end !== undefined) this.#finish(this.#end);
     }

@@ -168,10 +168,13 @@ export class SnapshotSender {
     this.#silentTicks++;
     this.#stalledTicks++;
     this.#waitedTicks++;
-    if (this.#silentTicks > silentTicksMax) this.#fail("the peer stopped responding");
-    else if (this.#stalledTicks > stalledTicksMax) this.#fail("the peer makes no progress");
-    else if (this.#connection !== undefined) this.#probeIfIdle();
-    else if (this.#waitedTicks >= this.#resendTicks) {
+    if (this.#silentTicks > silentTicksMax) {
+      this.#fail("the peer stopped responding");
+    } else if (this.#stalledTicks > stalledTicksMax) {
+      this.#fail("the peer makes no progress");
+    } else if (this.#connection !== undefined) {
+      this.#probeIfIdle();
+    } else if (this.#waitedTicks >= this.#resendTicks) {
       this.#rewind();
       this.#waitedTicks = 0;
       this.#resendTicks = Math.min(2 * this.#resendTicks, resendTicksMax);
@@ -179,8 +182,12 @@ export class SnapshotSender {
   }
 
   onAck({ next, nextExpected, done }: PeerMessage<"snapshotAck">): void {
-    if (this.#end !== undefined || nextExpected > this.#firstUnackedSequence + this.#window.length)
+    if (
+      this.#end !== undefined ||
+      nextExpected > this.#firstUnackedSequence + this.#window.length
+    ) {
       return;
+    }
     this.#silentTicks = 0;
     this.#nextExpected = Math.max(this.#nextExpected, nextExpected);
     if (done) this.#end = { kind: "done" };

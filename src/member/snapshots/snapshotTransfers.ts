@@ -97,7 +97,9 @@ export class SnapshotTransfers {
 
   /** Whether a transfer still reads the store, so that replacing it would end the transfer. */
   get isReadingStore(): boolean {
-    for (const sender of this.#senders.values()) if (sender.isReading) return true;
+    for (const sender of this.#senders.values()) {
+      if (sender.isReading) return true;
+    }
     return false;
   }
 
@@ -131,11 +133,14 @@ export class SnapshotTransfers {
     mayFollow: (leader: MemberId, term: number) => boolean,
   ): void {
     if (message.kind === "snapshotOffer") {
-      if (message.leaderTerm < this.#context.raft.term || mayFollow(from, message.leaderTerm))
+      if (message.leaderTerm < this.#context.raft.term || mayFollow(from, message.leaderTerm)) {
         this.#onOffer(from, message);
-    } else if (message.kind === "snapshotAck" || message.kind === "snapshotRejection")
+      }
+    } else if (message.kind === "snapshotAck" || message.kind === "snapshotRejection") {
       this.#onResponse(from, message);
-    else this.#onData(from, message);
+    } else {
+      this.#onData(from, message);
+    }
   }
 
   *#run(): Task {
@@ -143,8 +148,9 @@ export class SnapshotTransfers {
       this.#peersNeedingSnapshot.size > 0 ||
       this.#senders.size > 0 ||
       this.#receiver !== undefined
-    )
+    ) {
       yield this.#step() ? undefined : nextEvent;
+    }
   }
 
   /** Advances every transfer. @returns whether there is more to do now. */
@@ -154,9 +160,11 @@ export class SnapshotTransfers {
     if (locks.canPin()) this.#startWanted();
     let more = false;
     for (const sender of this.#senders.values()) {
-      if (!this.#isLeaderFor(sender)) this.#abort(sender);
-      else if (sender.turn(scheduler.hasTime))
+      if (!this.#isLeaderFor(sender)) {
+        this.#abort(sender);
+      } else if (sender.turn(scheduler.hasTime)) {
         more ||= !isBusy() || sender.framesInFlight < framesUnderLoadMax;
+      }
       if (sender.end !== undefined) more = this.#endSending(sender) || more;
     }
     return this.#turnReceiver() || more;
@@ -278,13 +286,17 @@ export class SnapshotTransfers {
   #onOffer(from: MemberId, offer: Offer): void {
     const { transfer } = offer;
     const { raft } = this.#context;
-    if (this.#isReceiving(from, transfer)) this.#receiver?.onRepeat();
-    else if (raft.status().commit >= offer.meta.index) this.#acknowledgeDone(from, transfer);
-    else if (!this.#mayLead(from, offer))
+    if (this.#isReceiving(from, transfer)) {
+      this.#receiver?.onRepeat();
+    } else if (raft.status().commit >= offer.meta.index) {
+      this.#acknowledgeDone(from, transfer);
+    } else if (!this.#mayLead(from, offer)) {
       this.#send(from, { kind: "snapshotRejection", transfer, reason: "stale" });
-    else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
+    } else if (this.#receiver?.step === "taken" || !this.#parts.freeDirectory()) {
       this.#send(from, { kind: "snapshotRejection", transfer, reason: "busy" });
-    } else this.#begin(from, offer);
+    } else {
+      this.#begin(from, offer);
+    }
   }
 
   #mayLead(from: MemberId, { leaderTerm }: Offer): boolean {
@@ -321,13 +333,16 @@ export class SnapshotTransfers {
       else if (message.kind === "snapshotEnd") receiver.onEnd(message);
       // A complete snapshot is a committed state, even if another member leads now.
       else if (receiver.step === "building") receiver.cancel("the leader cancelled the transfer");
-    } else if (message.kind === "snapshotAbort") return;
-    else if (
+    } else if (message.kind === "snapshotAbort") {
+      return;
+    } else if (
       this.#lastCompletedTransfer?.from === from &&
       this.#lastCompletedTransfer.transfer === transfer
     ) {
       this.#acknowledgeDone(from, transfer);
-    } else this.#send(from, { kind: "snapshotRejection", transfer, reason: "unknown" });
+    } else {
+      this.#send(from, { kind: "snapshotRejection", transfer, reason: "unknown" });
+    }
   }
 
   #isReceiving(from: MemberId, transfer: number): boolean {
@@ -339,8 +354,9 @@ export class SnapshotTransfers {
     if (receiver === undefined) return false;
     // A new leader may have sent the entries instead. Downloads and defragmentations would then wait
     // until this transfer times out.
-    if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index)
+    if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index) {
       receiver.cancel("the log has caught up with the snapshot");
+    }
     receiver.turn();
     const isFinished = receiver.step === "finished";
     if (isFinished) this.#notifyRaft(receiver);

@@ -70,11 +70,13 @@ export class Capacity {
     if (!Number.isFinite(bytes)) return;
     for (const peer of [...voters, ...learners]) {
       const last = this.#reports.get(peer);
-      if (peer === identity.id || !ports.link.connected(peer)) this.#reports.delete(peer);
-      else if (last?.bytes !== bytes || ms - last.ms >= reportEveryMs) {
+      if (peer === identity.id || !ports.link.connected(peer)) {
+        this.#reports.delete(peer);
+      } else if (last?.bytes !== bytes || ms - last.ms >= reportEveryMs) {
         this.#reports.set(peer, { ms, bytes });
-        if (supportsVersion2(ports.link, peer))
+        if (supportsVersion2(ports.link, peer)) {
           sendMessage(ports.link, peer, { kind: "indexLimit", limitKib: bytes / 1_024 });
+        }
       }
     }
   }
@@ -180,8 +182,9 @@ export class Capacity {
     const counts = [this.#storage(), this.#index(memory?.bytes)].map((resource) => {
       const { limitBytes, usedBytes, otherBytes, bytesPerLease } = resource;
       const leasesBytes = this.#leasesBytes(resource);
-      if (leasesBytes + bytesPerLease * this.#pendingCount < reservedShare * limitBytes)
+      if (leasesBytes + bytesPerLease * this.#pendingCount < reservedShare * limitBytes) {
         return Number.POSITIVE_INFINITY;
+      }
       const worstBytes = otherBytes + worstCaseFactor * this.#totals.bytesMax;
       const promised = worstBytes <= this.#bytesForKeys(resource) ? worstBytes : 0;
       const taken = Math.max(usedBytes, promised + leasesBytes);

@@ -104,12 +104,14 @@ export class DataChecks {
   /** @returns whether a check is in progress or must be repeated. */
   tick(): boolean {
     const nowMs = this.#parts.clock.nowMs();
-    if (this.#earlyRequests.size > 0)
+    if (this.#earlyRequests.size > 0) {
       for (const [from, peerRequest] of [...this.#earlyRequests]) this.#respond(from, peerRequest);
+    }
     if (this.#comparison !== undefined) {
       const { untilMs, waiting } = this.#comparison;
-      if (nowMs >= untilMs || ![...waiting].some(this.#parts.isConnected))
+      if (nowMs >= untilMs || ![...waiting].some(this.#parts.isConnected)) {
         this.#evaluate(this.#comparison);
+      }
     } else if (!this.#isHashing) {
       if (this.#suspectedCause === undefined) this.#endWaitIfDue();
       const cause = this.#suspectedCause ?? this.#due(nowMs);
@@ -123,9 +125,9 @@ export class DataChecks {
   }
 
   onMessage(from: MemberId, message: HashMessage): void {
-    if (message.kind === "hashRequest")
+    if (message.kind === "hashRequest") {
       this.#respond(from, { ...message, untilMs: this.#parts.clock.nowMs() + catchUpMsMax });
-    else {
+    } else {
       const comparison = this.#comparison;
       if (comparison?.request !== message.request || !comparison.waiting.delete(from)) return;
       if (message.found !== undefined) comparison.responses.set(from, message.found);
@@ -136,11 +138,12 @@ export class DataChecks {
   #endWaitIfDue(): void {
     const done = this.#onChecked;
     if (done === undefined || startTriesMax - this.#startupAttemptsLeft < awaitedTriesMax) return;
-    if (this.#startupAttemptsLeft > 0)
+    if (this.#startupAttemptsLeft > 0) {
       this.#parts.log.warn(
         "serving clients without the initial corruption check: no peer could be compared",
         {},
       );
+    }
     this.#onChecked = undefined;
     done();
   }
@@ -201,9 +204,11 @@ export class DataChecks {
     hash(revision, {
       onResult: (own) => reply(comparedOf(own)),
       onRejected: (error) => {
-        if (error === errFutureRevision && clock.nowMs() < untilMs)
+        if (error === errFutureRevision && clock.nowMs() < untilMs) {
           this.#earlyRequests.set(to, peerRequest);
-        else reply(undefined);
+        } else {
+          reply(undefined);
+        }
       },
     });
   }

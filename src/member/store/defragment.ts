@@ -84,21 +84,24 @@ export class Defragment {
 
   /** A request shares the copy in progress, unless there was a compaction since its start. */
   add(completion: Completion<void>, { isAutomatic = false } = {}): void {
-    if (this.#requests.length >= defragmentsMax) completion.onRejected(errTooManyRequests);
-    else
+    if (this.#requests.length >= defragmentsMax) {
+      completion.onRejected(errTooManyRequests);
+    } else {
       this.#requests.push({
         compacted: this.#parts.state.current.store.compactedRevision,
         completion,
         isAutomatic,
       });
+    }
     this.#job.start();
   }
 
   /** Called when the store has completed a batch. */
   onBatch(batch: EngineBatch): void {
     this.#copy?.onBatch(batch);
-    if (this.#copy?.hasTooManyChanges === true && this.#restarts++ < copyRestartsMax)
+    if (this.#copy?.hasTooManyChanges === true && this.#restarts++ < copyRestartsMax) {
       this.restart();
+    }
   }
 
   /**

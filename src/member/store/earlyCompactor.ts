@@ -75,9 +75,9 @@ export class EarlyCompactor {
     const oldest = Math.max(1, store.compactedRevision);
     const { bytes, usedBytes } = this.#parts.quota.numbers;
     const demands: Demand[] = [];
-    if (usedBytes >= shortShare * bytes)
+    if (usedBytes >= shortShare * bytes) {
       demands.push({ quota: bytes, used: usedBytes, revisionMin: oldest + 1 });
-    else if (this.#fullPrefixes.length === 0) {
+    } else if (this.#fullPrefixes.length === 0) {
       this.#part = firstPart;
       this.#pause = undefined;
       return;
@@ -85,8 +85,9 @@ export class EarlyCompactor {
     for (const quota of this.#fullPrefixes) {
       const { prefix, bytesMax, usedBytes: used, staleEpoch } = quota;
       const found = this.#searched.get(quota);
-      if (found?.epoch === staleEpoch && found.revisionMin > oldest)
+      if (found?.epoch === staleEpoch && found.revisionMin > oldest) {
         demands.push({ prefix, quota: bytesMax, used, revisionMin: found.revisionMin });
+      }
     }
     const allowed = this.#allowedRevision(nowMs);
     const [demand] = demands
@@ -127,8 +128,9 @@ export class EarlyCompactor {
     const { periodMs } = this.#minimum;
     const samples = this.#samples;
     const last = samples.at(-1);
-    if (last === undefined || nowMs - last.ms >= periodMs / samplesPerMinimum)
+    if (last === undefined || nowMs - last.ms >= periodMs / samplesPerMinimum) {
       samples.push({ ms: nowMs, revision: this.#context.state.current.revision });
+    }
     while (samples[1] !== undefined && nowMs - samples[1].ms >= periodMs) samples.shift();
   }
 
@@ -152,8 +154,9 @@ export class EarlyCompactor {
     ports.log.warn(`compacting history early: ${subject} is near its quota`, fields);
     this.#parts.compact(revision, (error) => {
       this.#isCompacting = false;
-      if (error === undefined) counters.earlyCompactions++;
-      else if (error !== errCompacted) {
+      if (error === undefined) {
+        counters.earlyCompactions++;
+      } else if (error !== errCompacted) {
         this.#pause = { untilMs: ports.clock.nowMs() + pauseMs, leastShare: shareOf(demand) };
         ports.log.warn("failed to compact history early", { revision, error: error.message });
       }

@@ -80,8 +80,9 @@ export class HistoryTasks {
     const { tickMs } = settings.timing;
     this.#heldTicks = store.isCompactionHeld ? this.#heldTicks + 1 : 0;
     if (this.#heldTicks === 0) return false;
-    if (this.#heldTicks === Math.ceil(heldLogMs / tickMs))
+    if (this.#heldTicks === Math.ceil(heldLogMs / tickMs)) {
       ports.log.info("compacted history stays in the store until slow clients have read it");
+    }
     const responses = store.expireHolds(compactionDelayMsMax / tickMs, () => {
       // The first count of a quota also waits for the compaction (quotaCounter.ts).
       const isNeeded = store.quotas.all.some(({ isNew }) => isNew) || isSpaceNeeded();
@@ -125,8 +126,9 @@ export class HistoryTasks {
 
   /** Continues on the store of a snapshot. Hashes start again. */
   #restart(): void {
-    for (const { revision, kind, completion } of this.#hashes.splice(0))
+    for (const { revision, kind, completion } of this.#hashes.splice(0)) {
       this.addHash(revision, completion, kind);
+    }
     this.onWritten();
     this.startPending();
   }

@@ -98,8 +98,9 @@ export class MemoryAlarm {
     this.#parts.state().store.rows.largeRows.setSpareBytes((limit - this.usedBytes) / 2);
     this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
-    if (wasFull && !this.isFull)
+    if (wasFull && !this.isFull) {
       log.info("the index of keys is within the memory budget again", { used, limit });
+    }
     // The alarm may be applied late: after its proposal has timed out, or after a restart.
     if (this.#wasNearlyFull && !this.isFull && isRaised()) onRecovered();
     if (used < indexWarningShare * limit) return;
@@ -124,8 +125,9 @@ export class MemoryAlarm {
    */
   #discountFor(store: Store, bytesMax: number): number {
     const { revision, compactedRevision, indexMemory } = store;
-    if (revision === compactedRevision && store.compactionSettled)
+    if (revision === compactedRevision && store.compactionSettled) {
       this.#discount = { revision, bytes: indexMemory.deletedKeyBytes };
+    }
     // The next compaction releases them in steps.
     if (store.sweptRevision > this.#discount.revision) return 0;
     return Math.min(this.#discount.bytes, indexMemory.deletedKeyBytes, bytesMax);

@@ -130,7 +130,9 @@ export class Quota {
       if (this.#isAlarmOutdated) this.#change(false);
     } else if (!this.#isRaised) {
       if (!this.hasSpace(0)) this.#change(true);
-    } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) this.#change(false);
+    } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) {
+      this.#change(false);
+    }
     if (this.#clearsAutomatically) this.#clearOrphanedAlarms();
   }
 
@@ -168,10 +170,13 @@ export class Quota {
       if (error === undefined && !isOn) this.#isAlarmOutdated = false;
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
-      if (error !== undefined)
+      if (error !== undefined) {
         log.debug("failed to update the NOSPACE alarm", { why: error.message });
-      else if (isOn) log.warn("database space exceeded: raised the NOSPACE alarm", numbers);
-      else log.warn("database is below its quota: cleared the NOSPACE alarm", numbers);
+      } else if (isOn) {
+        log.warn("database space exceeded: raised the NOSPACE alarm", numbers);
+      } else {
+        log.warn("database is below its quota: cleared the NOSPACE alarm", numbers);
+      }
       this.rejectAll();
     });
   }

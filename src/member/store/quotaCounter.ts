@@ -44,8 +44,9 @@ export class QuotaCounter {
   /** Calls back, perhaps within the call, when all quotas are counted or after `waitMsMax`. */
   whenCounted(done: () => void): void {
     const { settings, ports, turns } = this.#context;
-    if (this.#isCounted() || this.#waiters.length >= waitersMax) done();
-    else {
+    if (this.#isCounted() || this.#waiters.length >= waitersMax) {
+      done();
+    } else {
       this.#waiters.push({ untilTick: turns.tickCount + waitMsMax / settings.timing.tickMs, done });
       ports.requestTurn();
     }
@@ -57,8 +58,9 @@ export class QuotaCounter {
     const isCounted = this.#isCounted();
     if (isCounted || raft.role !== "leader") this.#job.cancel();
     else this.#job.start();
-    while (this.#waiters[0] && (isCounted || this.#waiters[0].untilTick <= turns.tickCount))
+    while (this.#waiters[0] && (isCounted || this.#waiters[0].untilTick <= turns.tickCount)) {
       this.#waiters.shift()?.done();
+    }
     return this.#waiters.length > 0;
   }
 
@@ -102,8 +104,9 @@ function groupsOf(quotas: readonly PrefixQuota[]): readonly (readonly PrefixQuot
   for (const quota of quotas.toSorted((a, b) => rowsOf(a) - rowsOf(b))) {
     const group = groups.at(-1);
     rows += rowsOf(quota);
-    if (group && rows <= groupRowsMax && group.length < groupQuotasMax) group.push(quota);
-    else {
+    if (group && rows <= groupRowsMax && group.length < groupQuotasMax) {
+      group.push(quota);
+    } else {
       groups.push([quota]);
       rows = rowsOf(quota);
     }

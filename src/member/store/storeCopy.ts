@@ -194,11 +194,16 @@ export class StoreCopy {
         const isLast = this.#changed.size <= copyRowsMax || ++steps > catchUpStepsMax;
         if (isLast || this.#isFull) return undefined;
         locks.exclude("sweep");
-      } else if (this.#isFull) locks.exclude("write");
+      } else if (this.#isFull) {
+        locks.exclude("write");
+      }
       // A reader may take minutes, and only a sweep can end a NOSPACE alarm.
-      else locks.exclude();
-      if (this.#changed.size === 0) yield () => this.#changed.size > 0 || this.#canFinish;
       else {
+        locks.exclude();
+      }
+      if (this.#changed.size === 0) {
+        yield () => this.#changed.size > 0 || this.#canFinish;
+      } else {
         const error = yield* this.#write(this.#takeChanged());
         if (error !== undefined) return error;
       }
@@ -333,8 +338,9 @@ class RowBuffer {
     const end = this.#length + bytes.length;
     if (end > copyBytesMax) return copyBytes(bytes);
     // Earlier copies keep the previous memory.
-    if (end > this.#memory.byteLength)
+    if (end > this.#memory.byteLength) {
       this.#memory = new ArrayBuffer(Math.min(8 * end, copyBytesMax));
+    }
     const copy = new Uint8Array(this.#memory, this.#length, bytes.length);
     copy.set(bytes);
     this.#length = end;

@@ -74,8 +74,9 @@ export class BacklogSpace {
       windowBytes: windowBytes / (raft.peerCount + 1),
       freeBytes,
     } as const;
-    for (const { id } of raft.peers())
+    for (const { id } of raft.peers()) {
       if (ports.link.versionWith?.(id) !== 1) sendMessage(ports.link, id, message);
+    }
   }
 
   /** A report is valid for an election timeout, since the next one may be lost. */

@@ -63,8 +63,9 @@ export class BaseLatency {
   }
 
   onRoundTrip(logIndex: number): void {
-    if (this.probeRoundTripsLeft > 0 && --this.probeRoundTripsLeft === 0)
+    if (this.probeRoundTripsLeft > 0 && --this.probeRoundTripsLeft === 0) {
       this.#retryIndex = logIndex - (logIndex % retryEntries) + retryEntries;
+    }
   }
 
   /**

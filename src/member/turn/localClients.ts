@@ -32,8 +32,9 @@ export class LocalClients {
     if (raft.appliedIndex === this.#reportedIndex) return;
     this.#reportedIndex = raft.appliedIndex;
     this.#reportDueTick = this.#tick + settings.timing.electionTicks / 2;
-    if (this.#isFollowing && supportsVersion2(ports.link, raft.leader))
+    if (this.#isFollowing && supportsVersion2(ports.link, raft.leader)) {
       sendMessage(ports.link, raft.leader, { kind: "localClients" });
+    }
   }
 
   /**
@@ -61,7 +62,9 @@ export class LocalClients {
 
   /** @returns whether callers are still waiting. */
   tick(): boolean {
-    for (const [finish, dueTick] of this.#waiting) if (this.#tick >= dueTick) finish();
+    for (const [finish, dueTick] of this.#waiting) {
+      if (this.#tick >= dueTick) finish();
+    }
     return this.#waiting.size > 0;
   }
 

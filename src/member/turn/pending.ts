@@ -248,8 +248,12 @@ export class Pending {
     if (batch.completions.length > 0) {
       this.#closed.push(batch);
       this.openBytes += batch.bodyBytes;
-    } else this.#remove(batch, { isApplied: false });
-    for (const [i, each] of completions.entries()) if (!isAwaited[i]) each?.onRejected(errCanceled);
+    } else {
+      this.#remove(batch, { isApplied: false });
+    }
+    for (const [i, each] of completions.entries()) {
+      if (!isAwaited[i]) each?.onRejected(errCanceled);
+    }
   }
 
   /**
@@ -365,8 +369,9 @@ export class Pending {
   #takeLate({ completions, arrivalTicks }: Batch, late: LateCommand[]): boolean {
     for (const [i, completion] of completions.entries()) {
       const arrivalTick = arrivalTicks[i] ?? 0;
-      if (completion === undefined || this.tickCount - arrivalTick < this.#options.waitTicksMax)
+      if (completion === undefined || this.tickCount - arrivalTick < this.#options.waitTicksMax) {
         continue;
+      }
       completions[i] = undefined;
       const error = arrivalTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
       late.push({ completion, error });

@@ -90,11 +90,15 @@ export class WriteQueue {
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     const pending = this.#pending;
-    if (this.#isPendingFull) completion.onRejected(errTooManyRequests);
-    else if (completion.call === undefined) pending.add(kind, body, completion);
-    else if (this.#queue.length === 0 && this.#isOpen)
+    if (this.#isPendingFull) {
+      completion.onRejected(errTooManyRequests);
+    } else if (completion.call === undefined) {
+      pending.add(kind, body, completion);
+    } else if (this.#queue.length === 0 && this.#isOpen) {
       pending.add(kind, body, completion, costOf(body) + this.#copiedBytes(completion));
-    else this.#addToQueue({ kind, body, completion, arrivalTick: pending.tickCount });
+    } else {
+      this.#addToQueue({ kind, body, completion, arrivalTick: pending.tickCount });
+    }
   }
 
   /** Fills the window from the queue. Call it whenever a batch has ended or the store may have caught up. */
@@ -118,16 +122,20 @@ export class WriteQueue {
     pending.tick();
     if (this.#queue.length === 0) return pending.commands > 0;
     // They were never proposed, so clients can retry.
-    for (const { completion } of this.#queue.removeWhile(this.#isTooLate))
+    for (const { completion } of this.#queue.removeWhile(this.#isTooLate)) {
       completion.onRejected(errTooManyRequests);
+    }
     this.admit();
     // A slow store can keep the queue waiting for seconds, which must not affect light clients.
-    if (pending.window.isOpen && !this.checks.mustWait(pending.bodyBytes))
+    if (pending.window.isOpen && !this.checks.mustWait(pending.bodyBytes)) {
       for (const command of this.#queue.removeWhile((each) =>
         this.#takeBypass(each, bypassCostMax),
-      ))
-        if (this.#isStillWanted(command))
+      )) {
+        if (this.#isStillWanted(command)) {
           pending.add(command.kind, command.body, command.completion, 0, command.arrivalTick);
+        }
+      }
+    }
     return this.count > 0;
   }
 
@@ -154,11 +162,13 @@ export class WriteQueue {
   #addToQueue(command: QueuedCommand): void {
     const { kind, body, completion } = command;
     const client = clientOf(completion);
-    if (this.#queue.costOf(client) === 0 && this.#takeBypass(command, this.#bypassCostMax))
+    if (this.#queue.costOf(client) === 0 && this.#takeBypass(command, this.#bypassCostMax)) {
       this.#pending.add(kind, body, completion);
+    }
     // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
-    else if (this.#queue.push(client, { ...command, body: Buffer.from(body) }))
+    else if (this.#queue.push(client, { ...command, body: Buffer.from(body) })) {
       completion.call?.withholdWindow?.(body.length);
+    }
   }
 
   /** Whether the client has sent so little that its command need not wait. It is then counted. */
@@ -189,17 +199,22 @@ export class WriteQueue {
   /** An estimate by the present values. It stops above `bytesMax`. */
   #copiedBytes({ copiedKeys }: ProposalCompletion, bytesMax = Infinity): number {
     let bytes = 0;
-    if (copiedKeys !== undefined)
-      for (const key of copiedKeys) if (bytes <= bytesMax) bytes += this.#parts.valueBytes(key);
+    if (copiedKeys !== undefined) {
+      for (const key of copiedKeys) {
+        if (bytes <= bytesMax) bytes += this.#parts.valueBytes(key);
+      }
+    }
     return bytes;
   }
 
   /** Checks a command that has left the queue. @returns false if it was rejected. */
   #isStillWanted(command: QueuedCommand): boolean {
     const { completion, arrivalTick } = command;
-    if (completion.call?.cancelled === true) completion.onRejected(errCanceled);
-    else if (this.#isTooLate(command)) completion.onRejected(errTooManyRequests);
-    else {
+    if (completion.call?.cancelled === true) {
+      completion.onRejected(errCanceled);
+    } else if (this.#isTooLate(command)) {
+      completion.onRejected(errTooManyRequests);
+    } else {
       completion.call?.onAdmitted?.();
       return !this.checks.rejects(command, arrivalTick < this.#pending.tickCount);
     }

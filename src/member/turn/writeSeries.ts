@@ -55,8 +55,9 @@ export class WriteSeries {
     const isBurst = 2 * gapMs < deferMs;
     this.#roundDueMs = nowMs + (isBurst ? deferMs : steadyGapMs);
     if (!this.isDeferring || !raft.isCommitting) this.#commitDueMs = Number.POSITIVE_INFINITY;
-    if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady))
+    if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady)) {
       this.#setDeferring(true);
+    }
     if (this.#broadcastRoundsLeft > 0 && !isBurst) {
       this.#broadcastRoundsLeft--;
       return true;

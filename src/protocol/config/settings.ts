@@ -77,8 +77,9 @@ export const findSetting = (name: string): SettingDefinition | undefined =>
 /** @throws {RangeError} with a suggestion. */
 export function requireSetting(name: string): SettingDefinition {
   const { length } = utf8Bytes(name);
-  if (length > nameBytesMax)
+  if (length > nameBytesMax) {
     throw new RangeError(`a setting's name must have at most ${nameBytesMax} bytes, not ${length}`);
+  }
   const found = findSetting(name);
   if (found !== undefined) return found;
   const meant = similarName(name);

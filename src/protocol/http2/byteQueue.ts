@@ -70,8 +70,9 @@ export class ByteQueue {
   }
 
   #trim(): void {
-    if (this.#length === 0) this.clear();
-    else if (this.#head >= 32) {
+    if (this.#length === 0) {
+      this.clear();
+    } else if (this.#head >= 32) {
       this.#segments = this.#segments.slice(this.#head);
       this.#head = 0;
     }

@@ -305,7 +305,9 @@ export class Http2Client {
   #dropAfter(lastId: number): void {
     this.#isGoingAway = true;
     for (const request of this.#waiting) this.#drop(request);
-    for (const request of this.#open.values()) if (request.id > lastId) this.#drop(request);
+    for (const request of this.#open.values()) {
+      if (request.id > lastId) this.#drop(request);
+    }
   }
 
   #drop(request: RequestState): void {

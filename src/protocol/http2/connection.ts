@@ -229,8 +229,11 @@ export class Connection {
       if (forMs > this.#limits.handshakeMsMax) {
         this.#goaway(ErrorCode.settingsTimeout, "no preface, SETTINGS or acknowledgement in time");
       }
-    } else if (!this.#blocked) this.#pingIfIdle(nowMs);
-    else if (forMs > this.#stallMsMax) this.destroy();
+    } else if (!this.#blocked) {
+      this.#pingIfIdle(nowMs);
+    } else if (forMs > this.#stallMsMax) {
+      this.destroy();
+    }
   }
 
   #pingIfIdle(nowMs: number): void {
@@ -246,7 +249,9 @@ export class Connection {
       this.#isPingPending = true;
       this.#out.frame(FrameType.ping, 0, 0, aliveProbe);
       this.#markDirty();
-    } else if (silentMs >= pingAfterMs + pingResponseMsMax) this.destroy();
+    } else if (silentMs >= pingAfterMs + pingResponseMsMax) {
+      this.destroy();
+    }
   }
 
   // A client has less time if its unread responses take much of the capacity for which others wait.
@@ -258,8 +263,9 @@ export class Connection {
   #sendSettings(): void {
     const { headerListBytesMax, advertisedStreamsMax } = this.#limits;
     const settings: [number, number][] = [[Setting.maxHeaderListSize, headerListBytesMax]];
-    if (advertisedStreamsMax > 0)
+    if (advertisedStreamsMax > 0) {
       settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
+    }
     this.#out.settings(settings);
     this.#requests.start();
     this.#markDirty();
@@ -283,8 +289,9 @@ export class Connection {
       this.#goaway(fault.code, fault.reason);
     }
     // A new PING needs no turn: it is acknowledged or held at once.
-    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty)
+    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty) {
       this.#flushOutput();
+    }
     this.#updateReading();
   }
 

@@ -13,8 +13,9 @@ export function stripPadding(frame: Frame, into: Fragment, withPriority: boolean
   let from = frame.from;
   let to = frame.to;
   if (frame.flags & Flag.padded) {
-    if (from >= to)
+    if (from >= to) {
       throw new ConnectionFault(ErrorCode.frameSizeError, "frame too short for padding");
+    }
     to -= frame.bytes[from] as number;
     from += 1;
   }

@@ -69,8 +69,9 @@ export class HeldPings {
     this.#held = [];
     for (const each of held) {
       const { ping, holder } = each;
-      if (ping.isDelayed && ping.delayedSinceTick === this.#tick) this.#held.push(each);
-      else {
+      if (ping.isDelayed && ping.delayedSinceTick === this.#tick) {
+        this.#held.push(each);
+      } else {
         ping.isListed = false;
         if (ping.isDelayed) holder.releasePing();
       }

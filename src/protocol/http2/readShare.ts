@@ -24,8 +24,9 @@ export class ReadShare {
   onStreamChange(openStreams: number): void {
     if (openStreams < limitedStreamsMin) return;
     if (this.#changes === 0) this.#startMs = this.#clock.nowMs();
-    if (++this.#changes % streamsPerCheck === 0)
+    if (++this.#changes % streamsPerCheck === 0) {
       this.isUsed = this.#clock.nowMs() - this.#startMs >= readMsPerTurnMax;
+    }
   }
 
   /** Keeps a copy of bytes for the next turn. */

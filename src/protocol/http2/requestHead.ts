@@ -21,14 +21,18 @@ export class RequestHead {
    * First value of a header or pseudo-header, by its lower-case name, with one character per byte.
    */
   get(name: string): string | undefined {
-    for (const field of this.#fields) if (field.name === name) return field.value;
+    for (const field of this.#fields) {
+      if (field.name === name) return field.value;
+    }
     return undefined;
   }
 
   /** @returns true if the head was built from exactly these fields. */
   matches(fields: readonly HeaderField[], count: number): boolean {
     if (this.#fields.length !== count) return false;
-    for (let i = 0; i < count; i++) if (this.#fields[i] !== fields[i]) return false;
+    for (let i = 0; i < count; i++) {
+      if (this.#fields[i] !== fields[i]) return false;
+    }
     return true;
   }
 }
@@ -43,7 +47,9 @@ export function trailersFault(fields: readonly HeaderField[], count: number): st
 }
 
 function firstOf(fields: readonly HeaderField[], role: FieldRole): string {
-  for (const field of fields) if (field.role === role) return field.value;
+  for (const field of fields) {
+    if (field.role === role) return field.value;
+  }
   return "";
 }
 

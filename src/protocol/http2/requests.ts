@@ -127,8 +127,9 @@ export class Requests implements StreamHost {
   }
 
   onHeaders(frame: Frame): void {
-    if (frame.streamId % 2 === 0)
+    if (frame.streamId % 2 === 0) {
       throw protocolFault("HEADERS on a stream that is not the client's");
+    }
     stripPadding(frame, this.#fragment, true);
     const { from, to } = this.#fragment;
     if (!(frame.flags & Flag.endHeaders)) {
@@ -151,9 +152,11 @@ export class Requests implements StreamHost {
       // Rejecting an incomplete block ends the whole connection. So one that already has as much may
       // exceed the limit, and loses only the call when the block is complete.
       const { bytes } = this.#assembly;
-      if (this.#unfinished.take(bytes)) this.#assemblyBytes = bytes;
-      else if (this.#unfinished.used < bytes)
+      if (this.#unfinished.take(bytes)) {
+        this.#assemblyBytes = bytes;
+      } else if (this.#unfinished.used < bytes) {
         throw new ConnectionFault(ErrorCode.enhanceYourCalm, "no memory for this header block");
+      }
       return;
     }
     const inList = this.#decoder.decode(block, 0, block.length);
@@ -187,9 +190,11 @@ export class Requests implements StreamHost {
       return;
     }
     const stream = this.#streams.open.get(streamId);
-    if (stream === undefined) this.#requireUsed(streamId, "WINDOW_UPDATE");
-    else if (increment === 0) this.#violation(stream, ErrorCode.protocolError);
-    else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
+    if (stream === undefined) {
+      this.#requireUsed(streamId, "WINDOW_UPDATE");
+    } else if (increment === 0) {
+      this.#violation(stream, ErrorCode.protocolError);
+    } else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
       this.#violation(stream, ErrorCode.flowControlError);
     }
   }
@@ -229,8 +234,9 @@ export class Requests implements StreamHost {
   /** Releases responses that are not read, and restores the windows; called about once per second. */
   sweep(nowMs: number, elapsedMs: number): void {
     const { cancel, enhanceYourCalm } = ErrorCode;
-    for (const stream of this.#parts.sender.unread(nowMs, elapsedMs))
+    for (const stream of this.#parts.sender.unread(nowMs, elapsedMs)) {
       this.#drop(stream, nowMs >= stream.readDeadlineMs ? cancel : enhanceYourCalm);
+    }
     this.#windows.sweep(this.#requestBytes);
   }
 
@@ -370,8 +376,9 @@ export class Requests implements StreamHost {
     if (this.#rejectsNewStreams) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
     // Clients repeat a few header lists: reuse head and route of the last requests.
-    if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
+    if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count)) {
       this.#request = this.#routedRequest();
+    }
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
     const isHeld = this.#headBytes === 0 || this.#unfinished.take(this.#headBytes);
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;

@@ -64,7 +64,9 @@ export class ResponseQueue<Key> {
   /** Does nothing for a call that is not waiting. */
   leave(call: Key): void {
     if (this.#length === 0) return;
-    for (const calls of this.#bySize) if (calls?.delete(call)) this.#length--;
+    for (const calls of this.#bySize) {
+      if (calls?.delete(call)) this.#length--;
+    }
   }
 
   /** Whether the first call of some size matches. */

@@ -170,7 +170,9 @@ export class Sender {
     const grown = bytes > this.#initialWindow;
     this.#initialWindow = bytes;
     if (bytes + this.#peakSendCredit > windowBytesMax) this.#measureCredit(open);
-    if (grown) for (const stream of [...this.#blockedStreams]) this.#unpark(stream);
+    if (grown) {
+      for (const stream of [...this.#blockedStreams]) this.#unpark(stream);
+    }
   }
 
   onTableSize(bytes: number): void {

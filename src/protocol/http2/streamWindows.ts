@@ -56,9 +56,11 @@ export class StreamWindows implements CreditWaiter {
     const lacking = this.#lackingBytes(stream);
     if (lacking <= 0) {
       if (increment * 2 >= initialBytes) this.#enlarge(stream, increment);
-    } else if (lacking <= increment) this.#enlarge(stream, increment);
-    else if (stream.creditBytes > 0) this.#grant(stream, lacking);
-    else if (!stream.waitsForWindow) {
+    } else if (lacking <= increment) {
+      this.#enlarge(stream, increment);
+    } else if (stream.creditBytes > 0) {
+      this.#grant(stream, lacking);
+    } else if (!stream.waitsForWindow) {
       stream.waitsForWindow = true;
       this.#waiting.add(stream);
       this.onTurn();
@@ -148,8 +150,9 @@ export class StreamWindows implements CreditWaiter {
     this.#isHeavy = true;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
-    for (const stream of this.#parts.streams.open.values())
+    for (const stream of this.#parts.streams.open.values()) {
       if (!stream.remoteEnded) this.update(stream);
+    }
   }
 
   /** Raises the windows to those of a new connection if this one holds little. Call it about once per second. */
@@ -158,8 +161,9 @@ export class StreamWindows implements CreditWaiter {
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
     memory.windows.release(this, window.leftBytes - this.#equalBytes);
-    if (this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax))
+    if (this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax)) {
       return;
+    }
     this.#isHeavy = false;
     this.#setInitial(Math.max(this.initialBytes, memory.streamWindowBytes));
     if (window.leftBytes >= idleWindowShareMin * this.#equalBytes) return;

@@ -52,8 +52,9 @@ export class WindowShares {
   /** Returns the connection's enlargement to the pool, except for the bytes that it can still send. */
   release(connection: object, unusedBytes: number): void {
     const heldBytes = this.#enlargements.get(connection);
-    if (heldBytes !== undefined && unusedBytes < heldBytes)
+    if (heldBytes !== undefined && unusedBytes < heldBytes) {
       this.#setEnlargement(connection, Math.max(0, unusedBytes));
+    }
   }
 
   remove(connection: object): void {

@@ -98,8 +98,9 @@ async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
       if (!(error instanceof TunnelError)) throw error;
       // A server with HTTP/2 at a URL without a path is more likely a member with another CA.
       const mayBeMember = !lacksHttp2 && tunnel.url.pathname === "/";
-      if (!mayBeMember || !error.message.endsWith(untrustedProxy))
+      if (!mayBeMember || !error.message.endsWith(untrustedProxy)) {
         direct.message += `; ${error.message}`;
+      }
       throw direct;
     });
   });
@@ -282,7 +283,9 @@ async function connectToFirst(
   } finally {
     isOver = true;
     clearTimeout(refreshTimer);
-    for (const socket of attempts.values()) if (socket !== winner) socket.destroy();
+    for (const socket of attempts.values()) {
+      if (socket !== winner) socket.destroy();
+    }
   }
 }
 

@@ -73,8 +73,9 @@ export function parseProxyOption(
     if (rules.https) parseProxy(rules.https, nameIn(env, "https_proxy"));
     return rules;
   }
-  if (!value.includes(":"))
+  if (!value.includes(":")) {
     throw new TypeError(`${source} must be env or a URL; received ${withoutLogin(value)}`);
+  }
   // For a proxy on another host, loopback would be that host.
   const includesLoopback = isExempt(parseProxy(value, source), noProxy);
   return { ...rules, http: value, https: value, includesLoopback };
@@ -95,8 +96,9 @@ export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): st
   const name = [own, other].find((one) => one && env[one]?.trim());
   if (!(name || rules) || isExempt(target, rules ?? proxyVariables(env))) return "";
   if (rules && proxyFor(target, rules)) return "";
-  if (rules === undefined)
+  if (rules === undefined) {
     return ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`;
+  }
   return ` (no proxy is used, because ${own} is not set${name ? `; ${name} does not apply` : ""})`;
 }
 

@@ -82,12 +82,15 @@ function describe({ statusCode: status = 0, headers }: IncomingMessage): string 
     const target = headers.location.replace(/[?#].*/, "").replace(/[^ -~]/g, "?");
     return `${text}, a redirect to ${target.slice(0, 200)}: use the final URL, and exempt it from any login`;
   }
-  if (status === 401 || status === 403 || status === 511 || (status < 300 && isPage))
+  if (status === 401 || status === 403 || status === 511 || (status < 300 && isPage)) {
     return `${text}, a login page or another web page instead of a WebSocket: the proxy must forward this URL to the member without a login`;
-  if (status === 426)
+  }
+  if (status === 426) {
     return `${text}: the proxy must use HTTP/1.1 and forward the Upgrade, Connection and Sec-WebSocket headers`;
+  }
   if (status === 429) return `${text}: the proxy limits the rate of requests`;
-  if (status >= 502 && status <= 530)
+  if (status >= 502 && status <= 530) {
     return `${text}: the proxy cannot reach the member, which must run with --tunnel and receive plain HTTP on its peer port`;
+  }
   return `${text} instead of a WebSocket: the proxy must forward this URL to the member's peer port`;
 }

@@ -46,12 +46,15 @@ export class TunnelStream extends Duplex {
       else schedule(() => this.#deliver(bytes));
     });
     webSocket.on("close", (code) => {
-      if (code === CloseCode.normal) schedule(() => this.#deliver(null));
-      else if (code !== CloseCode.tooLarge) this.destroy();
-      else
+      if (code === CloseCode.normal) {
+        schedule(() => this.#deliver(null));
+      } else if (code !== CloseCode.tooLarge) {
+        this.destroy();
+      } else {
         fail(
           `the proxy closed the connection for the size of a message (status 1009): it must accept ${sentBytesMax >> 10} KiB`,
         );
+      }
     });
   }
 
@@ -80,8 +83,9 @@ export class TunnelStream extends Duplex {
   override _writev(chunks: readonly { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
     let at = 0;
-    for (; bytes.length - at > sentBytesMax; at += sentBytesMax)
+    for (; bytes.length - at > sentBytesMax; at += sentBytesMax) {
       this.#webSocket.send(bytes.subarray(at, at + sentBytesMax));
+    }
     this.#webSocket.send(bytes.subarray(at), (error) => {
       if (!error) return done();
       // Wait for the status with which the WebSocket is closing.
@@ -96,7 +100,9 @@ export class TunnelStream extends Duplex {
       this.#webSocket.resume();
       this.#webSocket.close(CloseCode.normal);
       this.outer.unref();
-    } else this.#webSocket.terminate();
+    } else {
+      this.#webSocket.terminate();
+    }
     done(error);
   }
 }

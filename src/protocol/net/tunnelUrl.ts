@@ -38,8 +38,9 @@ export function isTunnelUrl(text: string): boolean {
  * @returns undefined if the address cannot be that of a tunnel.
  */
 export function tunnelTo(port: TunnelRoute["port"], address: string): TunnelRoute | undefined {
-  if (isTunnelUrl(address))
+  if (isTunnelUrl(address)) {
     return { url: new URL(address.slice(tunnelPrefix.length)), port, isFallback: false };
+  }
   const mayBeTunnel = port === "client" && address.startsWith("https://");
   return mayBeTunnel ? { url: new URL(address), port, isFallback: true } : undefined;
 }

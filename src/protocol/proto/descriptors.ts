@@ -260,6 +260,8 @@ function findIn(all: Catalogue, typeName: string): MessageDescriptor {
 }
 
 function kindOf(type: number): FieldKind {
-  for (const kind of Object.values(FieldKind)) if (kind === type) return kind;
+  for (const kind of Object.values(FieldKind)) {
+    if (kind === type) return kind;
+  }
   return unreachable(`a field of type ${type} has no form here`);
 }

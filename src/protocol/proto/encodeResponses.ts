@@ -51,8 +51,9 @@ export function encodeRangeStreamResponse(
   last: RangeStreamEnd | undefined,
 ): Uint8Array {
   const mark = writer.mark();
-  if (last === undefined) writeRows(writer, 0x12, rows);
-  else {
+  if (last === undefined) {
+    writeRows(writer, 0x12, rows);
+  } else {
     writeRangeBody(writer, { ...last, rows });
     writeHeader(writer, last.header);
   }

@@ -175,12 +175,15 @@ export function decodeLeaseLeasesResponse(bytes: Uint8Array): LeaseLeasesRespons
   let header = noHeader;
   const leases: LeaseId[] = [];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) header = readHeader(reader);
-    else if (tag === 0x12) {
+    if (tag === 0x0a) {
+      header = readHeader(reader);
+    } else if (tag === 0x12) {
       const outer = reader.enter();
       leases.push(readIdMessage(reader));
       reader.leave(outer);
-    } else reader.skip(tag, 2);
+    } else {
+      reader.skip(tag, 2);
+    }
   }
   return reader.fault ?? { header, leases };
 }

@@ -79,8 +79,9 @@ export class Reader {
     if (this.#offset >= this.#end) return 0;
     const first = this.#bytes[this.#offset] ?? 0;
     let tag = first;
-    if (first < 0x80) this.#offset++;
-    else {
+    if (first < 0x80) {
+      this.#offset++;
+    } else {
       this.#varint();
       if (this.#high !== 0) return this.#fail(badTag);
       tag = this.#low;
@@ -256,7 +257,9 @@ export class Reader {
       this.#offset++;
       this.#low = first;
       this.#high = 0;
-    } else this.#longVarint();
+    } else {
+      this.#longVarint();
+    }
   }
 
   #longVarint(): void {
@@ -272,11 +275,14 @@ export class Reader {
       }
       const byte = bytes[offset++] ?? 0;
       const bits = byte & 0x7f;
-      if (shift < 28) low |= bits << shift;
-      else if (shift === 28) {
+      if (shift < 28) {
+        low |= bits << shift;
+      } else if (shift === 28) {
         low |= bits << 28;
         high = bits >>> 4;
-      } else high |= bits << (shift - 32);
+      } else {
+        high |= bits << (shift - 32);
+      }
       if (byte < 0x80) {
         this.#offset = offset;
         this.#low = low >>> 0;

@@ -124,8 +124,11 @@ function without(row: Uint8Array, tag: number): Uint8Array {
   const to = afterField(row, tag, at);
   const short = Buffer.allocUnsafe(row.length - (to - at + 1));
   // For a key of usual length, loops cost less than two views.
-  if (at > loopBytesMax) short.set(row.subarray(0, at - 1));
-  else for (let i = 0; i < at - 1; i++) short[i] = row[i] ?? 0;
+  if (at > loopBytesMax) {
+    short.set(row.subarray(0, at - 1));
+  } else {
+    for (let i = 0; i < at - 1; i++) short[i] = row[i] ?? 0;
+  }
   for (let i = to; i < row.length; i++) short[at - 1 + i - to] = row[i] ?? 0;
   return short;
 }
@@ -197,7 +200,9 @@ function writeSpan(target: Buffer, offset: number, tag: number, span: ByteSpan):
   const at = writeVarint(target, offset + 1, length, 0);
   if (length <= loopBytesMax) {
     for (let i = 0; i < length; i++) target[at + i] = bytes[from + i] ?? 0;
-  } else target.set(new Uint8Array(bytes.buffer, bytes.byteOffset + from, length), at);
+  } else {
+    target.set(new Uint8Array(bytes.buffer, bytes.byteOffset + from, length), at);
+  }
   return at + length;
 }
 

@@ -111,7 +111,9 @@ export function message<T>(
       const name = names.get(tag >>> 3);
       if (name !== undefined && descriptor[name].wireType === (tag & 7)) {
         value[name] = descriptor[name].read(reader, value[name]);
-      } else reader.skip(tag, name === undefined ? 0 : tag >>> 3);
+      } else {
+        reader.skip(tag, name === undefined ? 0 : tag >>> 3);
+      }
     }
     return value;
   };

@@ -96,14 +96,18 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest | Malformed 
   const reader = new Reader(bytes);
   let request: WatchRequest = { kind: "none" };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) request = { kind: "create", create: readCreate(reader) };
-    else if (tag === 0x12) request = { kind: "cancel", watchId: readCancel(reader) };
-    else if (tag === 0x1a) {
+    if (tag === 0x0a) {
+      request = { kind: "create", create: readCreate(reader) };
+    } else if (tag === 0x12) {
+      request = { kind: "cancel", watchId: readCancel(reader) };
+    } else if (tag === 0x1a) {
       const outer = reader.enter();
       for (let inner = reader.tag(); inner !== 0; inner = reader.tag()) reader.skip(inner, 0);
       reader.leave(outer);
       request = { kind: "progress" };
-    } else reader.skip(tag, 3);
+    } else {
+      reader.skip(tag, 3);
+    }
   }
   return reader.fault ?? request;
 }
@@ -183,7 +187,9 @@ export function encodeWatchRequest(writer: Writer, request: WatchRequest): Uint8
   } else if (request.kind === "cancel") {
     writeId(writer, 0x08, request.watchId);
     writer.message(0x12, mark);
-  } else if (request.kind === "progress") writer.message(0x1a, mark);
+  } else if (request.kind === "progress") {
+    writer.message(0x1a, mark);
+  }
   return writer.finish();
 }
 

@@ -117,9 +117,11 @@ export class Writer {
   }
 
   idPresent(tag: number, value: bigint): void {
-    if (value >= 0n && value <= Number.MAX_SAFE_INTEGER) this.#varint(Number(value));
-    else
+    if (value >= 0n && value <= Number.MAX_SAFE_INTEGER) {
+      this.#varint(Number(value));
+    } else {
       this.#varint64(Number(BigInt.asUintN(32, value)), Number(BigInt.asUintN(32, value >> 32n)));
+    }
     this.#tag(tag);
   }
 

@@ -89,7 +89,8 @@ function largestOf(report: UsageReport): SpaceAdvice["largest"] {
   const [key] = [...report.largestKeys, ...report.mostRewrittenKeys].sort(
     (a, b) => storedBytes(b) - storedBytes(a),
   );
-  if (prefix && (!key || storedBytes(prefix) >= storedBytes(key)))
+  if (prefix && (!key || storedBytes(prefix) >= storedBytes(key))) {
     return { ...prefix, isPrefix: true };
+  }
   return key && { ...key, isPrefix: false };
 }

@@ -78,16 +78,18 @@ export const storedBytes = (counts: UsageCounts): number => counts.liveBytes + c
 export function usageRequestProblem(request: UsageRequest): string | undefined {
   for (const name of ["prefix", "separator"] as const) {
     const { length } = request[name];
-    if (length > usageNameBytesMax)
+    if (length > usageNameBytesMax) {
       return `${name} must have at most ${usageNameBytesMax} bytes, got ${length}`;
+    }
   }
   for (const [name, max] of [
     ["depth", usageDepthMax],
     ["limit", usageLimitMax],
   ] as const) {
     const value = request[name];
-    if (!(Number.isInteger(value) && value >= 1 && value <= max))
+    if (!(Number.isInteger(value) && value >= 1 && value <= max)) {
       return `${name} must be an integer from 1 to ${max}, got ${value}`;
+    }
   }
   return undefined;
 }

@@ -165,16 +165,19 @@ export class ConfigService {
     const { auth, config } = this.#member;
     const { dbQuotaBytes, dbSizeInUseBytes } = this.#member.status();
     const user = userOfSetting(name);
-    if (user !== undefined && !auth.users.has(user))
+    if (user !== undefined && !auth.users.has(user)) {
       yield `the user ${JSON.stringify(user)} does not exist`;
-    else if (user !== undefined && !auth.isEnabled)
+    } else if (user !== undefined && !auth.isEnabled) {
       yield "the limits of users apply only while authentication is enabled";
+    }
     const hasQuota = dbQuotaBytes > 0 || config.replicated.quotas().some((one) => one.bytesMax > 0);
-    if (name === "retention-min" && config.replicated.values.retentionMin && !hasQuota)
+    if (name === "retention-min" && config.replicated.values.retentionMin && !hasQuota) {
       yield "retention-min has no effect until storage-quota or the quota of a prefix is set";
+    }
     if (name !== "storage-quota") return;
-    if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes)
+    if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes) {
       yield `the store already uses ${dbSizeInUseBytes} bytes, so writes are rejected`;
+    }
     yield* shortageWarnings(this.#member);
   }
 
@@ -184,12 +187,14 @@ export class ConfigService {
       this.#member.access.root() === undefined ? [...shortageWarnings(this.#member)] : [];
     for (const { prefix, usedBytes, bytesMax, keys, keysMax } of quotas) {
       if (prefix !== changed) continue;
-      if (usedBytes > (bytesMax || usedBytes) || keys > (keysMax || keys))
+      if (usedBytes > (bytesMax || usedBytes) || keys > (keysMax || keys)) {
         warnings.push(`the prefix ${prefixText(prefix)} already exceeds its quota`);
-      if (bytesMax === 0)
+      }
+      if (bytesMax === 0) {
         warnings.push(
           `the prefix ${prefixText(prefix)} has no limit on bytes, so it can cause NOSPACE`,
         );
+      }
     }
     call.respond(quotaResponse.encode(this.#writer, this.#headers.current(), { quotas, warnings }));
   }
@@ -214,10 +219,11 @@ function unary<T>(
 
 /** @throws {RangeError} */
 function checkQuota({ prefix: { length }, bytesMax, keysMax }: QuotaRequest): void {
-  if (length === 0 || length > prefixBytesMax)
+  if (length === 0 || length > prefixBytesMax) {
     throw new RangeError(
       `the prefix of a quota must have 1 to ${prefixBytesMax} bytes, not ${length}`,
     );
+  }
   const least = Math.min(bytesMax, keysMax);
   if (least < QuotaLimit.none) throw new RangeError(`a limit must be positive, not ${least}`);
 }

@@ -215,9 +215,10 @@ function errorsOf({
   const errors = leader === noMember ? [errNoLeader.message] : [];
   if (isolationReason !== undefined) errors.push(isolationReason);
   if (isOutOfMemory) errors.push(reasonIndexFull);
-  if (isRepairing)
+  if (isRepairing) {
     errors.push(
       `the ${hasLostStore ? "store" : "log"} was damaged and is being repaired; the member cannot vote or serve requests`,
     );
+  }
   return errors;
 }

@@ -20,8 +20,9 @@ type AccessCheck = () => EtcdError | undefined;
 export function withMethodRules(member: MemberService, handlers: MethodTable): MethodTable {
   const unary = new Map<string, UnaryMethod>();
   const stream = new Map<string, StreamMethod>();
-  for (const [path, handler] of handlers.unary)
+  for (const [path, handler] of handlers.unary) {
     unary.set(path, checkedUnary(member, propertiesOf(path), withTrueErrors(path, handler)));
+  }
   for (const [path, handler] of handlers.stream) {
     const check = accessCheckOf(member, propertiesOf(path));
     const method = leaderBoundStream(member, check ? checkedStream(check, handler) : handler);
@@ -79,8 +80,9 @@ function checkedUnary(
   const check = accessCheckOf(member, properties);
   const servesLearner = properties.servesLearner === true;
   return (call, message) => {
-    if (call.metadata("hasleader") === "true" && member.status().leader === noMember)
+    if (call.metadata("hasleader") === "true" && member.status().leader === noMember) {
       return call.fail(errNoLeader);
+    }
     if (member.isIsolated && !isDiagnostic(properties)) return call.fail(errNoLeader);
     if (!servesLearner && member.rejectsClients) return call.fail(errLearnerRejects);
     const rejection = check?.();

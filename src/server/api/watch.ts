@@ -93,8 +93,9 @@ export class WatchService {
   }
 
   readonly watch: StreamMethod = (call) => {
-    if (!this.#member.rejectsClients)
+    if (!this.#member.rejectsClients) {
       return new WatchCall(this.#member, this.#responses, call, this.#observers, this.#userLimits);
+    }
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };

@@ -35,8 +35,9 @@ export function expiringClients(
     ...[...newest.values()].filter(isExpiring),
     ...lockedOutByRotation(state, nowMs),
   ]) {
-    if (!isEnabled || users.has(name))
+    if (!isEnabled || users.has(name)) {
       ends.set(name, Math.min(expiresMs, ends.get(name) ?? Infinity));
+    }
   }
   const expiring = [...ends].map(([name, expiresMs]) => ({ name, expiresMs }));
   return expiring.sort((a, b) => a.expiresMs - b.expiresMs).slice(0, clientsMax);

@@ -67,8 +67,9 @@ export class JoinController {
     const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, candidate));
     for (const one of obsolete) await this.#checkStopped(one);
     for (const one of obsolete) await this.#change({ kind: "remove", id: one.id });
-    if (earlier === undefined) await this.#change({ kind: "addLearner", id, peerUrls });
-    else if (earlier.peerUrls.join() !== peerUrls.join()) {
+    if (earlier === undefined) {
+      await this.#change({ kind: "addLearner", id, peerUrls });
+    } else if (earlier.peerUrls.join() !== peerUrls.join()) {
       await this.#change({ kind: "update", id, peerUrls });
     }
   }

@@ -173,8 +173,9 @@ export class EnrollmentService {
       );
     } catch (cause) {
       const error = reasonOf(cause);
-      if (!isPeer)
+      if (!isPeer) {
         this.#warnings.warn(address, "rejected join request", { "remote-addr": address, error });
+      }
       respond(cause instanceof EnrollmentError ? cause.status : Status.unavailable, { error });
     }
   }
@@ -195,8 +196,9 @@ export class EnrollmentService {
     const given = listOf(body.peerUrls).map((url) => `${url}`.trim());
     const isValid = (url: string): boolean =>
       isPublishedTunnel(url) || (url.startsWith("https://") && checkPeerUrls([url]) !== undefined);
-    if (given.length === 0 || !given.every(isValid))
+    if (given.length === 0 || !given.every(isValid)) {
       throw new EnrollmentError(Status.invalid, invalidPeerUrls);
+    }
     const peerUrls = given.sort();
     await this.#joinController.allowTunnels(peerUrls);
     const { featureLevel } = this.#member.internals.applier.store;
@@ -218,8 +220,9 @@ export class EnrollmentService {
   async #authenticate(secret: string, address: string): Promise<string> {
     const known = this.#tokens.find(secret);
     // Valid tokens are exempt, so that one host cannot block the joins of others behind its NAT.
-    if (known === undefined || tokenState(this.#withRotation(known)) !== "valid")
+    if (known === undefined || tokenState(this.#withRotation(known)) !== "valid") {
       this.#attempts.count(address);
+    }
     await this.#synchronize();
     return this.#checkToken(secret);
   }

@@ -192,8 +192,11 @@ export class TokenExchange {
     if (!isResponse) {
       const differs = digest !== undefined && digest !== this.#trust.index.whole.digest;
       this.#sendWhole(from, { id, isResponse: true }, differs);
-    } else if (id.endsWith(wholeSuffix)) this.#rounds.get(id.slice(0, -1))?.onResponse(from);
-    else if (this.#rounds.has(id)) this.#request(from, id);
+    } else if (id.endsWith(wholeSuffix)) {
+      this.#rounds.get(id.slice(0, -1))?.onResponse(from);
+    } else if (this.#rounds.has(id)) {
+      this.#request(from, id);
+    }
   }
 
   #onChanges(peer: MemberId, { id, isResponse, head, cursor, from, to }: TokenMessage): void {
@@ -234,9 +237,11 @@ export class TokenExchange {
 
   /** @param id the ID of a round, or "" for a periodic request. */
   #request(to: MemberId, id: string): void {
-    if (this.#wholeStatePeers.has(to))
+    if (this.#wholeStatePeers.has(to)) {
       this.#sendWhole(to, { id: id && id + wholeSuffix, isResponse: false }, id !== "");
-    else if (this.#transferTo(to) === undefined) this.#sendChanges(to, { id, isResponse: false });
+    } else if (this.#transferTo(to) === undefined) {
+      this.#sendChanges(to, { id, isResponse: false });
+    }
   }
 
   /** @returns whether no further page follows. */

@@ -58,7 +58,9 @@ export class TokenStore {
   }
 
   list(): readonly TokenRecord[] {
-    for (const [hash, record] of this.#records) if (!isRetained(record)) this.#records.delete(hash);
+    for (const [hash, record] of this.#records) {
+      if (!isRetained(record)) this.#records.delete(hash);
+    }
     return [...this.#records.values()];
   }
 

@@ -33,8 +33,9 @@ export function readTrust(file: string): TrustState {
   const renewals = readJournal(journalBeside(file));
   if (!existsSync(file)) return emptyTrust;
   const { format, ...state } = parseFields(readTextFile(file));
-  if (format !== 1 || !isTrustState(state))
+  if (format !== 1 || !isTrustState(state)) {
     throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
+  }
   if (renewals.length === 0) return state;
   // An earlier release leaves the journal in place when it joins another cluster.
   const families = new Set(state.certificates.map(({ serial }) => familyOf(serial)));

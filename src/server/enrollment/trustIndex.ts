@@ -150,8 +150,9 @@ export class TrustIndex {
         const known = this.#names.get(name);
         return known === undefined || known.untilMs < untilMs || known.generation < generation;
       });
-    if (isRestricting || prunesAll)
+    if (isRestricting || prunesAll) {
       return this.#replaceAll(mergeTrust(this.state, { ...change, certificates }, nowMs));
+    }
     const ids = new Set([...certificates.map((one) => familyOf(one.serial)), ...this.#toPrune()]);
     const own = [...ids].flatMap((id) => this.#families.get(id)?.records ?? []);
     const merged = mergeTrust({ rotation, certificates: own, names: [] }, { certificates }, nowMs);
@@ -167,8 +168,9 @@ export class TrustIndex {
     let at = this.#changes.findLastIndex(({ version }) => version <= from.records) + 1;
     for (; at < this.#changes.length && records.length < pageRecordsMax; at++) {
       const family = this.#changes[at];
-      if (family && this.#isCurrent(family))
+      if (family && this.#isCurrent(family)) {
         records.push(...family.records.filter(({ revoked }) => !revoked));
+      }
     }
     const next = this.#changes[at];
     const certificates = [...(restrictions?.certificates ?? []), ...records];
@@ -228,9 +230,11 @@ export class TrustIndex {
       const known = this.#families.get(id);
       const added = records.filter((one) => !one.revoked && !known?.records.includes(one));
       this.#recordCount += records.length - (known?.records.length ?? 0);
-      if (records.length === 0) this.#families.delete(id);
-      else if (known !== undefined && added.length === 0) known.records = records;
-      else {
+      if (records.length === 0) {
+        this.#families.delete(id);
+      } else if (known !== undefined && added.length === 0) {
+        known.records = records;
+      } else {
         this.#position = { ...this.#position, records: this.#position.records + 1 };
         const family = { id, records, version: this.#position.records };
         this.#families.set(id, family);
@@ -239,8 +243,9 @@ export class TrustIndex {
         hasNewFamily ||= known === undefined;
       }
     }
-    if (this.#changes.length > 2 * this.#families.size)
+    if (this.#changes.length > 2 * this.#families.size) {
       this.#changes = this.#changes.filter((one) => this.#isCurrent(one));
+    }
     return { records: changed, hasNewFamily };
   }
 }

@@ -119,8 +119,9 @@ export class TrustStore {
     if (!termsOf(certificate).isRenewable) return "the client certificate is not renewable";
     const { rotation } = this;
     if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;
-    if (rotation.overlapMs === 0)
+    if (rotation.overlapMs === 0) {
       return "the client certificate's CA is being replaced without an overlap";
+    }
     // Whoever has the old CA key can copy a serial number, but not a fingerprint.
     const fingerprint = fingerprintOf(`${certificate}`);
     const terms = this.#index.find(serialOf(certificate))?.terms;

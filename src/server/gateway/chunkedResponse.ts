@@ -77,13 +77,18 @@ export class ChunkedResponse implements Expiring, PartReceiver {
       this.#stop();
       return;
     }
-    if (part === undefined && this.#later !== undefined) this.#later.request(this);
-    else if (part === undefined) {
+    if (part === undefined && this.#later !== undefined) {
+      this.#later.request(this);
+    } else if (part === undefined) {
       reply.write(json.end());
       reply.end();
-    } else if (reply.write(json.next(part))) this.#stepLater();
-    else if (reply.isOver) this.#stop();
-    else this.#arm();
+    } else if (reply.write(json.next(part))) {
+      this.#stepLater();
+    } else if (reply.isOver) {
+      this.#stop();
+    } else {
+      this.#arm();
+    }
   }
 
   #arm(): void {

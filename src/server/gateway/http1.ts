@@ -218,8 +218,9 @@ export class Http1Server {
 
   #onRequest(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
-    if (this.#onEmpty !== undefined || this.#singleUseSockets.has(socket))
+    if (this.#onEmpty !== undefined || this.#singleUseSockets.has(socket)) {
       response.shouldKeepAlive = false;
+    }
     this.#lastReplies.set(socket, response);
     response.once("close", () => {
       if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);
@@ -266,10 +267,11 @@ export class Http1Server {
       ? this.#gateway.notFound(reply)
       : this.#gateway.handle(request, reply);
     if (consumer.kind !== "parts") this.#limitBody(incoming);
-    if (consumer.kind === "none") incoming.resume();
-    else if (consumer.kind === "buffered")
+    if (consumer.kind === "none") {
+      incoming.resume();
+    } else if (consumer.kind === "buffered") {
       this.#bodies.read(incoming, response, reply, consumer.onBody);
-    else {
+    } else {
       incoming.on("data", (chunk: Buffer) => consumer.onPart(chunk, false));
       incoming.on("end", () => consumer.onPart(noBytes, true));
     }
@@ -290,13 +292,15 @@ export class Http1Server {
     const last = this.#lastReplies.get(socket);
     const isUnderWay = last?.headersSent === true && !last.writableEnded;
     socket.pause();
-    if (!socket.writable || isUnderWay) socket.destroy();
-    else if (last?.req.complete === false) {
+    if (!socket.writable || isUnderWay) {
+      socket.destroy();
+    } else if (last?.req.complete === false) {
       // Answer in order, with the same text as `badRequest`.
       last.sendDate = false;
       last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
-    } else
+    } else {
       this.#afterPendingResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
+    }
   }
 }
 
@@ -308,8 +312,9 @@ function isHealthOrMetricsPath(path: string): boolean {
 function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`;
   for (let i = 0; i < rawHeaders.length; i += 2) {
-    if (rawHeaders[i]?.toLowerCase() !== "upgrade")
+    if (rawHeaders[i]?.toLowerCase() !== "upgrade") {
       text += `${rawHeaders[i]}: ${rawHeaders[i + 1]}\r\n`;
+    }
   }
   return Buffer.from(`${text}\r\n`, "latin1");
 }
@@ -395,8 +400,9 @@ class Http1Reply extends SocketReply implements HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.isOver) return;
     const head: string[] = [];
-    for (const [name, value] of [...this.#commonHeaders, ...fields])
+    for (const [name, value] of [...this.#commonHeaders, ...fields]) {
       head.push(name, headerValue(value));
+    }
     this.#response.writeHead(status, head).flushHeaders();
   }
 

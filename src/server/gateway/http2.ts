@@ -102,7 +102,9 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     if (this.#consumer.kind === "parts") {
       // Copy the part, since it is used after this call.
       if (to > from) this.#consumer.onPart(Buffer.from(bytes.subarray(from, to)), false);
-    } else if (this.#consumer.kind === "buffered") this.#take(bytes.subarray(from, to));
+    } else if (this.#consumer.kind === "buffered") {
+      this.#take(bytes.subarray(from, to));
+    }
     if (ended) this.#onEnd();
     else if (!this.#stream.closed) this.#stream.expect(this.#progress);
   }
@@ -212,8 +214,9 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#bytes + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
-    } else if (!this.#stream.countUnfinished(part.length)) this.#rejectBody(errBodyBacklog);
-    else {
+    } else if (!this.#stream.countUnfinished(part.length)) {
+      this.#rejectBody(errBodyBacklog);
+    } else {
       this.#bytes += part.length;
       this.#parts.push(Buffer.from(part));
     }

@@ -146,8 +146,9 @@ export class JsonReader {
         break;
       case FieldKind.bool: {
         const scalar = this.#tokens.scalar();
-        if (scalar.kind !== "true" && scalar.kind !== "false")
+        if (scalar.kind !== "true" && scalar.kind !== "false") {
           throw this.#invalid(field, scalar.start);
+        }
         this.#integer(field, scalar.kind === "true" ? 1 : 0, present);
         break;
       }
@@ -269,7 +270,9 @@ function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | 
   if (kind === "string") {
     if (text.trim() !== text) return undefined;
     token = leadingNumber(text);
-  } else if (kind !== "number") return undefined;
+  } else if (kind !== "number") {
+    return undefined;
+  }
   const value = token === undefined ? undefined : integerText(token);
   const range = bounds.get(wanted);
   if (value === undefined || range === undefined) return undefined;

@@ -41,8 +41,9 @@ export class JsonSockets {
       memory.countMessages(opened);
       const exchange = new SocketExchange(opened, streamBacklogBytesMax, memory);
       exchange.start(this.#gateway, asSocketRequest(httpRequest));
-      if (this.#gateway.isFinite(httpRequest.path))
+      if (this.#gateway.isFinite(httpRequest.path)) {
         opened.once("message", () => this.#closeAfterResponse.add(opened));
+      }
     });
   }
 
@@ -150,8 +151,9 @@ class SocketExchange extends SocketReply implements HttpReply {
 
   #onSent(): void {
     this.countOutput();
-    if (this.#isOver) this.#closeAfterFlush();
-    else if (this.#isFull && this.backlogBytes <= this.#backlogBytesMax / 2) {
+    if (this.#isOver) {
+      this.#closeAfterFlush();
+    } else if (this.#isFull && this.backlogBytes <= this.#backlogBytesMax / 2) {
       this.#isFull = false;
       this.#events?.onDrain();
     }

@@ -79,10 +79,13 @@ class Scanner {
   // Reads one value, or only the start of an object or array.
   #value(): void {
     const first = this.#peek();
-    if (first === quote) this.#string();
-    else if (first === openBrace || first === openBracket) this.#enter(first);
-    else if (first === code("-") || isDigit(first)) this.#number();
-    else {
+    if (first === quote) {
+      this.#string();
+    } else if (first === openBrace || first === openBracket) {
+      this.#enter(first);
+    } else if (first === code("-") || isDigit(first)) {
+      this.#number();
+    } else {
       const literal = literals.get(first);
       if (literal === undefined) this.#fault("looking for beginning of value");
       this.#literal(literal ?? "");
@@ -105,7 +108,9 @@ class Scanner {
       this.#space();
       if (inObject) this.#member("looking for beginning of object key string");
       else this.#value();
-    } else this.#fault(inObject ? "after object key:value pair" : "after array element");
+    } else {
+      this.#fault(inObject ? "after object key:value pair" : "after array element");
+    }
   }
 
   #enter(bracket: number): void {

@@ -94,7 +94,9 @@ export class JsonTokens {
       if (byte === backslash) {
         escaped = true;
         at++;
-      } else if (byte >= 0x80) wide = true;
+      } else if (byte >= 0x80) {
+        wide = true;
+      }
     }
     this.at = at + 1;
     if (wide && !isUtf8(bytes.subarray(start, at))) {
@@ -170,13 +172,16 @@ export class JsonTokens {
       text += bytes.toString("utf8", from, at);
       const kind = String.fromCharCode(bytes[at + 1] ?? 0);
       from = at + (kind === "u" ? 6 : 2);
-      if (kind !== "u") text += escapeOf(kind);
-      else {
+      if (kind !== "u") {
+        text += escapeOf(kind);
+      } else {
         const unit = this.#codeUnit(at);
         if (unit >= 0xd800 && unit <= 0xdfff) {
           text += this.#pair(unit, from, start);
           from += 6;
-        } else text += String.fromCharCode(unit);
+        } else {
+          text += String.fromCharCode(unit);
+        }
       }
       at = bytes.indexOf(backslash, from);
     }

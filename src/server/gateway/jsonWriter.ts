@@ -170,8 +170,9 @@ function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteO
     return `"${field.name}":${writeValue(reader, field, options)}`;
   }
   const bytes = reader.bytes();
-  if (bytes.length <= textBytesMax && isUtf8(bytes))
+  if (bytes.length <= textBytesMax && isUtf8(bytes)) {
     return `"${field.name}":${JSON.stringify(asBuffer(bytes).toString("utf8"))}`;
+  }
   return `"${field.name}_base64":"${asBuffer(bytes).toString("base64")}"`;
 }
 

@@ -9,8 +9,9 @@ export function textPage(contentType: string, render: () => string): Page {
   const type = ["Content-Type", contentType] as const;
   return (request, reply) => {
     const text = render();
-    if (!acceptsGzip(request.header("accept-encoding") ?? "")) reply.respond(200, [type], text);
-    else {
+    if (!acceptsGzip(request.header("accept-encoding") ?? "")) {
+      reply.respond(200, [type], text);
+    } else {
       // Compress on the pool: a page of a few hundred kilobytes takes milliseconds.
       gzip(text, (error, bytes) => {
         if (error !== null) reply.abort();

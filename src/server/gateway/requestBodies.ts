@@ -79,11 +79,15 @@ export class RequestBodies {
     incoming.on("data", (chunk: Buffer) => {
       this.#memory.onTransfer?.();
       bytes += chunk.length;
-      if (bytes > bodyBytesMax)
+      if (bytes > bodyBytesMax) {
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
+      }
       // The part that completes a body is not kept for long.
-      else if (bytes === announced || hold(chunk.length)) parts.push(chunk);
-      else rejectBody(errBodyBacklog);
+      else if (bytes === announced || hold(chunk.length)) {
+        parts.push(chunk);
+      } else {
+        rejectBody(errBodyBacklog);
+      }
     });
     incoming.on("end", () => {
       account?.close();

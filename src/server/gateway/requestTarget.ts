@@ -17,8 +17,9 @@ const legacyPrefix = "/v3beta/";
 const prefix = "/v3/";
 
 export function readTarget(text: string): RequestTarget {
-  if (simplePath.test(text) && !text.startsWith(legacyPrefix))
+  if (simplePath.test(text) && !text.startsWith(legacyPrefix)) {
     return { path: text, query: noQuery, host: undefined };
+  }
   const [, host, rest] = absolute.exec(text) ?? [];
   const own = rest ?? text;
   const mark = own.indexOf("?");

@@ -123,15 +123,21 @@ export class Gateway {
    */
   handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
     const disallowedHost = this.#access.disallowedHost(request);
-    if (disallowedHost !== undefined)
+    if (disallowedHost !== undefined) {
       reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
-    else if (this.hasDisallowedOrigin(request)) reply.respond(403, plainType, disallowedOriginText);
-    else if (request.path === "") reply.respond(400, plainType, "400 Bad Request");
-    else if (request.method === "OPTIONS") reply.respond(200, [], "");
-    else if (request.path === "*") reply.respond(400, [], "");
-    else if (this.#methods !== undefined && request.path.startsWith(apiPrefix))
+    } else if (this.hasDisallowedOrigin(request)) {
+      reply.respond(403, plainType, disallowedOriginText);
+    } else if (request.path === "") {
+      reply.respond(400, plainType, "400 Bad Request");
+    } else if (request.method === "OPTIONS") {
+      reply.respond(200, [], "");
+    } else if (request.path === "*") {
+      reply.respond(400, [], "");
+    } else if (this.#methods !== undefined && request.path.startsWith(apiPrefix)) {
       return this.#call(request, reply);
-    else this.#page(request, reply);
+    } else {
+      this.#page(request, reply);
+    }
     return noBody;
   }
 

@@ -219,9 +219,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   #onEnd(): void {
-    if (scanValue(this.#incompleteMessage, 0).kind === "cut")
+    if (scanValue(this.#incompleteMessage, 0).kind === "cut") {
       this.#abort(jsonRejection(unexpectedEnd), rejectRequest);
-    else {
+    } else {
       // For a method with a single request, an empty body is an empty message.
       const { clientStreaming } = this.#parts.messages;
       this.#guard(() => {
@@ -234,12 +234,15 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #checkSize(): void {
     const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
     const { length } = this.#incompleteMessage;
-    if (length > bodyBytesMax)
+    if (length > bodyBytesMax) {
       this.#abort(errMessageTooLarge(length, messageBytesMax), rejectRequest);
-    else if (length <= this.#keptBytes) return;
-    else if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false)
+    } else if (length <= this.#keptBytes) {
+      return;
+    } else if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false) {
       this.#abort(errBodyBacklog, rejectRequest);
-    else this.#keptBytes = length;
+    } else {
+      this.#keptBytes = length;
+    }
   }
 
   #message(at: number): void {
@@ -296,8 +299,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     try {
       run();
     } catch (thrown) {
-      if (thrown instanceof EtcdError) this.#abort(thrown);
-      else {
+      if (thrown instanceof EtcdError) {
+        this.#abort(thrown);
+      } else {
         this.#parts.reply.abort();
         this.#finish();
         this.#parts.environment.onInternalError(thrown);

@@ -119,8 +119,9 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       if (this.#reply.countCall?.(message.length) === false) this.fail(errTooManyRequests);
       else method(this, message);
     } catch (thrown) {
-      if (thrown instanceof EtcdError) this.fail(thrown);
-      else {
+      if (thrown instanceof EtcdError) {
+        this.fail(thrown);
+      } else {
         this.#reply.abort();
         this.#environment.onInternalError(thrown);
       }
@@ -147,8 +148,9 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       return;
     }
     this.#disarm();
-    if (this.#reply.reserve?.(length + (later?.memoryBytes ?? 0)) === false)
+    if (this.#reply.reserve?.(length + (later?.memoryBytes ?? 0)) === false) {
       this.#reject(errResponseBacklog);
+    }
     if (this.#reply.isOver) {
       later?.close();
       return;

@@ -61,8 +61,9 @@ export class WebSockets {
     onOpen: (opened: WebSocket) => void,
   ): void {
     const isOriginAllowed = this.#isOriginAllowed(request);
-    if (!isOriginAllowed && !this.#explainsOriginRejection) reject(socket, "403 Forbidden");
-    else if (this.#isClosed) {
+    if (!isOriginAllowed && !this.#explainsOriginRejection) {
+      reject(socket, "403 Forbidden");
+    } else if (this.#isClosed) {
       reject(socket, "503 Service Unavailable");
     } else {
       this.#server ??= new WebSocketServer(this.#serverOptions);
@@ -83,7 +84,9 @@ export class WebSockets {
    */
   goAway(mayStay?: (socket: WebSocket) => boolean): void {
     this.#isClosed = true;
-    for (const socket of this.#open) if (!mayStay?.(socket)) socket.close(goingAway);
+    for (const socket of this.#open) {
+      if (!mayStay?.(socket)) socket.close(goingAway);
+    }
   }
 
   close(): void {

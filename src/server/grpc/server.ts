@@ -167,8 +167,9 @@ function headRejection(head: RequestHead): HeadRejection | undefined {
     return { error: errMalformedTimeout(timeout), httpStatus: 400 };
   }
   const encoding = head.get("grpc-encoding") ?? "identity";
-  if (encoding !== "identity" && encoding !== "gzip")
+  if (encoding !== "identity" && encoding !== "gzip") {
     return { error: errNoDecompressor(encoding), httpStatus: 200 };
+  }
   return undefined;
 }
 

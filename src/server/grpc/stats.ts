@@ -70,7 +70,9 @@ export class GrpcStats {
 
   /** For reports. Reads the descriptors, which a member without reports never needs. */
   get methods(): ReadonlyMap<string, MethodStats> {
-    for (const path of methodDescriptors().keys()) if (eagerPackages.test(path)) this.of(path);
+    for (const path of methodDescriptors().keys()) {
+      if (eagerPackages.test(path)) this.of(path);
+    }
     return this.#methods;
   }
 

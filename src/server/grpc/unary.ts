@@ -243,8 +243,9 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     context.stats.sentBytes += length;
     this.#count(StatusCode.ok, later);
     // Part of the response waits for the client, which gives up at the deadline.
-    if (!this.#stream.closed && this.#deadline !== undefined)
+    if (!this.#stream.closed && this.#deadline !== undefined) {
       this.#stream.readDeadlineMs = context.deadlines.dueMs(this.#deadline);
+    }
   }
 
   #count(code: StatusCode, later?: StreamedParts): void {

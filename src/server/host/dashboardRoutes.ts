@@ -94,12 +94,14 @@ export class DashboardRoutes {
     call: Pick<UnaryCall, "metadata" | "cancelled" | "fail">,
     use: (site: Site) => void,
   ): void {
-    if (call.metadata("origin") !== undefined) call.fail(errPageRequest);
-    else
+    if (call.metadata("origin") !== undefined) {
+      call.fail(errPageRequest);
+    } else {
       this.#withSite(
         (site) => (call.cancelled ? undefined : use(site)),
         () => call.fail(errNotLoaded),
       );
+    }
   }
 
   onOutcome(requestId: number, outcome: ActionOutcome): void {
@@ -137,8 +139,9 @@ export class DashboardRoutes {
     const outcome = await new Promise<ActionOutcome>((resolve) =>
       this.#pendingActions.set(requestId, resolve),
     );
-    if (outcome.kind === "refused")
+    if (outcome.kind === "refused") {
       throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);
+    }
     return outcome.faults;
   }
 }

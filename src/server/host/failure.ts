@@ -26,15 +26,17 @@ export function messageOf(error: unknown, data: MemberThreadData): string {
     isEnvironmentError(error) ||
     error instanceof NotForcedError ||
     error instanceof RestoreMismatchError
-  )
+  ) {
     return error.message;
+  }
   if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
   if (
     error instanceof ExcludedError ||
     error instanceof DataDifferError ||
     error instanceof UnsupportedFeatureError
-  )
+  ) {
     return `${data.name}: ${error.message}`;
+  }
   const isStorageError = [LogFault, EngineFault, DataDirError].some(
     (kind) => error instanceof kind,
   );

@@ -153,12 +153,17 @@ function healthPage(source: HealthSource): Page {
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     const { isolationReason } = source.member.status();
     const wait = source.clientWait?.();
-    if (isolationReason !== undefined) response(`HISTORY DIFFERS: ${isolationReason}`);
-    else if (wait !== undefined) response(`WAITING: ${wait}`);
-    else if (alarm !== undefined) response(`ALARM ${alarm}`);
-    else if (!isLocal && source.member.status().leader === noMember) response("RAFT NO LEADER");
-    else if (obstacle !== undefined && !isTolerated) response(obstacle.toUpperCase());
-    else {
+    if (isolationReason !== undefined) {
+      response(`HISTORY DIFFERS: ${isolationReason}`);
+    } else if (wait !== undefined) {
+      response(`WAITING: ${wait}`);
+    } else if (alarm !== undefined) {
+      response(`ALARM ${alarm}`);
+    } else if (!isLocal && source.member.status().leader === noMember) {
+      response("RAFT NO LEADER");
+    } else if (obstacle !== undefined && !isTolerated) {
+      response(obstacle.toUpperCase());
+    } else {
       const read = isLocal ? serializableRead : linearizableRead;
       read(source, (reason) => response(reason === undefined ? "" : `RANGE ERROR:${reason}`));
     }

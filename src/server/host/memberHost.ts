@@ -230,8 +230,9 @@ export class MemberHost implements Lifecycle {
     loop.stop();
     // Connections are closed before the data that they use. One failure does not prevent the rest.
     const proxies = this.#proxies.values();
-    for (const part of [peers, ...proxies, sockets, this.#running?.dashboard, embedded, pages])
+    for (const part of [peers, ...proxies, sockets, this.#running?.dashboard, embedded, pages]) {
       this.#attempt(() => part?.close());
+    }
     const closed = this.#closers.map((close) => this.#attempt(close));
     Promise.allSettled(closed).then(() => this.#exit(code));
   }

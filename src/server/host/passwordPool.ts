@@ -80,8 +80,9 @@ export class PasswordPool implements Passwords {
   }
 
   hash(password: string, requester: Requester, done: (hash: string | EtcdError) => void): void {
-    if (Buffer.byteLength(password) > passwordBytesMax) done(errPasswordTooLong);
-    else {
+    if (Buffer.byteLength(password) > passwordBytesMax) {
+      done(errPasswordTooLong);
+    } else {
       const isWanted = (): boolean => !requester.cancelled;
       this.#add<string>("hash", { password, cost: this.#cost }, { requester, isWanted, done });
     }
@@ -94,9 +95,11 @@ export class PasswordPool implements Passwords {
       .digest("base64");
     const nowMs = systemClock.nowMs();
     const waiting = this.#waiting.get(name);
-    if (nowMs < (this.#verifiedUntilMs.get(name) ?? 0)) done(true);
-    else if (waiting !== undefined) waiting.push({ requester, done });
-    else {
+    if (nowMs < (this.#verifiedUntilMs.get(name) ?? 0)) {
+      done(true);
+    } else if (waiting !== undefined) {
+      waiting.push({ requester, done });
+    } else {
       const requesters = [{ requester, done }];
       this.#waiting.set(name, requesters);
       this.#add<boolean>("check", task, {

@@ -258,7 +258,9 @@ export class PeerNetwork {
       if (id !== this.#self && own.length > 0) urls.set(id, own);
     }
     for (const [id, own] of this.#unlistedPeers) urls.set(id, own);
-    for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
+    for (const id of [...this.#remotes.keys()]) {
+      if (!urls.has(id)) this.#leave(id);
+    }
     for (const [id, own] of urls) this.#dial(id, own);
     // A relay of a release before 0.4.0 would forward frames to a URL without TLS.
     const relayed = [...this.#remotes].filter(

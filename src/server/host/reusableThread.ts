@@ -41,12 +41,15 @@ export class ReusableThread {
   }
 
   onMessage(message: ToReusableThread): void {
-    if (message.kind === "assign") this.#assign(message.data);
-    else if (this.#host !== undefined) {
+    if (message.kind === "assign") {
+      this.#assign(message.data);
+    } else if (this.#host !== undefined) {
       // LMDB's packages keep state for each thread.
       if (message.kind === "start" && message.folders !== undefined) this.#mustExit = true;
       this.#host.onMessage(message);
-    } else if (message.kind === "peer" || message.kind === "client") message.port.close();
+    } else if (message.kind === "peer" || message.kind === "client") {
+      message.port.close();
+    }
   }
 
   crash(error: unknown): void {

@@ -88,8 +88,9 @@ export class Shutdown {
     await this.#waitWhile(this.#deadlineMs, () => this.#clock.nowMs() < arrivedMs);
     await this.endWaiters();
     await this.#waitWhile(this.#deadlineMs, isBusy);
-    if (this.#hasClients && isBusy())
+    if (this.#hasClients && isBusy()) {
       log.warn("shutdown timeout expired; cancelling open requests");
+    }
   }
 
   /** Rejects the calls that wait for a lock or an election, and removes their keys while it can write. */
@@ -101,8 +102,9 @@ export class Shutdown {
       this.#deadlineMs ?? Infinity,
     );
     claims.stop();
-    while (claims.calls.size > 0 && member.mayReachQuorum && this.#clock.nowMs() < deadlineMs)
+    while (claims.calls.size > 0 && member.mayReachQuorum && this.#clock.nowMs() < deadlineMs) {
       await this.#clock.sleep(pollMs);
+    }
     if (claims.calls.size === 0) return;
     const message = "the keys of lock and campaign calls may remain until their leases expire";
     this.#host.log.warn(message, { calls: claims.calls.size });
@@ -131,8 +133,9 @@ export class Shutdown {
     const { log, post, sockets } = this.#host;
     const startMs = this.#clock.nowMs();
     const waitUntil = async (untilMs: number): Promise<string> => {
-      while (this.#dependents.length > 0 && this.#clock.nowMs() < untilMs)
+      while (this.#dependents.length > 0 && this.#clock.nowMs() < untilMs) {
         await this.#clock.sleep(pollMs);
+      }
       return this.#dependents.map((id) => id.toString(16)).join();
     };
     if (this.#dependents.length === 0 || startMs >= deadlineMs) return;
@@ -145,12 +148,14 @@ export class Shutdown {
       "max-wait": `${Math.round((deadlineMs - startMs) / 1_000)}s`,
     });
     const remaining = await waitUntil(deadlineMs);
-    if (remaining === "") log.info("continuing the shutdown: no voter needs this relay", {});
-    else
+    if (remaining === "") {
+      log.info("continuing the shutdown: no voter needs this relay", {});
+    } else {
       log.warn("stopping although other voters reach a majority only through this member", {
         members: remaining,
         hint: "check the name resolution and the network between the members",
       });
+    }
     // This member may have been elected again meanwhile.
     await this.#handOver();
   }
@@ -174,7 +179,8 @@ export class Shutdown {
   }
 
   async #waitWhile(deadlineMs: number, isBusy: () => boolean): Promise<void> {
-    while (this.#hasClients && this.#clock.nowMs() < deadlineMs && isBusy())
+    while (this.#hasClients && this.#clock.nowMs() < deadlineMs && isBusy()) {
       await this.#clock.sleep(pollMs);
+    }
   }
 }

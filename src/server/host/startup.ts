@@ -153,8 +153,9 @@ function openUserLimits({ host, lifecycle }: Start, { internals }: Member): User
     (user) => internals.slowedClients.add(userKeyOf(user), "user limit"),
     () => internals.applier.config.values.userLimits,
   );
-  if (userLimitsFile !== undefined)
+  if (userLimitsFile !== undefined) {
     lifecycle.onClose(followUserLimits(userLimitsFile, limits, host.log));
+  }
   return limits;
 }
 
@@ -341,8 +342,9 @@ function serve(
   });
   const self = { name: host.data.name, incarnation: start.message.incarnation };
   const observed = { ...self, member, observers: bound.observers };
-  if (settings.tracing !== undefined)
+  if (settings.tracing !== undefined) {
     lifecycle.onClose(startTracing(settings.tracing, { ...observed, log: host.log }));
+  }
   const stages = new StageStreams({ ...observed, disk: host.pages.disk, link: host.peers.link });
   lifecycle.onClose(() => stages.close());
   const stream = new Map([...bound.stream, ...bound.bindMore(() => stages.methods).stream]);

@@ -44,8 +44,9 @@ export function followUserLimits(file: string, limits: UserLimits, log: Log): ()
 
 export function readUserLimits(file: string): ReadonlyMap<string, UserLimit> {
   try {
-    if (statSync(file).size > fileBytesMax)
+    if (statSync(file).size > fileBytesMax) {
       throw new Error(`it must have at most ${fileBytesMax} bytes`);
+    }
     const users = entriesOf(JSON.parse(decodeText(readFileSync(file))), "the file");
     return new Map(users.map(([user, limit]) => [user, limitOf(user, limit)]));
   } catch (cause) {
@@ -56,12 +57,14 @@ export function readUserLimits(file: string): ReadonlyMap<string, UserLimit> {
 function limitOf(user: string, limit: unknown): UserLimit {
   const subject = `user ${JSON.stringify(user)}`;
   const entries = entriesOf(limit, `the limits of ${subject}`).map(([field, value]) => {
-    if (!fields.includes(field))
+    if (!fields.includes(field)) {
       throw new Error(
         `${subject} has the unknown limit ${JSON.stringify(field)}; expected one of ${fields.join(", ")}`,
       );
-    if (typeof value === "number" && Number.isSafeInteger(value) && value > 0)
+    }
+    if (typeof value === "number" && Number.isSafeInteger(value) && value > 0) {
       return [field, value];
+    }
     throw new Error(
       `${field} of ${subject} must be a positive integer; received ${JSON.stringify(value)}`,
     );
@@ -70,7 +73,8 @@ function limitOf(user: string, limit: unknown): UserLimit {
 }
 
 function entriesOf(value: unknown, subject: string): readonly (readonly [string, unknown])[] {
-  if (typeof value === "object" && value !== null && !Array.isArray(value))
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) {
     return Object.entries(value);
+  }
   throw new Error(`${subject} must be a JSON object`);
 }

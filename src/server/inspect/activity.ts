@@ -98,8 +98,9 @@ export class Activity {
     for (const [call, { access }] of this.#readers) {
       // Permissions are checked for each sample, since they may change while the page is open.
       const rejection = access.existingUser();
-      if (rejection !== undefined) this.#reject(call, rejection);
-      else if (call.backlogBytes === 0) {
+      if (rejection !== undefined) {
+        this.#reject(call, rejection);
+      } else if (call.backlogBytes === 0) {
         // A reader that lags misses samples, so that none queue up.
         call.write(utf8Bytes(JSON.stringify(seenBy(access, full))));
       }

@@ -68,8 +68,9 @@ function walk(
   for (const lease of lessor.all()) {
     if (++position < from) continue;
     // Skipping takes time, too: visit enough leases that a walk over all of them stays linear.
-    if (budget.isFull || (budget.isSpent && position >= from * (1 + visitedPerSkipped)))
+    if (budget.isFull || (budget.isSpent && position >= from * (1 + visitedPerSkipped))) {
       return position;
+    }
     const keyCount = lessor.keyCountOf(lease.id);
     budget.onStep(keyCount * usualKeyBytes);
     visit(lease, keyCount);

@@ -62,7 +62,9 @@ export function pageMethods(parts: InspectParts): MethodTable {
   });
   const isOffered = ([path]: readonly [string, unknown]): boolean => offeredPaths.has(path);
   const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
-  if (!mayWrite) for (const path of writes) unary.set(path, (call) => call.fail(errReadOnly));
+  if (!mayWrite) {
+    for (const path of writes) unary.set(path, (call) => call.fail(errReadOnly));
+  }
   return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
 }
 

@@ -37,7 +37,9 @@ export class Probe implements MemberObserver {
   }
 
   onApplied(outcomes: readonly Outcome[]): void {
-    for (const { kind } of outcomes) if (kind !== "rejected") this.#writes++;
+    for (const { kind } of outcomes) {
+      if (kind !== "rejected") this.#writes++;
+    }
   }
 
   onOutcome(sequence: number): void {

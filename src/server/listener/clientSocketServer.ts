@@ -148,9 +148,11 @@ export class ClientSocketServer {
       if (bytesRead !== connection.bytesRead || socket.isPaused) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
       // A ping would wait behind the unsent data of a slow client.
-      if (socket.bufferedAmount > 0) connection.missedHeartbeats = 0;
-      else if (connection.missedHeartbeats >= this.#limits.missedHeartbeatsMax) socket.terminate();
-      else {
+      if (socket.bufferedAmount > 0) {
+        connection.missedHeartbeats = 0;
+      } else if (connection.missedHeartbeats >= this.#limits.missedHeartbeatsMax) {
+        socket.terminate();
+      } else {
         socket.ping();
         // A program in a browser does not see pings, so send it a message as well.
         connection.session.notifyLeader();
@@ -169,8 +171,9 @@ function overSocket(
   let hasSpace = (): void => {};
   let isThrottled = false;
   const resumeIfIdle = (): void => {
-    if (socket.isPaused && !isThrottled && socket.bufferedAmount <= limits.pauseBytes / 2)
+    if (socket.isPaused && !isThrottled && socket.bufferedAmount <= limits.pauseBytes / 2) {
       socket.resume();
+    }
   };
   const onSent = (): void => {
     memory.update();

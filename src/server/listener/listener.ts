@@ -408,7 +408,9 @@ export class Listener {
       } else if (this.#http2 === undefined && !isForHealth(first, setup)) {
         socket.pause().unshift(first);
         this.#holdUntilServing(socket, setup);
-      } else this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
+      } else {
+        this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
+      }
     };
     const onEnd = (): void => void socket.destroy();
     socket.on("data", onData);
@@ -490,8 +492,9 @@ function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
       return json ?? grpc.route(head, isSecure, isFromPage ? { name: undefined, address } : caller);
     },
     reject(head, stream) {
-      if (isGrpc(head)) grpc.reject(head, stream);
-      else {
+      if (isGrpc(head)) {
+        grpc.reject(head, stream);
+      } else {
         stream.begin(tooManyRequests);
         stream.finish();
       }

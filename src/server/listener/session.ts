@@ -207,15 +207,23 @@ export class Session implements CallVisitor, CallOwner {
 
   onCall(head: BatchedCallHead, message: Uint8Array): void {
     const route = this.#routes[head.method];
-    if (route === undefined || this.#isUsed(head.id)) this.close();
-    else if (route.kind === "none") this.onFailed(head.id, route.rejection);
-    else if (route.kind === "stream") this.onFailed(head.id, errNotUnary);
-    else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
-    // This error means that the request was not applied, and sends clients to another member.
-    else if (this.#rejectsCalls) this.onFailed(head.id, errNoLeader);
-    else if (this.memory?.open(head.id, message.length) === false)
+    if (route === undefined || this.#isUsed(head.id)) {
+      this.close();
+    } else if (route.kind === "none") {
+      this.onFailed(head.id, route.rejection);
+    } else if (route.kind === "stream") {
+      this.onFailed(head.id, errNotUnary);
+    } else if (this.#calls.size >= this.#limits.callsMax) {
       this.onFailed(head.id, errTooManyRequests);
-    else this.#run(route, head, message);
+    }
+    // This error means that the request was not applied, and sends clients to another member.
+    else if (this.#rejectsCalls) {
+      this.onFailed(head.id, errNoLeader);
+    } else if (this.memory?.open(head.id, message.length) === false) {
+      this.onFailed(head.id, errTooManyRequests);
+    } else {
+      this.#run(route, head, message);
+    }
   }
 
   onOpen(head: OpenHead): void {
@@ -223,13 +231,15 @@ export class Session implements CallVisitor, CallOwner {
     const { streamsMax, creditBytesMax } = this.#limits;
     if (route === undefined || this.#isUsed(head.id) || head.creditBytes > creditBytesMax) {
       this.close();
-    } else if (route.kind === "none") this.onFailed(head.id, route.rejection);
-    else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
-    else if (this.#understandsGoAway && this.#acceptsUntilMs !== undefined && !route.isFinite)
+    } else if (route.kind === "none") {
+      this.onFailed(head.id, route.rejection);
+    } else if (route.kind === "unary") {
+      this.onFailed(head.id, errNotStream);
+    } else if (this.#understandsGoAway && this.#acceptsUntilMs !== undefined && !route.isFinite) {
       this.onFailed(head.id, errStopped);
-    else if (this.#streams.size >= streamsMax || this.memory?.openStream(head.id) === false)
+    } else if (this.#streams.size >= streamsMax || this.memory?.openStream(head.id) === false) {
       this.onFailed(head.id, errTooManyRequests);
-    else {
+    } else {
       const stream = new SessionStream(this, head, this.#limits);
       this.#streams.set(head.id, stream);
       if (!route.isFinite) this.#openEnded.add(stream);
@@ -280,9 +290,9 @@ export class Session implements CallVisitor, CallOwner {
     if (this.#isFull(bytes)) {
       later?.close();
       this.onFailed(id, errResponseBacklog);
-    } else if (later === undefined && bytes < singlePartBytesMax)
+    } else if (later === undefined && bytes < singlePartBytesMax) {
       this.onResponse(id, Buffer.concat(parts));
-    else {
+    } else {
       this.#calls.delete(id);
       this.memory?.close(id);
       if (later === undefined) this.#largeResponses.add(id, "response", parts);
@@ -459,8 +469,9 @@ function routeOf(path: string, table: MethodTable): Route {
   const unary = table.unary.get(path);
   if (unary !== undefined) return { kind: "unary", method: unary, isFinite: isFiniteMethod(path) };
   const stream = table.stream.get(path);
-  if (stream !== undefined)
+  if (stream !== undefined) {
     return { kind: "stream", method: stream, isFinite: isFiniteMethod(path) };
+  }
   return { kind: "none", rejection: rejectionFor(path, table) };
 }
 

@@ -105,8 +105,9 @@ export class SessionCall implements UnaryCall {
   }
 
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
-    if (this.#ended) later?.close();
-    else {
+    if (this.#ended) {
+      later?.close();
+    } else {
       this.#ended = true;
       this.#owner.onResponseInParts(this.#id, parts, later);
     }

@@ -67,15 +67,18 @@ export class LogWriter {
   flush(): void {
     this.#isStopped = true;
     // After an uncaught error, the pool still completes its write.
-    if (this.#writing && this.#step.value)
+    if (this.#writing && this.#step.value) {
       this.#step = this.#attempts.next(this.#step.value.bytes.length);
+    }
     for (const port of this.#ports) {
-      for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port))
+      for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) {
         this.#add(next.message);
+      }
     }
     const endMs = Date.now() + flushMsMax;
-    while (!this.#step.done && Date.now() < endMs)
+    while (!this.#step.done && Date.now() < endMs) {
       this.#step = attemptSync(this.#attempts, this.#step.value);
+    }
   }
 
   #add(line: string): void {

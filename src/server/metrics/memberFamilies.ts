@@ -35,8 +35,9 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
     receiving.length,
   );
   const network = "etcd_network_snapshot";
-  for (const [name, label, help, field] of snapshotCounts)
+  for (const [name, label, help, field] of snapshotCounts) {
     text.counters(`${network}_${name}`, help, byMember(label, snapshots[field]));
+  }
   const directions = [
     ["send", "To", "sent", sendingTo, snapshots.sendSec],
     ["receive", "From", "received", receiving, snapshots.receiveSec],

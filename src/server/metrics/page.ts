@@ -98,14 +98,16 @@ export class MetricsPage {
     writeDefrag(text, numbers);
     writeOperations(text, numbers);
     writeRecovery(text, numbers);
-    if (this.#sources.isDrill)
+    if (this.#sources.isDrill) {
       text.gauge("quorlet_drill_info", "Present if this member was restored with --drill.", 1);
-    if (this.#sources.isInMemory)
+    }
+    if (this.#sources.isInMemory) {
       text.gauge(
         "quorlet_in_memory_info",
         "Present if this member keeps its data only in memory.",
         1,
       );
+    }
     writeQuotas(text, numbers);
     writeExpiringClients(text, this.#sources.expiringClients?.() ?? []);
     writeLeader(text, numbers);
@@ -234,8 +236,9 @@ function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCou
     `${name}_backend_commit_duration_seconds`,
     "etcd_debugging_disk_backend_commit_write_duration_seconds",
     "quorlet_store_flush_seconds",
-  ])
+  ]) {
     text.histogram(commit, "Seconds to write a batch to the store.", counters.storeFlushSec);
+  }
 }
 
 function writeStore(text: MetricsText, numbers: MemberNumbers): void {

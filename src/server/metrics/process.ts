@@ -45,8 +45,9 @@ export function readProcess(): ProcessNumbers | undefined {
 
 export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefined): void {
   const residentBytes = readResidentBytes();
-  if (residentBytes !== undefined)
+  if (residentBytes !== undefined) {
     text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", residentBytes);
+  }
   if (numbers === undefined) return;
   const { cpuSec, virtualBytes, startSec, openFds, maxFds: fdsMax } = numbers;
   text.counter(

@@ -10,8 +10,9 @@ export function writeRoutes(text: MetricsText, link: PeerLink, peers: readonly M
   for (const id of peers) {
     const peer = id.toString(16);
     const route = link.route?.(id);
-    for (const state of ["direct", "relayed", "down"])
+    for (const state of ["direct", "relayed", "down"]) {
       states.push([{ peer, state }, Number(state === route?.state)]);
+    }
     if (route?.roundTripMs !== undefined) trips.push([{ peer }, route.roundTripMs / 1000]);
   }
   const stateHelp = "1 for the current state of the link to each peer.";

@@ -68,8 +68,9 @@ class Direction {
   }
 
   update({ isIsolated, delay }: ProxyConditions): void {
-    if (isIsolated) this.#held ??= [];
-    else {
+    if (isIsolated) {
+      this.#held ??= [];
+    } else {
       for (const deliver of this.#held ?? []) deliver();
       this.#held = undefined;
     }

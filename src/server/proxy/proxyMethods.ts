@@ -33,15 +33,17 @@ export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTab
     const method = unary.get(path);
     unary.set(path, (call, message) => method?.(wrapCall(call), message));
   }
-  for (const path of writePaths)
+  for (const path of writePaths) {
     wrap(path, (call) => {
       if (!hooks.isLossPending()) return call;
       return new InterceptedCall(call, (response) => {
-        if (!call.cancelled && (path !== txnPath || hasWrite(decodeTxnResponse(response))))
+        if (!call.cancelled && (path !== txnPath || hasWrite(decodeTxnResponse(response)))) {
           hooks.onApplied(call.address ?? "");
+        }
         return response;
       });
     });
+  }
   // A client that discovers the members would otherwise leave the proxy.
   wrap(memberListPath, (call) => new InterceptedCall(call, (list) => withProxyUrls(list, hooks)));
   return { unary, stream: methods.stream };

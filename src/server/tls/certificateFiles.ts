@@ -133,8 +133,9 @@ function chainFrom(
 function readKey(path: string): KeyObject {
   const blocks = pemBlocks(path, readBytes(path));
   const block = blocks.find(({ label }) => label.endsWith("PRIVATE KEY"));
-  if (block === undefined)
+  if (block === undefined) {
     throw new CertificateFileError(path, "the file contains no private key in PEM");
+  }
   if (block.label.startsWith("ENCRYPTED") || /^Proc-Type:.*ENCRYPTED/m.test(block.text)) {
     throw new CertificateFileError(
       path,

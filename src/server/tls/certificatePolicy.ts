@@ -73,8 +73,9 @@ function leadsToIssuer(
   issuers: readonly X509Certificate[],
 ): boolean {
   for (const [at, certificate] of chain.entries()) {
-    if (issuers.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(certificate, ca)))
+    if (issuers.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(certificate, ca))) {
       return true;
+    }
     const next = chain[at + 1];
     // Without a list of our own, Node.js has appended the root from its built-in list.
     if (next === undefined) return issuers.length === 0 && certificate.checkIssued(certificate);

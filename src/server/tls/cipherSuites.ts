@@ -54,8 +54,9 @@ export function opensslCiphers(names: readonly string[]): string {
   const isNewestNamed = names.some((name) => newest.includes(name));
   const found = names.map((name) => {
     const openssl = suites.get(name);
-    if (openssl === undefined)
+    if (openssl === undefined) {
       throw new RangeError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
+    }
     return openssl;
   });
   return [...(isNewestNamed ? [] : newest), ...found].join(":");

@@ -37,8 +37,9 @@ export class ClientTlsServer {
       });
       gate.guard(server);
       return server.on("secureConnection", (socket) => {
-        if (!socket.destroyed)
+        if (!socket.destroyed) {
           onSecure(socket, namesUsers ? commonNameOf(remoteFields(socket)?.subject) : undefined);
+        }
       });
     };
     this.#server = this.#open(protocols);

@@ -53,8 +53,9 @@ export function openExporter(
   const tracer = provider.getTracer("quorlet");
   const onFlushed = (): void => post({ kind: "flushed" });
   return (message) => {
-    if (message.kind === "flush") provider.forceFlush().then(onFlushed, onFlushed);
-    else {
+    if (message.kind === "flush") {
+      provider.forceFlush().then(onFlushed, onFlushed);
+    } else {
       for (const record of message.records) addSpans(tracer, record);
       post({ kind: "received", count: message.records.length });
     }

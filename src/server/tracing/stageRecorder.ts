@@ -74,8 +74,9 @@ export class StageRecorder implements CallTracer {
     const mark = call.metadata(markHeader);
     for (const recording of this.#recordings) {
       const id = recording.isFull ? undefined : idOf(mark, recording);
-      if (id !== undefined)
+      if (id !== undefined) {
         return new RecordedRequest(this.#parts.observers.clock, batches, recording, id);
+      }
     }
     return undefined;
   }
@@ -85,8 +86,9 @@ export class StageRecorder implements CallTracer {
     const { internals } = member;
     const batches = new BatchTimes(observers.clock, { id: member.id, incarnation });
     const collections = new PerformanceObserver((list) => {
-      for (const { startTime, duration } of list.getEntries())
+      for (const { startTime, duration } of list.getEntries()) {
         this.#onActivity("collection", duration, performance.now() - startTime);
+      }
     });
     collections.observe({ entryTypes: ["gc"] });
     const { storeFlushSec } = internals.numbers().counters;
@@ -110,9 +112,11 @@ export class StageRecorder implements CallTracer {
 
   #onActivity(kind: Activity["kind"], durationMs: number, ageMs: number): void {
     const startMs = this.#parts.observers.clock.nowMs() - ageMs;
-    for (const { activities } of this.#recordings)
-      if (activities.length < pendingActivitiesMax)
+    for (const { activities } of this.#recordings) {
+      if (activities.length < pendingActivitiesMax) {
         activities.push({ kind, startMs: rounded(startMs), durationMs: rounded(durationMs) });
+      }
+    }
   }
 }
 
@@ -142,19 +146,21 @@ class RecordedRequest extends RequestProgress {
     const { startMs, endMs, error, isLoad } = request;
     if (error !== undefined || !isLoad || this.#recording.isFull) return;
     const stages: Partial<Record<MemberStage, number>> = {};
-    for (const { name, fromMs, toMs } of phasesOf(this.#stepsOf(request), request))
+    for (const { name, fromMs, toMs } of phasesOf(this.#stepsOf(request), request)) {
       stages[name] = rounded(toMs - fromMs);
+    }
     const durationMs = rounded(endMs - startMs);
     this.#recording.samples.push({ id: this.#id, startMs: rounded(startMs), durationMs, stages });
   }
 
   #stepsOf(request: EndedRequest): Steps<MemberStage> {
     if (!isFiniteMethod(request.path)) return [["lock wait", undefined]];
-    if (request.summary()?.kind === "read")
+    if (request.summary()?.kind === "read") {
       return [
         ["quorum", this.readMs ?? request.startMs],
         ["read", undefined],
       ];
+    }
     const batch = this.batch();
     if (batch?.applyMs === undefined) return [];
     const { closedMs, saveMs, syncedMs, applyMs, appliedMs } = batch;

@@ -31,8 +31,9 @@ function throttlingOf(
   for (let depth = names.length; depth >= 0; depth--) {
     const stat = read([root, ...names.slice(0, depth), "cpu.stat"].join("/"));
     const [, periods, throttled] = /^nr_periods ([1-9]\d*)\nnr_throttled (\d+)/m.exec(stat) ?? [];
-    if (periods !== undefined)
+    if (periods !== undefined) {
       return { periods: Number(periods), throttledPeriods: Number(throttled) };
+    }
   }
   return {};
 }

@@ -18,8 +18,9 @@ export class DelayQueue {
   /** @param delayMs Infinity holds this callback and all later ones until `flush`. */
   add(delayMs: number, run: () => void): void {
     const item = { dueMs: performance.now() + delayMs, run };
-    if (this.#first && this.#last) this.#last.next = item;
-    else {
+    if (this.#first && this.#last) {
+      this.#last.next = item;
+    } else {
       this.#first = item;
       this.#schedule();
     }

@@ -62,13 +62,15 @@ const isOpen = (socket: WebSocket): boolean =>
 /** @param mayFree must be false if the caller still uses the frame. */
 export function sendFrame(connection: FrameConnection, frame: Uint8Array, mayFree: boolean): void {
   connection.hasSent = true;
-  if (frame.length <= copiedBytesMax && isOpen(connection.socket))
+  if (frame.length <= copiedBytesMax && isOpen(connection.socket)) {
     write(connection, finalBinary, frame);
-  else if (mayFree && frame.length >= freedBytesMin)
+  } else if (mayFree && frame.length >= freedBytesMin) {
     connection.socket.send(frame, sendOptions, (error) => {
       if (!error) freeBuffer(frame);
     });
-  else connection.socket.send(frame, sendOptions);
+  } else {
+    connection.socket.send(frame, sendOptions);
+  }
 }
 
 export function sendPing(connection: FrameConnection): void {
@@ -153,8 +155,9 @@ export function receiveFrames(
       at = from + length;
       if (type === pong) continue;
       connection.hasReceived = true;
-      if (type === finalBinary) link.onFrame?.(peer, bytes.slice(from, at));
-      else {
+      if (type === finalBinary) {
+        link.onFrame?.(peer, bytes.slice(from, at));
+      } else {
         connection.hasSent = true;
         write(connection, pong, emptyBytes);
       }

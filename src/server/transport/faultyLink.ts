@@ -47,9 +47,11 @@ export class FaultyLink implements PeerLink {
       this.#delays.delete(peer);
       link.flush();
     }
-    for (const [peer, conditions] of peers)
-      if (!this.#delays.has(peer))
+    for (const [peer, conditions] of peers) {
+      if (!this.#delays.has(peer)) {
         this.#delays.set(peer, { link: new SlowLink(conditions), bytes: 0 });
+      }
+    }
   }
 
   send(to: MemberId, frame: Uint8Array, isLong = false): boolean {

@@ -42,8 +42,9 @@ export function fetchMembers(
       response.on("error", reject);
       response.on("data", (part: string) => {
         text += part;
-        if (text.length > responseLengthMax)
+        if (text.length > responseLengthMax) {
           request.destroy(new Error(`the response exceeds ${responseLengthMax} characters`));
+        }
       });
       response.on("end", () => {
         if (response.statusCode === 200) resolve(text);

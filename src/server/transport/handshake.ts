@@ -224,12 +224,14 @@ export function checkHandshake(
   if (fault !== undefined) return fault;
   const from = memberIdOf(headers[header.from]);
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
-  if (from === self.id)
+  if (from === self.id) {
     return rejected(403, "the sender is not a member: it has the ID of this one");
+  }
   const status = peerStatus(from, { ...greetingIn(headers), peerUrls: peerUrlsIn(headers) });
   if (status === "removed") return rejected(410, "the sender was removed from the cluster");
-  if (status === "logReplaced")
+  if (status === "logReplaced") {
     return rejected(409, "the sender lost the data directory with which it joined");
+  }
   if (status === "undecided") return rejected(503, undecided);
   if (status === "unknown") return rejected(403, "the sender is not a member");
   const tooOld = levelRejectionOf(headers, self);
@@ -348,8 +350,9 @@ function checkCommonHeaders(
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
     return rejected(412, "cluster ID mismatch");
   }
-  if (memberIdOf(headers[header.to]) !== self.id)
+  if (memberIdOf(headers[header.to]) !== self.id) {
     return rejected(412, "the request is addressed to another member");
+  }
   return undefined;
 }
 

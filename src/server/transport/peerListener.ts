@@ -101,11 +101,15 @@ export async function listenForPeers(
     }
     if (joiners.has(request.socket)) return void request.socket.destroy();
     const why = await tcpTls?.addressFault(request.socket);
-    if (why === undefined) respond(link, request, response);
+    if (why === undefined) {
+      respond(link, request, response);
+    }
     // An etcd takes the status 403 for its removal from the cluster, and stops.
-    else if (request.headers["x-etcd-cluster-id"] !== undefined) request.socket.destroy();
-    else
+    else if (request.headers["x-etcd-cluster-id"] !== undefined) {
+      request.socket.destroy();
+    } else {
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
+    }
   });
   if (tls !== undefined && tunnels !== undefined) {
     const peerTunnels = new TunnelHandshakes(server, tls.gate, { ALPNProtocols });
@@ -170,8 +174,9 @@ class HandshakeLimits {
     deadline.cancel();
     deadline.cancel = this.#timers.after(enrollmentMsMax, () => socket.destroy());
     // All tunnels come from one address, so anonymous requests would displace every new connection.
-    if (!(joiners.has(request.socket) && tunnelBelow(request.socket)))
+    if (!(joiners.has(request.socket) && tunnelBelow(request.socket))) {
       this.#limit.mark(socket, "busy");
+    }
   }
 
   onAccepted(request: IncomingMessage): void {
@@ -222,9 +227,11 @@ function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
       const why = "received a TLS handshake on a port without TLS";
       link.onMisconfigured?.({ sender: remoteAddress, reason: why, remoteAddress });
     }
-    if (socket.writable)
+    if (socket.writable) {
       reject(socket, { status: 400, reason: "invalid or incomplete HTTP request" });
-    else socket.destroy();
+    } else {
+      socket.destroy();
+    }
   });
 }
 

@@ -120,13 +120,18 @@ export class PortLink implements PeerLink {
   }
 
   #onMessage(peer: MemberId, peerPort: PeerPort, message: unknown): void {
-    if (typeof message === "number") peerPort.onAcknowledged(message);
-    else if (isUint8Array(message)) {
+    if (typeof message === "number") {
+      peerPort.onAcknowledged(message);
+    } else if (isUint8Array(message)) {
       peerPort.onConsumed(message);
       this.onFrame?.(peer, message);
-    } else if (message === "ping") peerPort.postProbe("pong");
-    else if (message === "pong") peerPort.onPong();
-    else this.#badFrames++;
+    } else if (message === "ping") {
+      peerPort.postProbe("pong");
+    } else if (message === "pong") {
+      peerPort.onPong();
+    } else {
+      this.#badFrames++;
+    }
   }
 }
 
@@ -197,8 +202,9 @@ class PeerPort {
   }
 
   onPong(): void {
-    if (this.#slow !== undefined && this.#pingSentMs !== undefined)
+    if (this.#slow !== undefined && this.#pingSentMs !== undefined) {
       this.roundTripMs = performance.now() - this.#pingSentMs;
+    }
     this.#pingSentMs = undefined;
   }
 

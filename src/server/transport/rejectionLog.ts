@@ -30,12 +30,14 @@ export class RejectionLog {
       why: reason,
       ...(remoteAddress && { "remote-addr": remoteAddress }),
     };
-    if (expected) this.#log.debug(message, fields);
-    else
+    if (expected) {
+      this.#log.debug(message, fields);
+    } else {
       this.#rateLimited.warn(`${sender} ${reason}`, message, {
         ...fields,
         ...incomingHint(reason, this.#isEnrolled),
       });
+    }
   }
 
   /** The sender was accepted: log its next rejection again. */

@@ -107,8 +107,9 @@ export class SocketPeer {
     const older = slot.connection;
     this.#listen(slot, connection);
     // The side that dialled has abandoned its older connection.
-    if (older?.isOutgoing === connection.isOutgoing) older.socket.terminate();
-    else if (older !== undefined) {
+    if (older?.isOutgoing === connection.isOutgoing) {
+      older.socket.terminate();
+    } else if (older !== undefined) {
       const wins = connection.isOutgoing === this.#hasLowerId;
       this.#retire(slot, (wins ? older : connection).socket);
       if (!wins) return;
@@ -131,10 +132,13 @@ export class SocketPeer {
       const { bytesRead } = connection.stream;
       if (bytesRead !== connection.bytesRead) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
-      if (connection.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax)
+      if (connection.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) {
         connection.socket.terminate();
+      }
       // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
-      else if (!connection.hasReceived || !connection.hasSent) sendPing(connection);
+      else if (!connection.hasReceived || !connection.hasSent) {
+        sendPing(connection);
+      }
       connection.hasSent = false;
       connection.hasReceived = false;
     }

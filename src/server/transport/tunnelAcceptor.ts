@@ -152,8 +152,9 @@ function limitAnonymous(
     if (isAuthenticated(outer)) {
       webSocket.off("message", count).off("ping", count);
       outer.off("data", check);
-    } else if (messages > anonymousMessagesMax || outer.bytesRead > anonymousBytesMax)
+    } else if (messages > anonymousMessagesMax || outer.bytesRead > anonymousBytesMax) {
       webSocket.terminate();
+    }
   };
   const count = (): void => {
     messages++;

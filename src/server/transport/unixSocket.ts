@@ -27,8 +27,9 @@ export function parseUnixUrl(url: string): UnixUrl | undefined {
 /** Leaves other files, and sockets that accept connections, in place. */
 export async function prepareSocketPath(path: string): Promise<void> {
   const bytes = Buffer.byteLength(path);
-  if (bytes > pathBytesMax)
+  if (bytes > pathBytesMax) {
     throw new Error(`a socket path must have at most ${pathBytesMax} bytes, got ${bytes}`);
+  }
   const file = await lstat(path).catch(() => undefined);
   if (file === undefined) return;
   if (!file.isSocket()) throw new Error("the file exists and is not a socket");

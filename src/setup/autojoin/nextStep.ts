@@ -44,9 +44,11 @@ export async function nextStep(container: Container): Promise<Step> {
     throw new Error(`member ${group.ordinal} is not part of a cluster of ${size}`);
   }
   const { withData, reasons } = await askOthers(group, size);
-  if (action === "adopt") await checkNoOtherCluster(local, withData);
-  else if (withData.size > 0) return join(group, [...withData.keys()], reasons);
-  else if (group.ordinal > 0) {
+  if (action === "adopt") {
+    await checkNoOtherCluster(local, withData);
+  } else if (withData.size > 0) {
+    return join(group, [...withData.keys()], reasons);
+  } else if (group.ordinal > 0) {
     throw new Error(["no member with data responds", ...reasons].join("; "));
   }
   // A member that does not respond may have data.

@@ -61,8 +61,9 @@ export class SharedDirectory implements Platform {
 
   async write(name: RecordName, text: string | undefined): Promise<void> {
     const file = path.join(this.#directory, name);
-    if (text === undefined) await rm(file, { force: true });
-    else {
+    if (text === undefined) {
+      await rm(file, { force: true });
+    } else {
       // Several containers may write at once, so each needs its own temporary file.
       const own = `${file}.${randomBytes(4).toString("hex")}`;
       await writeFileDurably(own, `${text}\n`);

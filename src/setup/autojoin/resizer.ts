@@ -125,8 +125,9 @@ export class Resizer {
     const listed = await Promise.any(asked).catch(() => undefined);
     if (found.kind !== "ours" || listed === undefined) return;
     const { historyId } = await this.#local.record();
-    if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed)))
+    if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed))) {
       return;
+    }
     const ownIds = found.marker.members.map(({ id }) => id.toString(16));
     if (group.membersIn(listed).some(({ id }) => ownIds.includes(id))) return;
     this.#reporter.warn(

@@ -40,10 +40,11 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const voterCount = checkers.membership.voters.length;
   const scenario = scenarios[config.scenario];
   const hasPair = voterCount === 5 && config.faultPair.length > 0;
-  if (hasPair) checkPair(cluster, settle(cluster, random));
-  else if (voterCount >= 3 && scenario.requires?.(config) !== false)
+  if (hasPair) {
+    checkPair(cluster, settle(cluster, random));
+  } else if (voterCount >= 3 && scenario.requires?.(config) !== false) {
     checkScenario(cluster, scenario, settle(cluster, random));
-  else {
+  } else {
     for (const { clock } of members) clock.setRate(1);
     checkService(cluster, "no fault", members);
   }
@@ -79,8 +80,9 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
   const name = config.faultPair.join(" and ");
   const termBefore = highestTerm(members);
   cluster.sites.count("faultPair");
-  for (const fault of config.faultPair)
+  for (const fault of config.faultPair) {
     lastingFaults[fault]({ faults: faults.partial, leader, follower, linked });
+  }
   const endUs = queue.nowUs + pairRecoveryUs;
   for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs; ) {
     check(queue.nowUs < endUs, "liveness", () => `${name}: writes at m${healthy.id} are overdue`);
@@ -122,8 +124,9 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
   check(held <= elections + moreElections + Number(mayArbiterLead), "churn", describe);
   check(held >= elections, "liveness", describe);
-  if (recoveryMs !== undefined) checkService(cluster, config.scenario, serving);
-  else {
+  if (recoveryMs !== undefined) {
+    checkService(cluster, config.scenario, serving);
+  } else {
     faults.end();
     checkConverges(cluster);
     checkService(cluster, `after ${config.scenario}`, members);

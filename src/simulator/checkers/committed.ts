@@ -82,25 +82,31 @@ export class Committed {
     if (incarnation === undefined) throw new Violation(name, `m${id} has a turn before its start`);
     const ledBefore = incarnation.leaderTerm === term;
     incarnation.leaderTerm = role === "leader" ? term : 0;
-    if (applied > commit)
+    if (applied > commit) {
       throw new Violation(name, `m${id} applied ${applied}, committed ${commit}`);
+    }
     const { seen } = incarnation;
-    if (commit < seen)
+    if (commit < seen) {
       throw new Violation(name, `m${id} went from commit ${seen} back to ${commit}`);
-    if (commit > seen && this.#checkCommit(status, log, { seen, ledBefore }))
+    }
+    if (commit > seen && this.#checkCommit(status, log, { seen, ledBefore })) {
       incarnation.seen = commit;
+    }
     if (role === "leader") this.#checkChanges(status);
   }
 
   /** A leader changes the membership only after a commit in its term, and one change at a time. */
   #checkChanges({ id, commit, term }: MemberStatus): void {
     let pending = 0;
-    for (const change of this.#changes)
+    for (const change of this.#changes) {
       if (change.term === term && change.index > commit) pending++;
-    if (pending > 1)
+    }
+    if (pending > 1) {
       throw new Violation(name, `m${id} has ${pending} uncommitted membership changes`);
-    if (pending > 0 && this.#entries[commit - 1]?.term !== term)
+    }
+    if (pending > 0 && this.#entries[commit - 1]?.term !== term) {
       throw new Violation(name, `m${id} changes the membership before a commit in term ${term}`);
+    }
   }
 
   /** @returns false when the log does not hold what is committed. */

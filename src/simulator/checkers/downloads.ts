@@ -24,15 +24,19 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
         const isEqual = change?.key === row.key && (change.state?.value ?? "") === row.state.value;
         check(isEqual, name, () => `a download has a wrong row for ${row.key} at ${last}`);
         found.add(`${last} ${row.key}`);
-      } else if (key.toString() === "scheduledCompactRev") compacted = value.readUInt32BE(4);
+      } else if (key.toString() === "scheduledCompactRev") {
+        compacted = value.readUInt32BE(4);
+      }
     }
   }
   last = Math.max(last, compacted);
   check(last >= revisionMin, name, () => `a download ends at ${last}, requested at ${revisionMin}`);
   const expect = (revision: number | undefined, key: string): void =>
     check(found.has(`${revision} ${key}`), name, () => `a download lacks ${key} at ${revision}`);
-  for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted }))
+  for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted })) {
     expect(history.at(key, compacted)?.modified, key);
-  for (let revision = compacted + 1; revision <= last; revision++)
+  }
+  for (let revision = compacted + 1; revision <= last; revision++) {
     for (const { key } of history.changesOf(revision)) expect(revision, key);
+  }
 }

@@ -173,8 +173,9 @@ function isSameChange(a: Change | undefined, b: Change | undefined): boolean {
 /** @throws {Violation} for bytes that are not a key-value. */
 export function decodeRow(row: Uint8Array): { readonly key: string; readonly state: KeyState } {
   const kv = decodeKeyValue(row);
-  if (kv instanceof Malformed)
+  if (kv instanceof Malformed) {
     throw new Violation(name, `a row is not a valid key-value: ${kv.reason}`);
+  }
   return keyAndStateOf(kv);
 }
 

@@ -15,9 +15,11 @@ export class HistoryIdChecker {
       return;
     }
     this.#historyId ??= historyId;
-    if (historyId !== this.#historyId)
+    if (historyId !== this.#historyId) {
       throw new Violation(name, `m${id} has the ID ${historyId}, not ${this.#historyId}`);
-    if (restored?.revision === revision)
+    }
+    if (restored?.revision === revision) {
       throw new Violation(name, `m${id} has not raised its restored revision`);
+    }
   }
 }

@@ -25,10 +25,11 @@ export function checkLoneClient(cluster: SimCluster, random: Prng): void {
     for (const to of members) network.slow(from.id, to.id, oneWayUs);
   }
   let served = 0;
-  for (let i = 0; i < burstPuts; i++)
+  for (let i = 0; i < burstPuts; i++) {
     workload.probe(member, (state) => {
       if (state === "done") served++;
     });
+  }
   checkConverges(cluster);
   sites.count(syncUs > 0 ? "loneClient.slowDisk" : "loneClient.distant");
   check(

@@ -18,8 +18,9 @@ export function orderFault(calls: readonly StoreCall[]): string | undefined {
   const store = new Map<string, string | undefined>();
   let callUsMax = 0;
   for (const { op, found, wrote } of [...calls].sort(compareCalls)) {
-    if (op.returnUs < callUsMax)
+    if (op.returnUs < callUsMax) {
       return `${describeOperation(op)} ended before one placed before it`;
+    }
     callUsMax = Math.max(callUsMax, op.callUs);
     for (const [key, value] of found) {
       if (store.get(key) !== value) return `${describeOperation(op)} finds another ${key}`;

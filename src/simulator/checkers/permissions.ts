@@ -105,8 +105,9 @@ export class PermissionChecker {
   }
 
   #compare(what: string, expected: Decision, responses: Decision = "allowed"): void {
-    if (responses !== expected)
+    if (responses !== expected) {
       throw new Violation(name, `${what}: "${responses}", and not "${expected}"`);
+    }
   }
 }
 
@@ -133,8 +134,9 @@ class PermissionModel {
     const { member, incarnation, sequence } = batchOrigin(data);
     const [lastIncarnation, last] = this.#last.get(member) ?? [0, 0];
     // Proposed twice, and applied once.
-    if (incarnation < lastIncarnation || (incarnation === lastIncarnation && sequence <= last))
+    if (incarnation < lastIncarnation || (incarnation === lastIncarnation && sequence <= last)) {
       return;
+    }
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
@@ -233,8 +235,9 @@ class PermissionModel {
       case "roleRevoke":
         if (
           this.#roles.get(change.request.role)?.delete(Buffer.from(change.request.key).toString())
-        )
+        ) {
           this.#revision++;
+        }
         return;
       default:
         throw new Violation(name, `unexpected auth change ${change.kind}`);

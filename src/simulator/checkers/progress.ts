@@ -79,8 +79,9 @@ function checkNothingIsHeld(cluster: SimCluster): void {
   const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
   const ignored = { onOutcome: () => {}, onRejected: () => {} };
   checkers.watches.onCompact(revision);
-  for (const member of members)
+  for (const member of members) {
     member.withService((service) => service.propose(CommandKind.compact, body, ignored));
+  }
   waitFor(cluster, serveUs, "a compaction is not applied", () =>
     members.every(({ applier }) => applier?.store.compactedRevision === revision),
   );

@@ -25,15 +25,17 @@ export function checkRegisters(
     const parts = partsOf(op, keys);
     const made = revisionOf?.(op);
     const revision = op.state === "done" ? op.revision : made;
-    if (revision !== undefined && parts.length > 0)
+    if (revision !== undefined && parts.length > 0) {
       storeCalls.push({ op, revision, madeRevision: made !== undefined, ...effectsOf(parts) });
+    }
     counted.push([op, parts]);
   }
   const fault = revisionOf === undefined ? "no revisions" : orderFault(storeCalls);
   if (fault === undefined) return;
   for (const [key, calls] of callsByKey(counted)) checkRegister(key, calls);
-  if (revisionOf !== undefined)
+  if (revisionOf !== undefined) {
     throw new Violation("registers", `no order explains all keys together: ${fault}`);
+  }
 }
 
 function callsByKey(

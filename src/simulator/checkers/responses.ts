@@ -105,8 +105,9 @@ export class ResponseChecker {
       return undefined;
     }
     const [first] = result.responses;
-    if (first?.kind !== "range")
+    if (first?.kind !== "range") {
       throw new Violation(name, `${describeOperation(op)} reads nothing`);
+    }
     this.#checkFresh(op, revision);
     return this.#rows(op, [key], first.response, revision);
   }

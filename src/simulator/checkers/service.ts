@@ -103,8 +103,9 @@ class ServiceCheck {
   run(): void {
     const { disturbing, config, checkers, sites } = this.#cluster;
     const { flood, stalledClients, memoryBytes } = config.features;
-    if (flood > 0 && memoryBytes > 0)
+    if (flood > 0 && memoryBytes > 0) {
       for (const member of this.#serving) disturbing.fillWatchers(member);
+    }
     const watchers = this.#serving.map(
       (member) => [member, this.#watch(member, promptReadUs)] as const,
     );
@@ -124,8 +125,9 @@ class ServiceCheck {
     });
     const revision = checkers.history.latest;
     const sinceUs = this.#cluster.queue.nowUs;
-    for (const [member, client] of watchers)
+    for (const [member, client] of watchers) {
       this.#await("watcher", member, () => client.hasReached(revision), sinceUs);
+    }
     this.#checkCompaction(revision);
     disturbing.end();
     for (const client of this.#watchClients) client.close();

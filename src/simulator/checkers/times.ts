@@ -50,8 +50,9 @@ export class TimeChecker {
     const { revision: last, compactedRevision } = applier.store;
     if (checked === last) return;
     this.#checkedRevisions.set(id, last);
-    for (let revision = Math.max(checked + 1, compactedRevision); revision <= last; revision++)
+    for (let revision = Math.max(checked + 1, compactedRevision); revision <= last; revision++) {
       this.#checkRevision(id, applier, revision);
+    }
   }
 
   #checkRevision(id: MemberId, applier: Applier, revision: number): void {

@@ -17,7 +17,9 @@ export function checkUsage(result: ScanResult, history: History): void {
   const expect = (subject: string, found: UsageCounts, has: (key: string) => boolean): void => {
     for (const field of ["keys", "liveBytes", "historyBytes", "revisions"] as const) {
       let sum = 0;
-      for (const [key, ofKey] of counts) if (has(key)) sum += ofKey[field];
+      for (const [key, ofKey] of counts) {
+        if (has(key)) sum += ofKey[field];
+      }
       check(
         found[field] === sum,
         name,
@@ -27,8 +29,9 @@ export function checkUsage(result: ScanResult, history: History): void {
   };
   expect("all keys", total, () => true);
   for (const prefix of prefixes) expect(prefix.name, prefix, (key) => key.startsWith(prefix.name));
-  for (const listed of [...largestKeys, ...mostRewrittenKeys])
+  for (const listed of [...largestKeys, ...mostRewrittenKeys]) {
     expect(listed.name, listed, (key) => key === listed.name);
+  }
 }
 
 /** Replays the history, starting with the keys that existed at the compacted revision. */
@@ -47,9 +50,11 @@ export function countsByKey(
       revisions: revisions + 1,
     });
   };
-  for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted }))
+  for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted })) {
     add(key, history.at(key, compacted)?.value);
-  for (let at = compacted + 1; at <= revision; at++)
+  }
+  for (let at = compacted + 1; at <= revision; at++) {
     for (const { key, state } of history.changesOf(at)) add(key, state?.value);
+  }
   return counts;
 }

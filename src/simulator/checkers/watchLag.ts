@@ -59,8 +59,9 @@ export class WatchLag {
     this.#noticeSnapshot();
     if (id === undefined && this.#pendingProgress > 0) this.#pendingProgress--;
     if (this.#isStalled) return;
-    for (const each of id === undefined ? this.#startRevisions.keys() : [id])
+    for (const each of id === undefined ? this.#startRevisions.keys() : [id]) {
       this.#upToDate.add(each);
+    }
   }
 
   onCompacted(id: WatchId): void {

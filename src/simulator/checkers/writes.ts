@@ -72,15 +72,19 @@ export class Writes {
 
   #conflictOf(op: Operation, revision: number): string | undefined {
     const before = this.#revisions[op.id];
-    if (before !== undefined && before !== revision)
+    if (before !== undefined && before !== revision) {
       return `${describeOperation(op)} happens at ${before} and at ${revision}`;
+    }
     const other = this.#operations[revision];
-    if (other !== undefined && other !== op)
+    if (other !== undefined && other !== op) {
       return `revision ${revision} belongs to ${describeOperation(op)} and ${describeOperation(other)}`;
-    if (revision <= op.floor)
+    }
+    if (revision <= op.floor) {
       return `${describeOperation(op)} happens at ${revision}, before it was requested`;
-    if (op.state === "failed")
+    }
+    if (op.state === "failed") {
       return `${describeOperation(op)} was rejected but happens at ${revision}`;
+    }
     return undefined;
   }
 

@@ -44,13 +44,16 @@ export class ActionGenerator {
     const kind = random.integer(100);
     const key = this.#key();
     if (kind < 10) return { kind: "delete", key };
-    if (kind < 12 || random.oneIn(this.#clearAllOdds))
+    if (kind < 12 || random.oneIn(this.#clearAllOdds)) {
       return { kind: "clear", value: this.#value() };
+    }
     if (kind < 20) return this.#pair();
-    if (kind < 36)
+    if (kind < 36) {
       return { kind: "swap", key, guard: this.#guard(client, key), value: this.#value() };
-    if (kind < 60)
+    }
+    if (kind < 60) {
       return { kind: "get", key, serializable: random.oneIn(this.#config.serializable) };
+    }
     if (kind < 68) return { kind: "list", serializable: random.oneIn(this.#config.serializable) };
     if (kind < 72) return this.#old(key);
     return this.put();

@@ -244,12 +244,15 @@ export class Call {
     );
     const response = decodeRead(op, form, bytes);
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
-    if (form.request.serializable)
+    if (form.request.serializable) {
       serializable.read(this.at.id, op, response, { revisionMin: this.#revisionMin, key });
-    else op.seen = responses.read(op, response, { key, at: form.request.revision, stale: false });
+    } else {
+      op.seen = responses.read(op, response, { key, at: form.request.revision, stale: false });
+    }
     if (form.method !== "range") this.#world.sites.count(`read.${form.method}`);
-    if (form.request.sortOrder !== SortOrder.none && response.kvs.length > 1)
+    if (form.request.sortOrder !== SortOrder.none && response.kvs.length > 1) {
       this.#world.sites.count("read.sorted");
+    }
     return response.header.revision;
   }
 

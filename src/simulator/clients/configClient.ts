@@ -54,8 +54,9 @@ export class ConfigClient {
     const { random, sites } = this.#world;
     if (applier === undefined) return;
     if (!this.#isRunning) {
-      for (const { prefix, bytesMax } of applier.store.quotas.all)
+      for (const { prefix, bytesMax } of applier.store.quotas.all) {
         if (bytesMax !== looseBytes) this.#setQuota(service, prefix, looseBytes, QuotaLimit.none);
+      }
       return;
     }
     if (checkQuotaUse(id, applier, this.#history)) sites.count("prefixQuota.verified");

@@ -33,8 +33,9 @@ export class GreedyClient {
 
   begin(): void {
     const { queue, random, config } = this.#world;
-    for (let i = 0; i < burstsMax; i++)
+    for (let i = 0; i < burstsMax; i++) {
       queue.after(1 + random.integer(config.faultsUs), () => this.#burst());
+    }
   }
 
   end(): void {
@@ -48,10 +49,11 @@ export class GreedyClient {
     const { ticks } = member;
     const { term, leader } = service.status();
     const revisions: number[] = [];
-    for (let i = 0; i < burstPuts; i++)
+    for (let i = 0; i < burstPuts; i++) {
       this.#send(greedyClientId, member, (state, op) => {
         if (state === "done") revisions.push(op.revision);
       });
+    }
     this.#send(bystanderId, member, (state, op) => {
       // On a follower, the network can lose or reorder a batch, so that later ones overtake it.
       const isUndisturbed =

@@ -118,9 +118,11 @@ class SimCall implements UnaryCall, StreamCall {
 
   respondInParts(parts: readonly Uint8Array[], rest?: StreamedParts): void {
     this.#received.push(...parts);
-    if (rest === undefined) this.end();
-    else if (this.cancelled) rest.close();
-    else {
+    if (rest === undefined) {
+      this.end();
+    } else if (this.cancelled) {
+      rest.close();
+    } else {
       this.#onCancel = () => rest.close();
       this.#readPart(rest, responseBytesOf(parts, rest));
     }
@@ -151,7 +153,9 @@ class SimCall implements UnaryCall, StreamCall {
         const describe = (): string => `a response has ${bytes} bytes, not ${announcedBytes}`;
         check(bytes === announcedBytes, name, describe);
         this.end();
-      } else this.#readPart(rest, announcedBytes);
+      } else {
+        this.#readPart(rest, announcedBytes);
+      }
     };
     const request = (): void => rest.request({ onPart, onFailed: (error) => this.fail(error) });
     if (!this.#delays("part", request)) request();

@@ -98,9 +98,11 @@ export class LeaseClient {
     this.#holder.later(ttlSec * 1_000_000 * share, () => {
       const kind = random.integer(10);
       const again = (): void => this.#hold(lease, ttlSec);
-      if (kind < 7) this.#renew(lease, again);
-      else if (kind === 7) this.#timeToLive(lease, again);
-      else {
+      if (kind < 7) {
+        this.#renew(lease, again);
+      } else if (kind === 7) {
+        this.#timeToLive(lease, again);
+      } else {
         if (kind === 8) this.#revoke(lease);
         else sites.count("lease.abandon");
         this.#holder.later(pauseUsMax, () => this.#grant());
@@ -150,8 +152,9 @@ export class LeaseClient {
   }
 
   #onRejected(lease: HeldLease, error: EtcdError): void {
-    if (error !== errLeaseNotFound)
+    if (error !== errLeaseNotFound) {
       throw new Violation(name, `lease ${lease.id} is rejected: ${error.message}`);
+    }
     lease.onExpired();
   }
 
@@ -177,8 +180,9 @@ export class LeaseClient {
     this.#request(on.next, (service, done) =>
       service.propose(kind, body, {
         onOutcome: (outcome) => {
-          if (outcome.kind === "rejected" && this.#isExpected(outcome.error))
+          if (outcome.kind === "rejected" && this.#isExpected(outcome.error)) {
             return done(undefined);
+          }
           if (outcome.kind === "rejected") on.onRejected(outcome.error);
           else on.onOutcome(outcome);
           done("done");

@@ -126,9 +126,11 @@ export class LockClient {
         else this.#holder.later(this.#anyScale(holdUsMax), cancel);
         const next = random.oneIn(2) ? member : this.#holder.anyMember();
         // Only a pause shows whether the cleanup leaves the key.
-        if (random.oneIn(pauseOneIn))
+        if (random.oneIn(pauseOneIn)) {
           this.#holder.later(holdUsMax, () => this.#continue(session, next));
-        else this.#continue(session, next);
+        } else {
+          this.#continue(session, next);
+        }
       }),
     );
     if (!random.oneIn(duplicateOneIn)) return;

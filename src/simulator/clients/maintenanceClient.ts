@@ -62,7 +62,9 @@ export class MaintenanceClient {
   }
 
   onCrash(id: MemberId): void {
-    for (const request of this.#open) if (request.at === id) this.#open.delete(request);
+    for (const request of this.#open) {
+      if (request.at === id) this.#open.delete(request);
+    }
   }
 
   #repeat(meanUs: number, request: (member: SimMember, service: MemberService) => void): void {
@@ -96,10 +98,11 @@ export class MaintenanceClient {
     const compacted = member.applier?.store.compactedRevision ?? -1;
     const { random, config } = this.#world;
     // A small store is replaced after a few writes to the disk.
-    if (config.features.downloadUs > 0 && random.oneIn(4))
+    if (config.features.downloadUs > 0 && random.oneIn(4)) {
       member.later(random.integer(2 * config.disk.storeUsMax), () =>
         this.#download(member, service),
       );
+    }
     service.defragment({
       onResult: () => {
         end();

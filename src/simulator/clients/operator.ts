@@ -41,7 +41,9 @@ export class Operator {
 
   /** The member's pending requests get no response, but may still be applied. */
   onCrash(id: MemberId): void {
-    for (const target of this.#open) if (target.at === id) this.#open.delete(target);
+    for (const target of this.#open) {
+      if (target.at === id) this.#open.delete(target);
+    }
   }
 
   begin(): void {

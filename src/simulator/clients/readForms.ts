@@ -54,8 +54,9 @@ export function decodeRead(op: Operation, form: ReadForm, bytes: Uint8Array): Ra
 }
 
 export function wellFormed<T>(response: T | Malformed): T {
-  if (response instanceof Malformed)
+  if (response instanceof Malformed) {
     throw new Violation(name, `a response is malformed: ${response.reason}`);
+  }
   return response;
 }
 

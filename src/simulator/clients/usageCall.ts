@@ -41,8 +41,9 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
     onEnd: (error, response) => {
       isOpen = false;
       parts.onEnd();
-      if (error !== undefined)
+      if (error !== undefined) {
         return check(isUnavailable(error), name, () => `m${member.id} fails to scan: ${error}`);
+      }
       const result: ScanResult = { ...JSON.parse(Buffer.from(response).toString()), compacted };
       check(
         result.revision >= revisionMin,
@@ -51,8 +52,9 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
       );
       checkUsage(result, history);
       sites.count("usage.verified");
-      if (member.applier?.store.compactedRevision !== compacted)
+      if (member.applier?.store.compactedRevision !== compacted) {
         sites.count("usage.overtakenByCompaction");
+      }
     },
   });
   if (!random.oneIn(config.features.cancelledCalls)) return;

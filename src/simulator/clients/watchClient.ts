@@ -119,8 +119,9 @@ export class WatchClient {
 
   /** Sometimes requests progress while the member has deferred the deletion's events. */
   onLargeDeletion(id: MemberId): void {
-    if (this.#connection?.member.id === id && this.#world.random.oneIn(2))
+    if (this.#connection?.member.id === id && this.#world.random.oneIn(2)) {
       this.#requestProgress(this.#connection);
+    }
   }
 
   onCrash(id: MemberId): void {
@@ -164,8 +165,9 @@ export class WatchClient {
       if (received.kind === "compacted") lag.onCompacted(received.id);
       const takesMore = inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0;
       if (!takesMore) lag.setStalled(true);
-      if (!takesMore && received.kind === "events" && isLast(received.message))
+      if (!takesMore && received.kind === "events" && isLast(received.message)) {
         turns.onFilled(received.id, stream.watchers);
+      }
       if (!takesMore && connection) connection.stalled = true;
       return takesMore;
     };
@@ -193,8 +195,9 @@ export class WatchClient {
     this.#connection = connection;
     this.#world.sites.count("watch.connect");
     for (const view of this.#views) this.#resume(connection, view);
-    while (this.#views.length < 1 + (this.#parts.id % watchersMax))
+    while (this.#views.length < 1 + (this.#parts.id % watchersMax)) {
       this.#watch(connection, service);
+    }
   }
 
   /** With little memory, the unread responses of other clients sometimes delay a message. */
@@ -233,10 +236,11 @@ export class WatchClient {
     connection.lag.onCreate(id, start);
     connection.inbox.push({ kind: "created", id, view });
     if (connection.inbox.length === 1) this.#readLater();
-    if (trace.on)
+    if (trace.on) {
       trace.line(
         `watch client ${this.#parts.id} watches ${from} at m${connection.member.id} from ${start}`,
       );
+    }
   }
 
   /** Mostly from now on; 0 says so. */
@@ -312,8 +316,11 @@ export class WatchClient {
       const { member, stream } = connection;
       member.request(() => stream.close());
       this.#disconnect();
-    } else if (action === 1) this.#replaceOne(connection);
-    else this.#requestProgress(connection);
+    } else if (action === 1) {
+      this.#replaceOne(connection);
+    } else {
+      this.#requestProgress(connection);
+    }
   }
 
   #requestProgress(connection: Connection): void {
@@ -391,7 +398,8 @@ const isLast = ({ fragment, laterBytes }: EventMessage): boolean => !fragment &&
 
 function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
   const response = decodeWatchResponse(Buffer.concat(parts));
-  if (response instanceof Malformed)
+  if (response instanceof Malformed) {
     throw new Violation(name, `malformed response: ${response.reason}`);
+  }
   return response.events;
 }

@@ -81,7 +81,9 @@ export class Workload {
 
   /** The member's pending calls get no response. */
   onCrash(id: MemberId): void {
-    for (const [call] of [...this.#open]) if (call.at.id === id) this.#settle(call, "unknown");
+    for (const [call] of [...this.#open]) {
+      if (call.at.id === id) this.#settle(call, "unknown");
+    }
   }
 
   /** Sends one put or linearizable list to a member. */
@@ -115,23 +117,26 @@ export class Workload {
       return;
     }
     const onEnd = (state: OperationState, op: Operation, error?: EtcdError): void => {
-      if (state === "unknown" || error === errNoLeader || error === errNoSpace) retry();
-      else {
+      if (state === "unknown" || error === errNoLeader || error === errNoSpace) {
+        retry();
+      } else {
         this.#actions.learn(client.id, op);
         this.#think(client);
       }
     };
     this.#issue({ client: client.id, action, member, onEnd });
     const { random, config } = this.#world;
-    if (action.kind === "clear" && random.oneIn(config.features.compactAfterClear))
+    if (action.kind === "clear" && random.oneIn(config.features.compactAfterClear)) {
       this.#writeAndCompact(member);
+    }
   }
 
   /** Pipelined, so that the compaction is applied while the deletion is still in progress. */
   #writeAndCompact(member: SimMember): void {
     const compact = { kind: "compact", revision: this.#checkers.history.latest + 3 } as const;
-    for (const action of [this.#actions.put(), this.#actions.put(), compact])
+    for (const action of [this.#actions.put(), this.#actions.put(), compact]) {
       this.#issue({ client: prober, action, member, onEnd: () => {} });
+    }
   }
 
   #issue(parts: {
@@ -157,8 +162,9 @@ export class Workload {
     this.operations.push(op);
     this.#checkers.writes.onCall(op);
     if (action.kind === "compact") this.#checkers.watches.onCompact(action.revision);
-    if (trace.on)
+    if (trace.on) {
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
+    }
     const call = new Call(op, member, this.#callParts, client <= prober);
     this.#open.set(call, (state, error) => onEnd(state, op, error));
     member.request((service) => call.begin(service));

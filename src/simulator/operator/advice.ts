@@ -13,7 +13,9 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
   const stopped = allHosts.filter((host) => observations[host]?.state === "otherCluster");
   if (stopped.length > 0 && random.oneIn(2)) {
     operator.note("advice: the force was a mistake");
-    for (const host of allHosts) if (!stopped.includes(host)) yield* operator.stop(host);
+    for (const host of allHosts) {
+      if (!stopped.includes(host)) yield* operator.stop(host);
+    }
     for (const host of stopped) {
       yield* resultOf(operator.hosts.resume(host));
       yield* operator.start(host);

@@ -40,8 +40,9 @@ export function* checkKeepServing(
 /** Puts a key through each member. @returns two connected members that lack each other's key. */
 function* findUnreportedConflict(operator: Operator): Steps<string | undefined> {
   const keys = new Map<number, string | undefined>();
-  for (const host of allHosts)
+  for (const host of allHosts) {
     if (isServing(yield* operator.observe(host))) keys.set(host, yield* operator.put(host));
+  }
   const writers: (Serving & { readonly host: number; readonly key: string })[] = [];
   for (const [host, key] of keys) {
     const observation = yield* operator.observe(host);
@@ -71,8 +72,9 @@ export function* checkFormerMembersStayDown(operator: Operator): Steps<boolean> 
   for (const host of allHosts) yield* operator.stop(host);
   for (const host of former) yield* operator.start(host);
   yield* settled(operator);
-  for (const host of former)
+  for (const host of former) {
     operator.expect(!(yield* operator.put(host)), `h${host} gave way, but accepts writes again`);
+  }
   for (const host of allHosts) yield* operator.start(host);
   return true;
 }

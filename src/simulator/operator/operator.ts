@@ -50,7 +50,9 @@ export class Operator {
   constructor(hosts: Hosts, trace: (line: string) => void) {
     this.hosts = hosts;
     this.#trace = trace;
-    if (hosts.kind === "conversion") for (const host of allHosts) this.etcdHosts.add(host);
+    if (hosts.kind === "conversion") {
+      for (const host of allHosts) this.etcdHosts.add(host);
+    }
   }
 
   diskOf(host: number): Disk {
@@ -168,8 +170,9 @@ export class Operator {
       disk.historyId = observation.historyId;
       this.#checkNothingIsLost(host, observation);
     }
-    if (observation.state === "lostLog" || observation.state === "otherCluster")
+    if (observation.state === "lostLog" || observation.state === "otherCluster") {
       this.#checkStopIsJustified(host);
+    }
     const hasData = disk.hasServed || disk.origin === "right" || disk.origin === "wrong";
     const isWrong = observation.state === "removed" && hasData && !this.removedHosts.has(host);
     this.expect(!isWrong, `h${host} has left for good, although nobody removed it`);

@@ -169,7 +169,9 @@ class Sequence {
         return yield* operator.start(host);
       case "importTwo":
         if (this.#random.oneIn(2)) yield* operator.stop(host);
-        for (const one of allHosts) if (one !== host) yield* this.#perform("import", one);
+        for (const one of allHosts) {
+          if (one !== host) yield* this.#perform("import", one);
+        }
         return;
       case "importUnused":
         for (const one of allHosts) yield* operator.stop(one);
@@ -188,10 +190,11 @@ class Sequence {
         return;
       case "restoreAndForce":
       case "convertAndForce":
-        for (const one of allHosts)
+        for (const one of allHosts) {
           yield* action === "convertAndForce"
             ? operator.convert(one)
             : operator.restore(one, "right");
+        }
         yield* operator.force(host);
         yield* operator.put(host);
         if (this.#random.oneIn(3)) yield* operator.stop(host);
@@ -272,7 +275,9 @@ class Sequence {
   /** The host returns to an image from the time when it was the only member. */
   *#rollBackMembers(host: number, others: readonly number[]): Steps {
     const { operator } = this;
-    for (const one of others) if (!(yield* operator.remove(one, host))) return;
+    for (const one of others) {
+      if (!(yield* operator.remove(one, host))) return;
+    }
     yield* resultOf(this.#hosts.pause(1));
     yield* operator.copy(host);
     yield* operator.start(host);
@@ -354,7 +359,9 @@ class Sequence {
     const { disks, removedHosts } = this.operator;
     const isFirst = disks.every(({ origin, isForced }) => origin === "first" && !isForced);
     if (!isFirst || removedHosts.size > 0) return false;
-    for (const host of hosts) if (!isServing(yield* this.operator.observe(host))) return false;
+    for (const host of hosts) {
+      if (!isServing(yield* this.operator.observe(host))) return false;
+    }
     return true;
   }
 

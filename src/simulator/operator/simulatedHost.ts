@@ -134,8 +134,9 @@ export class SimulatedHost {
       const bytes = Uint8Array.from(frame);
       const incoming = connection.peer.connections.get(self);
       this.#parts.queue.after(frameUs, () => {
-        if (connection.peer.connections.get(self) === incoming)
+        if (connection.peer.connections.get(self) === incoming) {
           connection.peer.handle({ kind: "frame", from: self, bytes });
+        }
       });
       return true;
     };

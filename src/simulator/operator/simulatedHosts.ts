@@ -96,8 +96,9 @@ export class SimulatedHosts implements Hosts {
       }
       this.#etcd.convert(host.directory, putOf);
     }
-    if (host.directory === undefined && this.#joined.has(index)) host.exit = "refused";
-    else {
+    if (host.directory === undefined && this.#joined.has(index)) {
+      host.exit = "refused";
+    } else {
       const file = this.kind === "import" ? "etcd" : undefined;
       this.#boot(host, host.directory ?? this.#initialDirectory(index, file), force);
     }
@@ -163,8 +164,9 @@ export class SimulatedHosts implements Hosts {
     const host = this.#host(index);
     const { member } = this.#host(via);
     const id = MemberId(++this.#lastId);
-    if (!member || !this.#change(member, { kind: "addVoter", id, peerUrls: [host.name] }))
+    if (!member || !this.#change(member, { kind: "addVoter", id, peerUrls: [host.name] })) {
       return false;
+    }
     const { clusterId } = member.service;
     const members = member.service.members();
     host.directory = this.#directory({ clusterId, id, members }, []);
@@ -236,8 +238,9 @@ export class SimulatedHosts implements Hosts {
     const acceptor = to?.member;
     if (!to || !dialler || acceptor?.id !== id || id === dialler.id || from.exit || to.exit) return;
     if (from.isFrozen || to.isFrozen) return;
-    if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId)
+    if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId) {
       return;
+    }
     const greeting = ({ member, directory }: SimulatedHost, peer: Member): Greeting => ({
       logId: directory?.logId ?? 0,
       statement: member?.internals.handshakes.statementFor(peer.id),
@@ -246,8 +249,9 @@ export class SimulatedHosts implements Hosts {
     const rejection = status === "removed" || status === "logReplaced" ? status : undefined;
     const response = { ...greeting(to, dialler), rejection };
     const isAccepted = (one: PeerStatus): boolean => one === "member" || one === "unknown";
-    if (!isAccepted(dialler.internals.handshakes.onGreeting(id, response)) || !isAccepted(status))
+    if (!isAccepted(dialler.internals.handshakes.onGreeting(id, response)) || !isAccepted(status)) {
       return;
+    }
     from.connections.set(id, { peer: to });
     to.connections.set(dialler.id, { peer: from });
     from.handle({ kind: "peerConnected", peer: id });
@@ -337,8 +341,9 @@ export class SimulatedHosts implements Hosts {
     request(member, (hasSucceeded) => {
       result = hasSucceeded;
     });
-    for (let us = 0; us < electionUs && result === undefined; us += pollUs)
+    for (let us = 0; us < electionUs && result === undefined; us += pollUs) {
       this.#queue.runUntil(this.#queue.nowUs + pollUs);
+    }
     return result === true;
   }
 

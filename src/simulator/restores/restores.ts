@@ -98,8 +98,9 @@ class Restores {
     const [odd, ...others] = cluster.machines;
     const hasStopped = cluster.runUntil(() => odd?.member === undefined, putUsMax);
     check(hasStopped, name, () => "m1 runs although it was restored from another file");
-    for (const { id, member } of others)
+    for (const { id, member } of others) {
       check(member !== undefined, name, () => `m${id} has stopped`);
+    }
     this.#world.sites.count("restores.otherFile");
   }
 
@@ -113,8 +114,9 @@ class Restores {
     const isHarmless = !this.#hasMemory && this.#voters.length > 2 && this.#random.oneIn(4);
     const restored = isHarmless ? order.slice(-1) : order.filter(() => !this.#random.oneIn(3));
     // The members that were missed often start last.
-    if (!isHarmless && this.#random.oneIn(2))
+    if (!isHarmless && this.#random.oneIn(2)) {
       order.sort((a, b) => Number(restored.includes(b)) - Number(restored.includes(a)));
+    }
     this.#powerOff(...order);
     for (const machine of restored) {
       machine.restore(images.get(machine) ?? []);
@@ -123,8 +125,9 @@ class Restores {
         `m${machine.id} returns to its image ${machine.member ? "with" : "without"} memory`,
       );
     }
-    if (isHarmless || !this.#random.oneIn(5)) this.#startInTurn(order, isHarmless);
-    else {
+    if (isHarmless || !this.#random.oneIn(5)) {
+      this.#startInTurn(order, isHarmless);
+    } else {
       // An idle cluster must find a difference too.
       cluster.start(...order);
       cluster.run(putUsMax);
@@ -164,8 +167,9 @@ class Restores {
       name,
       () => "no write succeeds before the restore",
     );
-    if (this.#random.oneIn(2))
+    if (this.#random.oneIn(2)) {
       for (const machine of cluster.machines) this.#checkPutThrough(machine);
+    }
     cluster.run(this.#random.integer(secondUs / 3));
   }
 
@@ -275,8 +279,9 @@ class Restores {
     for (let i = 0; i < count; i++) {
       const endUs = cluster.queue.nowUs + usMax;
       do {
-        if (!cluster.runUntil(() => cluster.leader !== undefined, endUs - cluster.queue.nowUs))
+        if (!cluster.runUntil(() => cluster.leader !== undefined, endUs - cluster.queue.nowUs)) {
           return false;
+        }
         if (cluster.queue.nowUs >= endUs) return false;
         cluster.run(1_000);
       } while (cluster.put(cluster.leader, secondUs) === undefined);

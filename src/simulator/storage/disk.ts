@@ -326,8 +326,9 @@ export class SimDisk {
 
 export function copyOf(engine: Engine): MemoryEngine {
   const puts: TableRow[] = [];
-  for (const table of Object.values(Table))
+  for (const table of Object.values(Table)) {
     engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);
+  }
   return engineWith(puts);
 }
 

@@ -46,8 +46,9 @@ export class AppliedTerms {
   constructor(engine: Engine, { index, term }: Applied) {
     this.checksums = decodeRecords(engine.get(Table.meta, checksumsKey), checksumFields);
     this.#spans = decodeRecords(engine.get(Table.meta, termsKey), spanFields);
-    if (index > 0 && this.#spans.at(-1)?.term !== term)
+    if (index > 0 && this.#spans.at(-1)?.term !== term) {
       this.#spans = [...this.#spans, { term, first: index, last: index, mark: noMark }];
+    }
   }
 
   /** Oldest first. */
@@ -73,8 +74,9 @@ export class AppliedTerms {
 
   stageChanges(stage: StageRow): void {
     if (this.#hasNewTerm) stage(Table.meta, termsKey, encodeRecords(this.#spans, spanFields));
-    if (this.#hasNewChecksum)
+    if (this.#hasNewChecksum) {
       stage(Table.meta, checksumsKey, encodeRecords(this.checksums, checksumFields));
+    }
     this.#hasNewTerm = false;
     this.#hasNewChecksum = false;
   }
@@ -86,8 +88,9 @@ function encodeRecords<Field extends string>(
 ): Uint8Array {
   const row = Buffer.alloc(8 * fields.length * records.length);
   let offset = 0;
-  for (const record of records)
+  for (const record of records) {
     for (const field of fields) offset = row.writeDoubleBE(record[field], offset);
+  }
   return row;
 }
 

@@ -299,8 +299,9 @@ export class Applier {
   }
 
   #onHistoryId(): void {
-    if (this.historyId === undefined && isConverted(this.restored))
+    if (this.historyId === undefined && isConverted(this.restored)) {
       this.#clientWrites.onOpened(this.revision);
+    }
     this.#historyIds = historyIdsAmong(this.#origins.all());
   }
 
@@ -359,8 +360,9 @@ export class Applier {
 
   /** Records an entry that has no commands. */
   skip(entry: Entry): void {
-    if (this.#advance(entry) && entry.kind === EntryKind.barrier)
+    if (this.#advance(entry) && entry.kind === EntryKind.barrier) {
       this.revisionTimes.onBarrier(timestampOf(entry));
+    }
   }
 
   /**
@@ -497,7 +499,9 @@ export class Applier {
     const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
     const outcome = txn(this.store, request, budget, this.#readBounds);
     const { revision } = this.store;
-    if (revision > before) for (const each of this.#txnObservers) each.onTxn(request, revision);
+    if (revision > before) {
+      for (const each of this.#txnObservers) each.onTxn(request, revision);
+    }
     return outcome;
   }
 
@@ -607,8 +611,9 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error =
       this.#rejection({ kind: "compact", request }) ?? this.store.compact(request.revision);
-    if (request.physical && (error === undefined || error === errCompacted))
+    if (request.physical && (error === undefined || error === errCompacted)) {
       this.store.physicalRevision = Math.max(this.store.physicalRevision, request.revision);
+    }
     if (error !== undefined) return rejected(error);
     this.revisionTimes.onCompacted();
     return { kind: "compact", revision: this.store.revision };

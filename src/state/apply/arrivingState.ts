@@ -45,9 +45,11 @@ export class ArrivingState {
   /** Rows come in the order of tables and keys, so the saved state precedes the keys. */
   add(rows: readonly TableRow[]): void {
     for (const { table, key, value } of rows) {
-      if (table === Table.key) this.#heads.add(key, value);
-      else if (table === Table.lease) this.#lessor.loadRow(key, value);
-      else if (table === Table.meta && equalBytes(key, savedStateKey)) {
+      if (table === Table.key) {
+        this.#heads.add(key, value);
+      } else if (table === Table.lease) {
+        this.#lessor.loadRow(key, value);
+      } else if (table === Table.meta && equalBytes(key, savedStateKey)) {
         const { revision } = decodeSavedState(value);
         this.#builder = new IndexBuilder({ revision, hashSeed: this.#hashSeed });
       }

@@ -105,8 +105,9 @@ export class BatchBuilder {
     const end = this.#offset + commandHeaderBytes + body.length;
     if (end > this.#buffer.length) this.#grow(end);
     const buffer = this.#buffer;
-    if (kind >= CommandKind.authenticated)
+    if (kind >= CommandKind.authenticated) {
       this.#version = Math.max(this.#version, versionFor(kind));
+    }
     buffer[this.#offset] = kind;
     this.#view.setUint32(this.#offset + 1, body.length, true);
     buffer.set(body, this.#offset + commandHeaderBytes);
@@ -139,8 +140,9 @@ export class BatchBuilder {
 }
 
 function versionFor(kind: CommandKind): number {
-  if (kind === CommandKind.authenticated || kind === CommandKind.auth)
+  if (kind === CommandKind.authenticated || kind === CommandKind.auth) {
     return formatVersionWithUsers;
+  }
   if (kind === CommandKind.raiseRevision) return formatVersionWithRestore;
   return kind === CommandKind.raiseLevel ? formatVersionMax : formatVersion;
 }

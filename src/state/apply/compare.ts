@@ -19,7 +19,9 @@ import { requestFor } from "../read/range.ts";
 
 /** Whether all compares hold in the present state; true without any. */
 export function allHold(store: Store, guards: readonly Compare[]): boolean {
-  for (const guard of guards) if (!holds(store, guard)) return false;
+  for (const guard of guards) {
+    if (!holds(store, guard)) return false;
+  }
   return true;
 }
 

@@ -72,8 +72,11 @@ export function revoke({ store, lessor }: LeaseState, id: LeaseId): LeaseRevokeR
  */
 export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
   const inTerm = expiry.term === state.appliedTerm;
-  if (inTerm)
-    for (const id of expiry.ids) if (isUnchangedSinceProposal(state, expiry, id)) revoke(state, id);
+  if (inTerm) {
+    for (const id of expiry.ids) {
+      if (isUnchangedSinceProposal(state, expiry, id)) revoke(state, id);
+    }
+  }
   return { kind: "leaseDuty", revision: state.store.revision, inTerm };
 }
 

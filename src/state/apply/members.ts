@@ -125,7 +125,9 @@ export class Members {
       this.#set({ ...(this.#members.get(attributes.id) ?? attributes), peerUrls }, stage);
     }
     for (const id of ids) this.#ensure(id, stage);
-    for (const id of this.#members.keys()) if (!ids.has(id)) this.#remove(id, index, stage);
+    for (const id of this.#members.keys()) {
+      if (!ids.has(id)) this.#remove(id, index, stage);
+    }
   }
 
   /**

@@ -137,10 +137,13 @@ export function heldRowsOf(
   outcome: Outcome | OpOutcome,
   found?: Map<OpOutcome, HeldRows>,
 ): Map<OpOutcome, HeldRows> | undefined {
-  if (outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "range")
+  if (outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "range") {
     return outcome.held === undefined ? found : (found ?? new Map()).set(outcome, outcome.held);
+  }
   let all = found;
-  if (outcome.kind === "txn") for (const op of outcome.results) all = heldRowsOf(op, all);
+  if (outcome.kind === "txn") {
+    for (const op of outcome.results) all = heldRowsOf(op, all);
+  }
   return all;
 }
 

@@ -93,6 +93,8 @@ export class PermissionGate implements Gate {
 /** Whether bytes [from, to) are the text in latin1. */
 function equalsLatin1(text: string, bytes: Uint8Array, from: number, to: number): boolean {
   if (text.length !== to - from) return false;
-  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false;
+  for (let i = 0; i < text.length; i++) {
+    if (text.charCodeAt(i) !== bytes[from + i]) return false;
+  }
   return true;
 }

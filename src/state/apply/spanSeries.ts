@@ -65,8 +65,9 @@ export class SpanSeries {
       return true;
     });
     const current = engine.get(Table.meta, Buffer.from(name));
-    if (current !== undefined && asBuffer(current).readDoubleBE(0) === store.savedApplied.index)
+    if (current !== undefined && asBuffer(current).readDoubleBE(0) === store.savedApplied.index) {
       this.#currentMs = asBuffer(current).readDoubleBE(8);
+    }
     this.onCompacted();
   }
 
@@ -117,8 +118,9 @@ export class SpanSeries {
     if (revision < first || timeMs === undefined) return;
     const newest = this.#spanAt(this.#lasts.length - 1);
     const isExtended = newest?.timeMs === timeMs && newest.last === first - 1;
-    if (isExtended) this.#lasts.pop();
-    else {
+    if (isExtended) {
+      this.#lasts.pop();
+    } else {
       this.#firsts.push(first);
       this.#timesMs.push(timeMs);
     }
@@ -138,8 +140,9 @@ export class SpanSeries {
   /** Stages the row of `count` spans from a position on. With none, the row is deleted. */
   #stageRow(position: number, count: number): void {
     const numbers: number[] = [];
-    for (let at = position; at < position + count; at++)
+    for (let at = position; at < position + count; at++) {
       numbers.push(this.#firsts[at] ?? 0, this.#lasts[at] ?? 0, this.#timesMs[at] ?? 0);
+    }
     const value = count === 0 ? undefined : encodeNumbers(...numbers);
     const key = Buffer.concat([
       Buffer.from(`${this.#name}/`),

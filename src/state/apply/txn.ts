@@ -99,8 +99,9 @@ function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
 function putRejection(store: Store, plan: Plan): EtcdError | undefined {
   for (const step of plan.steps) {
     let error: EtcdError | undefined;
-    if (step.kind === "txn") error = putRejection(store, step.plan);
-    else if (step.kind === "put") {
+    if (step.kind === "txn") {
+      error = putRejection(store, step.plan);
+    } else if (step.kind === "put") {
       error = keyRejection(store, step.request) ?? leaseRejection(store, step.request);
     }
     if (error !== undefined) return error;
@@ -191,6 +192,8 @@ function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions):
     } finally {
       budget.noteBytes(read.bytes);
     }
-  } else store.read.noteRange();
+  } else {
+    store.read.noteRange();
+  }
   return heldRange(store, request, { keysPerStep: bounds.step.keys, keysToVisit: keys });
 }

@@ -60,10 +60,13 @@ export class AuthState implements AuthTables {
     const tokens: TokenRecord[] = [];
     engine.scan({ table: Table.auth, from: lowestKey }, (key, value) => {
       const row = readAuthRow(key, value);
-      if (row.kind === "user") state.#users.set(row.user.name, row.user);
-      else if (row.kind === "role") state.#roles.set(row.role.name, row.role);
-      else if (row.kind === "token") tokens.push(row.token);
-      else {
+      if (row.kind === "user") {
+        state.#users.set(row.user.name, row.user);
+      } else if (row.kind === "role") {
+        state.#roles.set(row.role.name, row.role);
+      } else if (row.kind === "token") {
+        tokens.push(row.token);
+      } else {
         state.#isEnabled = row.isEnabled;
         state.#revision = row.revision;
       }

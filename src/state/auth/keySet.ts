@@ -16,9 +16,11 @@ export class KeySet {
     const merged: Interval[] = [];
     for (const next of sorted) {
       const last = merged.at(-1);
-      if (last === undefined || isBehind(next.from, last)) merged.push(next);
-      else if (isBehind(next.to, last))
+      if (last === undefined || isBehind(next.from, last)) {
+        merged.push(next);
+      } else if (isBehind(next.to, last)) {
         merged[merged.length - 1] = { from: last.from, to: next.to };
+      }
     }
     return new KeySet(merged);
   }

@@ -63,9 +63,11 @@ export class ClusterConfig {
     engine.scan({ table: Table.meta, ...configKeys }, (key, value) => {
       const row = readConfigRow(key, value);
       assert(row !== undefined, "unknown format of a setting or quota");
-      if (row.kind === "version") this.#version = row.version;
-      else if (row.kind === "setting") this.#settings.set(row.name, row.text);
-      else {
+      if (row.kind === "version") {
+        this.#version = row.version;
+      } else if (row.kind === "setting") {
+        this.#settings.set(row.name, row.text);
+      } else {
         const quota = store.quotas.add(row.prefix);
         quota.bytesMax = row.bytesMax;
         quota.keysMax = row.keysMax;
@@ -88,8 +90,9 @@ export class ClusterConfig {
     if (this.#digest?.version !== this.#version) {
       let value = 0;
       for (const [name, text] of this.#settings) value ^= recordDigest(name, text);
-      for (const { prefix, bytesMax, keysMax } of this.#store.quotas.all)
+      for (const { prefix, bytesMax, keysMax } of this.#store.quotas.all) {
         value ^= recordDigest(prefix, bytesMax, keysMax);
+      }
       this.#digest = { version: this.#version, value: value >>> 0 };
     }
     return this.#digest.value;
@@ -119,8 +122,9 @@ export class ClusterConfig {
     if (text === (this.#settings.get(name) ?? "")) return undefined;
     // Only the limits of users are unbounded. The others may be needed to end an alarm.
     const isAdded = !this.#settings.has(name) && userOfSetting(name) !== undefined;
-    if (isAdded && this.#settings.size >= settingsMax)
+    if (isAdded && this.#settings.size >= settingsMax) {
       return errConflict(`a cluster can have at most ${settingsMax} settings`);
+    }
     if (text === "") this.#settings.delete(name);
     else this.#settings.set(name, text);
     this.#values = undefined;
@@ -141,15 +145,17 @@ export class ClusterConfig {
       this.#stageChange(quotaKey(prefix), undefined);
       return undefined;
     }
-    if (found !== undefined && found.prefix !== prefix)
+    if (found !== undefined && found.prefix !== prefix) {
       return errConflict(
         `quotas must not overlap, but ${prefixText(prefix)} overlaps the quota of ${prefixText(found.prefix)}`,
       );
+    }
     const bytesMax = limitOf(request.bytesMax, found?.bytesMax);
     const keysMax = limitOf(request.keysMax, found?.keysMax);
     if (!Number.isFinite(Math.min(bytesMax, keysMax))) return errNoLimit;
-    if (found === undefined && quotas.all.length >= quotasMax)
+    if (found === undefined && quotas.all.length >= quotasMax) {
       return errConflict(`a cluster can have at most ${quotasMax} quotas`);
+    }
     if (found?.bytesMax === bytesMax && found.keysMax === keysMax) return undefined;
     const quota = found ?? quotas.add(prefix);
     quota.isNew ||= found === undefined;

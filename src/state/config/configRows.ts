@@ -37,8 +37,9 @@ export type ConfigRow =
 export function readConfigRow(key: Uint8Array, value: Uint8Array): ConfigRow | undefined {
   const latin1 = toLatin1(key);
   const numberAt = (position: number): number => asBuffer(value).readDoubleBE(8 * position);
-  if (latin1 === versionName && value.length === 8)
+  if (latin1 === versionName && value.length === 8) {
     return { kind: "version", version: numberAt(0) };
+  }
   if (latin1.startsWith(quotaStart) && value.length === 16) {
     const prefix = latin1.slice(quotaStart.length);
     return { kind: "quota", prefix, bytesMax: numberAt(0), keysMax: numberAt(1) };
@@ -77,5 +78,7 @@ export function restoreUse(quotas: PrefixQuotas, row: Uint8Array): void {
   let position = 0;
   const next = (): number => bytes.readDoubleBE(8 * position++);
   quotas.epoch = next();
-  for (const quota of quotas.all) for (const field of useFields) quota[field] = next();
+  for (const quota of quotas.all) {
+    for (const field of useFields) quota[field] = next();
+  }
 }

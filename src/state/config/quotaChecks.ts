@@ -90,8 +90,9 @@ function rejectionOf(
   { bytes, keys }: Growth,
 ): EtcdError | undefined {
   const { prefix, bytesMax, keysMax } = quota;
-  if (keys > 0 && quota.keys + keys > keysMax)
+  if (keys > 0 && quota.keys + keys > keysMax) {
     return errPrefixQuota(prefixText(prefix), `${keysMax} keys`, "delete keys");
+  }
   if (quota.usedBytes + bytes <= bytesMax) return undefined;
   const limit = `${size.format(bytesMax)}, including the history`;
   if (bytes > bytesMax) return errPrefixQuota(prefixText(prefix), limit, "write less at once");

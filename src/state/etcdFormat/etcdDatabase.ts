@@ -61,8 +61,9 @@ export class EtcdDatabase {
   /** Yields the rows of the bucket `key`, oldest first by default. */
   *changes(order: { readonly descending?: boolean } = {}): Generator<EtcdChange, void> {
     const rows = this.#bucket("key", order);
-    if (rows === undefined)
+    if (rows === undefined) {
       throw new BoltFileError("it is a bbolt database, but not one of etcd: it has no key bucket");
+    }
     for (const { key, value } of rows) {
       const isDeletion = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark;
       if (key.length !== revisionBytes && !isDeletion) throw damaged("invalid revision length");

@@ -232,8 +232,9 @@ export class EtcdRows {
     const index = continuation ? LogIndex(1) : this.#applied.index;
     const hasUsers = this.#meta.authRevision > firstAuthRevision;
     for (const member of members) yield { table: Table.members, ...memberRow(member) };
-    for (const id of continuation?.removed.slice(0, removedIdsMax) ?? [])
+    for (const id of continuation?.removed.slice(0, removedIdsMax) ?? []) {
       yield { table: Table.members, ...removedRow(id, index) };
+    }
     if (hasUsers) {
       const value = switchRow(this.#meta.isAuthEnabled, this.#meta.authRevision);
       yield { table: Table.auth, key: switchKey, value };

@@ -48,7 +48,9 @@ export class Attachments<Lease extends Holder> {
       const last = lease.slots.pop() ?? slot;
       if (last !== slot) lease.slots[position] = last;
       this.#pageOf(last).positions[last & pageMask] = position;
-    } else lease.slots = undefined;
+    } else {
+      lease.slots = undefined;
+    }
     page.leases[slot & pageMask] = undefined;
     this.count--;
     if (--page.count > 0) return;

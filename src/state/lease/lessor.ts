@@ -136,7 +136,9 @@ export class Lessor {
 
   largestOwner(): Readonly<Owner> {
     let largest = this.#unknownOwner;
-    for (const owner of this.#owners.values()) if (owner.count > largest.count) largest = owner;
+    for (const owner of this.#owners.values()) {
+      if (owner.count > largest.count) largest = owner;
+    }
     return largest;
   }
 
@@ -211,7 +213,9 @@ export class Lessor {
     if (known?.includes(filter)) return true;
     const keys = this.#keys;
     const slots = this.#slotsOf(id);
-    for (const slot of slots) if (!filter.has(keys.text(slot)) && keys.isAlive(slot)) return false;
+    for (const slot of slots) {
+      if (!filter.has(keys.text(slot)) && keys.isAlive(slot)) return false;
+    }
     if (slots.length >= coveredKeysMin) {
       const coverage = known ?? new Coverage();
       coverage.add(filter);

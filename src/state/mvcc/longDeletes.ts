@@ -77,8 +77,9 @@ export class LongDeletes {
 
   has(slot: number): boolean {
     if (this.#deletes.length === 0) return false;
-    if (this.#unmarkedDeletions.some(isUnmarked) && this.existsUnlessMarked(slot))
+    if (this.#unmarkedDeletions.some(isUnmarked) && this.existsUnlessMarked(slot)) {
       this.#sorted.markAround(slot);
+    }
     return (this.#positionBySlot[slot] ?? 0) !== 0;
   }
 

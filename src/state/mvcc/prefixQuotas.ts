@@ -182,9 +182,9 @@ export class PrefixQuotas {
       if (quota === undefined) return;
       const from = search(position, 0);
       next = search(position, 1);
-      if (next - from <= summedKeysMax)
+      if (next - from <= summedKeysMax) {
         for (let at = from; at < next; at++) this.onDelete(keyAt(at));
-      else {
+      } else {
         quota.keys -= next - from;
         quota.staleEpoch = ++this.epoch;
         this.hasChanged = true;
@@ -196,8 +196,9 @@ export class PrefixQuotas {
     if (this.isEmpty) return;
     this.epoch++;
     // A prefix without history has nothing to lose.
-    for (const quota of this.all)
+    for (const quota of this.all) {
       if (!quota.isCounted || quota.rows > quota.keys) quota.staleEpoch = this.epoch;
+    }
     this.hasChanged = true;
   }
 }

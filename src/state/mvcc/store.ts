@@ -326,7 +326,9 @@ export class Store {
       longDeletes.keysPerStep + counters.puts - (this.#putCountAtLastSettle ?? counters.puts);
     while (left > 0 && !index.isSettled) {
       const slots = index.settleNext(left);
-      for (const slot of slots) if (isAttached && !index.isAlive(slot)) leases.detach(slot);
+      for (const slot of slots) {
+        if (isAttached && !index.isAlive(slot)) leases.detach(slot);
+      }
       left -= slots.length;
     }
     this.#putCountAtLastSettle = index.isSettled ? undefined : counters.puts;

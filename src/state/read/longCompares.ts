@@ -82,8 +82,9 @@ export class LongCompares {
    * @returns the compare results for the present revision, after the last step.
    */
   step(store: Store, bounds: StepBounds): CompareResults | undefined {
-    if (store === this.#store && this.#cursor !== undefined) this.#catchUp(store);
-    else {
+    if (store === this.#store && this.#cursor !== undefined) {
+      this.#catchUp(store);
+    } else {
       this.#scans = [];
       this.#cursor = store.rows.cursor((list) => this.#listKeys(store, list));
     }
@@ -93,11 +94,12 @@ export class LongCompares {
     // A compare counts as a row, even if it has no key.
     for (cursor.beginStep(bounds); !cursor.isStepOver; cursor.count(0)) {
       const scan = this.#openScan(store, cursor);
-      if (scan === undefined)
+      if (scan === undefined) {
         return {
           revision: store.revision,
           compares: this.#scans.map(({ compareResult }) => compareResult),
         };
+      }
       scan.advance();
     }
     return undefined;
@@ -179,9 +181,11 @@ class Scan {
   onPut(key: string): void {
     if (!contains(this.#interval, key)) return;
     const version = this.#store.read.version(fromLatin1(key));
-    if (version === undefined || holdsFor(this.#store, this.#guard, version))
+    if (version === undefined || holdsFor(this.#store, this.#guard, version)) {
       this.#failedKeys.delete(key);
-    else this.#fail(key);
+    } else {
+      this.#fail(key);
+    }
   }
 
   #passes(version: KeyVersion): boolean {
@@ -190,8 +194,9 @@ class Scan {
   }
 
   #fail(key: string): void {
-    if (this.#failedKeys.size < failedKeysMax) this.#failedKeys.add(key);
-    else if (!this.#failedKeys.has(key)) {
+    if (this.#failedKeys.size < failedKeysMax) {
+      this.#failedKeys.add(key);
+    } else if (!this.#failedKeys.has(key)) {
       this.#hasMoreFailedKeys = true;
       this.nextKey = undefined;
       this.#cursor.skipListed();

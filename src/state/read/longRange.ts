@@ -89,8 +89,9 @@ export function beginRange(
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): RangeOutcome | LongRange {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), bounds };
-  if (request.rangeEnd.length === 0)
+  if (request.rangeEnd.length === 0) {
     return range(store, request, new ResponseBytes(parts.bytesMax));
+  }
   const keys = keysToScan(store, request);
   // Only the steps can ask for rows that are selected by sorting.
   const isLong =

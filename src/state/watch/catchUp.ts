@@ -247,11 +247,14 @@ export class CatchUp {
   #continueScan(store: Store, scan: Scan): void {
     const { chunk, watcher } = scan;
     // If all its readers have left, nobody needs the rest.
-    if (this.#historyReaders.size === 0) this.#endScan(scan);
-    else if (chunk instanceof HistoryChunk) this.#readChunk(store, chunk, watcher);
-    else if (chunk.step()) {
-      for (const each of this.#readersOf(chunk.ranges, watcher))
+    if (this.#historyReaders.size === 0) {
+      this.#endScan(scan);
+    } else if (chunk instanceof HistoryChunk) {
+      this.#readChunk(store, chunk, watcher);
+    } else if (chunk.step()) {
+      for (const each of this.#readersOf(chunk.ranges, watcher)) {
         if (each.next === chunk.revision) this.#assign(each, chunk, store.revision);
+      }
       this.#endScan(scan);
     }
   }
@@ -275,7 +278,9 @@ export class CatchUp {
   /** The watchers for which the scan has collected all events, starting with `first`. */
   #readersOf(ranges: Iterable<WatchedRange>, first: Watcher): readonly Watcher[] {
     const watchers = [first, ...this.#historyReaders];
-    for (const { behind } of ranges) for (const each of behind) watchers.push(each);
+    for (const { behind } of ranges) {
+      for (const each of behind) watchers.push(each);
+    }
     return watchers.filter((each) => !this.#lateWatchers.has(each));
   }
 

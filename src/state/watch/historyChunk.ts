@@ -154,8 +154,9 @@ export class HistoryChunk implements Chunk {
       backlog.events.push(event);
       this.#matches++;
       // Encode now, since the previous pair counts for the size of the chunk.
-      if (this.#rangesWithPrevKv.has(span))
+      if (this.#rangesWithPrevKv.has(span)) {
         this.#bytes += event.encoded(true, this.#options.coding).length - event.row.length;
+      }
     });
     this.#rows++;
     this.#cursor.advance();

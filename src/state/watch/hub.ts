@@ -158,8 +158,9 @@ export class WatchHub implements WatchStreamHost {
   /** Events that wait for the end of this turn, or in streams that accept no more at the moment. */
   get pendingEventCount(): number {
     let count = 0;
-    for (const span of this.#changedRanges)
+    for (const span of this.#changedRanges) {
       count += (span.newEvents?.length ?? 0) * span.live.length;
+    }
     for (const stream of this.#streams) count += stream.waitingEvents;
     return count;
   }
@@ -384,8 +385,9 @@ export class WatchHub implements WatchStreamHost {
       this.#tree.visit(key, (span) => {
         if (span.live.length === 0) return;
         event ??= new KeyEvent({ revision, kind, key, row });
-        if (span.newEvents !== undefined) span.newEvents.push(event);
-        else {
+        if (span.newEvents !== undefined) {
+          span.newEvents.push(event);
+        } else {
           span.newEvents = [event];
           this.#changedRanges.push(span);
         }
@@ -403,7 +405,9 @@ export class WatchHub implements WatchStreamHost {
     const spans = new Set<WatchedRange>();
     for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
-    for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
+    for (const { live } of spans) {
+      for (const watcher of [...live]) this.#defer(watcher, revision);
+    }
     this.#lastChangeRevision = revision;
     this.#deliveredRevision = revision;
   }

@@ -94,8 +94,9 @@ export class IndexReader {
     const kept = this.#lists.get(span);
     // A compaction removes a put from its own revision if that revision also deletes the key.
     const hasAllRows = from > store.compactedRevision;
-    if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last)
+    if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last) {
       return { list: kept, visited: 0 };
+    }
     const { rowsMax, stepRowsMax } = this.#options;
     const revisions = store.revision - from + 1;
     // Reading the history is cheaper than visiting many keys, or than finding most of its rows.

@@ -79,14 +79,17 @@ export class LongMessage {
     if (allowsFragments && startsFragment(event, bytes, this.source.coding)) {
       this.pack();
       lengths.push(bytes, event.length);
-    } else lengths.push(bytes + event.length);
+    } else {
+      lengths.push(bytes + event.length);
+    }
     this.lastSub = sub;
     if (this.parts === undefined) return;
     this.#unpacked.push(event);
     this.#unpackedBytes += event.length;
     this.#count(event.length);
-    if (this.#unpackedBytes >= eventPartBytesMin || this.#unpacked.length >= partEventsMax)
+    if (this.#unpackedBytes >= eventPartBytesMin || this.#unpacked.length >= partEventsMax) {
       this.pack();
+    }
   }
 
   /** Ends the current part. Call it after the last event. */

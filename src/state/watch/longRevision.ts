@@ -57,7 +57,9 @@ export class LongRevision {
   /** @returns whether the revision has been read. */
   step(): boolean {
     this.#rows.step(this.#options.bytesMax, (key, stored, sub) => this.#collect(key, stored, sub));
-    if (this.#rows.isRead) for (const message of this.#options.memory.messages) message.pack();
+    if (this.#rows.isRead) {
+      for (const message of this.#options.memory.messages) message.pack();
+    }
     return this.#rows.isRead;
   }
 
@@ -73,7 +75,9 @@ export class LongRevision {
   /** Frees the history, and the messages that were not retained. */
   release(): void {
     this.#releaseHistory();
-    for (const messages of this.#messages.values()) for (const each of messages) each.release();
+    for (const messages of this.#messages.values()) {
+      for (const each of messages) each.release();
+    }
   }
 
   #needsPrevKv(key: string): boolean {
@@ -126,7 +130,8 @@ export class LongRevision {
       message.dropEvents();
     }
     const meanBytes = memory.keptBytes / memory.messages.size;
-    for (const message of memory.messages)
+    for (const message of memory.messages) {
       if (message.keptBytes >= meanBytes / 2) message.dropEvents();
+    }
   }
 }

@@ -129,9 +129,11 @@ function cut(
       laterBytes: 0,
       fragment: false,
     };
-    if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax)
+    if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax) {
       for (const fragment of fragments(unfragmented, coding)) messages.push(fragment);
-    else messages.push(unfragmented);
+    } else {
+      messages.push(unfragmented);
+    }
   }
   return messages;
 }

@@ -36,8 +36,9 @@ export class ProgressNotifier {
 
   delete(watcher: Watcher): void {
     const { stream } = watcher;
-    if (stream.progressWatchers.delete(watcher) && stream.progressWatchers.size === 0)
+    if (stream.progressWatchers.delete(watcher) && stream.progressWatchers.size === 0) {
       this.#streams.delete(stream);
+    }
   }
 
   /**

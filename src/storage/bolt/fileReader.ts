@@ -115,7 +115,9 @@ export class BoltFile {
           key: page.subarray(keyAt, valueAt),
           value: page.subarray(valueAt, valueEnd),
         };
-      } else throw new BoltFileError(`expected a branch or leaf page, found type ${kind}`);
+      } else {
+        throw new BoltFileError(`expected a branch or leaf page, found type ${kind}`);
+      }
     }
   }
 

@@ -68,8 +68,9 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
     const reason = `it holds two sets of data: remove either ${nestedName}, or ${markerName} and member-*`;
     throw new DataDirError({ kind: "io", directory, why: reason });
   }
-  if (root !== directory || names.includes(markerName))
+  if (root !== directory || names.includes(markerName)) {
     return { kind: "ours", ...(await readMarker(root)) };
+  }
   // A member must not start empty where data was being restored, or where only the marker is lost.
   if (names.includes(restoringName)) throw foreign("an unfinished restore; run the restore again");
   if (names.includes(importingName)) {

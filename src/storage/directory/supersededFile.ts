@@ -31,8 +31,9 @@ export function recordSuperseded(directory: string, peer: string | undefined): v
   if (supersededBy(directory) === peer) return;
   const file = supersededFileIn(directory);
   try {
-    if (peer === undefined) fs.rmSync(file);
-    else {
+    if (peer === undefined) {
+      fs.rmSync(file);
+    } else {
       fs.writeFileSync(file, peer, { mode: 0o600 });
       syncFile(file);
     }

@@ -163,8 +163,9 @@ export class LmdbColdReads implements ColdReads {
   #check(startMs: number, msMin: number): void {
     const nowMs = this.#system.nowMs();
     const first = this.#firstWait;
-    if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax))
+    if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax)) {
       this.#firstWait = undefined;
+    }
     if (nowMs - startMs < msMin) return;
     const blocks = this.#countDiskReads();
     if (blocks === 0) return;
@@ -174,7 +175,9 @@ export class LmdbColdReads implements ColdReads {
       this.waitCount++;
       this.#firstWait = undefined;
       this.#startPreload();
-    } else this.#firstWait = { atMs: nowMs, readsMax, readsSince: 0 };
+    } else {
+      this.#firstWait = { atMs: nowMs, readsMax, readsSince: 0 };
+    }
   }
 
   #onFetched(rows: number): void {

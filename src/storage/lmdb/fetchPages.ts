@@ -43,8 +43,9 @@ export class PageFetcher {
   fetch(task: FetchTask): FetchResult {
     let end: FetchResult;
     try {
-      if ("keys" in task) this.#fetchRows(task);
-      else {
+      if ("keys" in task) {
+        this.#fetchRows(task);
+      } else {
         const isAtEnd = !this.#fetchRun(task, (key) => {
           end = key;
         });
@@ -60,8 +61,9 @@ export class PageFetcher {
     if (version !== this.#version) this.#lookup?.refresh();
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key, { cachesPages: false });
     this.#version = version;
-    for (let at = 0; at < keys.length; at += keyBytes)
+    for (let at = 0; at < keys.length; at += keyBytes) {
       this.#lookup?.load(keys.subarray(at, at + keyBytes), this.#values);
+    }
   }
 
   /** @returns false at the end of the table. */

@@ -64,8 +64,9 @@ export class FetchThreads {
       if (done !== undefined || thread === this.#starting) continue;
       const next = this.#waiting.shift();
       this.#threads.set(thread, next?.done);
-      if (next === undefined) thread.unref();
-      else {
+      if (next === undefined) {
+        thread.unref();
+      } else {
         thread.ref();
         thread.postMessage(next.task);
       }

@@ -161,8 +161,9 @@ export class LmdbBackend implements StoreBackend {
     };
     try {
       incoming.engine.closeNow();
-      if (kind === "replace") this.#engine.reopen(rename);
-      else {
+      if (kind === "replace") {
+        this.#engine.reopen(rename);
+      } else {
         this.#engine.closeNow();
         rename();
         this.#engine = new LmdbEngine(this.#options);

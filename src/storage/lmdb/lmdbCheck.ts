@@ -169,8 +169,9 @@ class Check {
     const unknownTable = tables.find(
       ({ name }) => name !== ownerTableName && !known.includes(name),
     );
-    if (unknownTable !== undefined)
+    if (unknownTable !== undefined) {
       this.#fail(page, `unknown table ${JSON.stringify(unknownTable.name)}`);
+    }
     const missing = known.find((name) => tables.every((table) => table.name !== name));
     const isMade = tables.some(({ name, record }) => name === ownerTableName || record.rows > 0);
     if (missing !== undefined && isMade) this.#fail(page, `table ${missing} is missing`);
@@ -181,13 +182,15 @@ class Check {
     if (first === undefined) return this.#fail(0, "invalid meta page");
     const { layout, pageBytes } = first;
     const second = readMeta(this.#reader.read(pageBytes, pageBytes));
-    if (second?.pageBytes !== pageBytes || second.layout !== layout)
+    if (second?.pageBytes !== pageBytes || second.layout !== layout) {
       return this.#fail(1, "invalid meta page");
+    }
     // The two meta pages alternate; in a new file both have transaction 0.
     for (const [page, { transaction }] of [first, second].entries()) {
       const isTurn = transaction === 0 || transaction % 2 === page;
-      if (!isTurn || !Number.isSafeInteger(transaction))
+      if (!isTurn || !Number.isSafeInteger(transaction)) {
         this.#fail(page, "invalid transaction number");
+      }
     }
     return second.transaction > first.transaction ? second : first;
   }
@@ -213,8 +216,9 @@ class Check {
       leafPages === database.leafPages &&
       overflowPages === database.overflowPages &&
       rows === database.rows;
-    if (!isRight)
+    if (!isRight) {
       this.#fail(root === noRoot ? 0 : root, `${name}: the number of pages or rows is wrong`);
+    }
   }
 
   #page(
@@ -273,8 +277,9 @@ class Check {
     if (readNumber(node.key, 0) > this.#meta.transaction) this.#fail(page.number, "invalid key");
     const list = this.#dataOf(node, page);
     const count = list.length >= 8 ? readNumber(list, 0) : -1;
-    if (count < 0 || 8 * (count + 1) > list.length)
+    if (count < 0 || 8 * (count + 1) > list.length) {
       this.#fail(page.number, "invalid list of free pages");
+    }
     const hasBlocks = this.#layout.version === 2;
     for (let i = 1; i <= count; i++) {
       let pages = 1;
@@ -287,8 +292,9 @@ class Check {
         }
       }
       const first = i <= count ? readNumber(list, 8 * i) : 0;
-      if (first < metaPages || first + pages - 1 > this.#meta.lastPage)
+      if (first < metaPages || first + pages - 1 > this.#meta.lastPage) {
         this.#fail(page.number, "invalid free page");
+      }
       for (let free = first; free < first + pages; free++) this.#markFree(free, page.number);
     }
   }
@@ -334,8 +340,9 @@ class Check {
 
   #dataOf(node: Node, page: NodePage): Buffer {
     const { dataBytes: length, dataOffset } = node;
-    if (this.#isInline(node, page.number))
+    if (this.#isInline(node, page.number)) {
       return page.bytes.subarray(dataOffset, dataOffset + length);
+    }
     if (length > dataBytesMax) this.#fail(page.number, "invalid length of a row");
     const first = readNumber(page.bytes, dataOffset);
     const { headBytes, flagsOffset } = this.#layout;
@@ -362,8 +369,9 @@ class Check {
     if (first < metaPages || first + count - 1 > this.#meta.lastPage) {
       this.#fail(0, `no page ${first}`);
     }
-    if (first + count > this.#filePages)
+    if (first + count > this.#filePages) {
       this.#fail(first, "the page lies beyond the end of the file");
+    }
     for (let i = 0; i < count; i++) this.#markSeen(first + i, first);
     if (this.#pagesRead >= this.#nextReport) {
       this.#onProgress?.(this.#pagesRead, this.#usedPages);
@@ -371,11 +379,13 @@ class Check {
     }
     this.#pagesRead += count;
     const length = count * this.#pageBytes;
-    if (target === undefined && this.#overflow.length < length)
+    if (target === undefined && this.#overflow.length < length) {
       this.#overflow = Buffer.allocUnsafeSlow(length);
+    }
     const bytes = target ?? this.#overflow;
-    if (this.#reader.readInto(bytes, first * this.#pageBytes, length) < length)
+    if (this.#reader.readInto(bytes, first * this.#pageBytes, length) < length) {
       this.#fail(first, "the page lies beyond the end of the file");
+    }
     if (readNumber(bytes, 0) !== first) this.#fail(first, "page number mismatch");
     // LMDB would take the page for a new one of its next transaction, and overwrite it in place.
     const isLater = this.#layout.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
@@ -387,8 +397,9 @@ class Check {
     const bit = 1 << (page & 7);
     const at = page >>> 3;
     const seen = this.#referencedPages[at] ?? 0;
-    if (((seen | (this.#freePages[at] ?? 0)) & bit) !== 0)
+    if (((seen | (this.#freePages[at] ?? 0)) & bit) !== 0) {
       this.#fail(from, `page ${page} is used twice`);
+    }
     this.#referencedPages[at] = seen | bit;
   }
 
@@ -400,8 +411,9 @@ class Check {
     const bit = 1 << (page & 7);
     const at = page >>> 3;
     const free = this.#freePages[at] ?? 0;
-    if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0)
+    if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0) {
       this.#fail(from, `page ${page} is used twice`);
+    }
     this.#freePages[at] = free | bit;
     this.#usedPages--;
   }

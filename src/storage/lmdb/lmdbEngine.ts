@@ -138,11 +138,13 @@ export class LmdbEngine implements Engine {
   }
 
   scan(range: ScanRange, visit: VisitRow): void {
-    if (range.table !== Table.key) this.#scan(range, visit);
-    else
+    if (range.table !== Table.key) {
+      this.#scan(range, visit);
+    } else {
       this.cold.timedScan((onRow) =>
         this.#scan(range, (key, value) => onRow(value) && visit(key, value)),
       );
+    }
   }
 
   #scan(range: ScanRange, visit: VisitRow): void {
@@ -209,11 +211,13 @@ export class LmdbEngine implements Engine {
   trim(): boolean {
     if (!this.#busy) this.#packer.trim();
     const isInUse = this.#busy || this.#pins.size > 0;
-    if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin)
+    if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin) {
       return false;
+    }
     const { allocatedBytes, inUseBytes } = this.size();
-    if (2 * inUseBytes > allocatedBytes || freeBytes(this.#directory) < fullBelowBytes)
+    if (2 * inUseBytes > allocatedBytes || freeBytes(this.#directory) < fullBelowBytes) {
       return false;
+    }
     this.#deletedRows = 0;
     this.reopen(() => {});
     return true;
@@ -347,8 +351,9 @@ export class LmdbEngine implements Engine {
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
-    if (freeBytes(this.#directory) < bytes + fullBelowBytes)
+    if (freeBytes(this.#directory) < bytes + fullBelowBytes) {
       throw new EngineFault({ kind: "noSpace" });
+    }
     this.reopen(() => {});
     this.#wasFull = false;
   }

@@ -93,8 +93,9 @@ export class LmdbLookup {
     const { pageBytes, fileBytes, layout } = this.#tree;
     const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
     const to = Math.min(fileBytes, from + layout.headBytes + uint32LeAt(bytes, at));
-    for (let offset = from; offset < to; offset += buffer.length)
+    for (let offset = from; offset < to; offset += buffer.length) {
       fs.readSync(this.#fd, buffer, 0, Math.min(buffer.length, to - offset), offset);
+    }
   }
 
   /** Continues with the newest state of the file. @throws {EngineFault} damaged. */

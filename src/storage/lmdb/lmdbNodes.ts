@@ -44,8 +44,9 @@ export class NodePage {
     this.number = number;
     const { headBytes, flagsOffset, nodeOffsetBase, overflowReferenceBytes } = this.#layout;
     const pageBytes = this.bytes.length;
-    if (this.#u16(flagsOffset) !== (isLeaf ? PageFlag.leaf : PageFlag.branch))
+    if (this.#u16(flagsOffset) !== (isLeaf ? PageFlag.leaf : PageFlag.branch)) {
       return "wrong type of page";
+    }
     const lower = this.#u16(flagsOffset + 2) + nodeOffsetBase;
     const upper = this.#u16(flagsOffset + 4) + nodeOffsetBase;
     const isSound = lower > headBytes && lower % 2 === 0 && lower <= upper;
@@ -55,12 +56,14 @@ export class NodePage {
     let length = 0;
     for (let i = 0; i < this.count; i++) {
       const at = this.#u16(headBytes + 2 * i) + nodeOffsetBase;
-      if (at < upper || at % 2 !== 0 || at + nodeHeadBytes > pageBytes)
+      if (at < upper || at % 2 !== 0 || at + nodeHeadBytes > pageBytes) {
         return "invalid position of a row";
+      }
       this.#offsets[i] = at;
       let end = this.dataOffset(i);
-      if (isLeaf)
+      if (isLeaf) {
         end += (this.#flags(i) & NodeFlag.big) !== 0 ? overflowReferenceBytes : this.dataBytes(i);
+      }
       if (end > pageBytes) return "a row exceeds its page";
       length += (end - at + 1) & ~1;
     }
@@ -111,8 +114,9 @@ export class NodePage {
       const length = this.keyBytes(i);
       const a = this.nodeAt(i - 1) + nodeHeadBytes;
       const b = this.nodeAt(i) + nodeHeadBytes;
-      if ((compareAt(view, a, view, b, Math.min(before, length)) || before - length) >= 0)
+      if ((compareAt(view, a, view, b, Math.min(before, length)) || before - length) >= 0) {
         return false;
+      }
     }
     return true;
   }

@@ -101,8 +101,9 @@ export function readDatabase(bytes: Buffer, at: number): Database {
 export function readMeta(bytes: Buffer): Meta | undefined {
   for (const layout of pageLayouts) {
     const at = layout.headBytes;
-    if (bytes.length < at + metaBytes || bytes.readUInt16LE(layout.flagsOffset) !== PageFlag.meta)
+    if (bytes.length < at + metaBytes || bytes.readUInt16LE(layout.flagsOffset) !== PageFlag.meta) {
       continue;
+    }
     if (bytes.readUInt32LE(at) !== metaMagic) continue;
     if (bytes.readUInt32LE(at + 4) !== layout.version) continue;
     const pageBytes = bytes.readUInt32LE(at + 24);

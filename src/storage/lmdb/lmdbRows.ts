@@ -27,7 +27,9 @@ export class RowPacker {
 
   packAll(rows: readonly TableRow[]): PackedRow[] {
     let bytes = 0;
-    for (const row of rows) if (!(row instanceof PackedRow)) bytes += framedBytesOf(row);
+    for (const row of rows) {
+      if (!(row instanceof PackedRow)) bytes += framedBytesOf(row);
+    }
     this.#start(bytes);
     return rows.map((row) => (row instanceof PackedRow ? row : this.#copy(row)));
   }
@@ -111,6 +113,8 @@ function keyEnd(framed: Buffer): number | undefined {
 /** Whether the row passes its checksum and has this key. */
 export function isIntactRow(framed: Buffer, key: Uint8Array): boolean {
   if (keyEnd(framed) !== rowHeadBytes + key.length) return false;
-  for (let i = 0; i < key.length; i++) if (framed[rowHeadBytes + i] !== key[i]) return false;
+  for (let i = 0; i < key.length; i++) {
+    if (framed[rowHeadBytes + i] !== key[i]) return false;
+  }
   return true;
 }

@@ -41,8 +41,9 @@ export class PageReader {
 
   /** Fills the first `count` bytes of `target`. @returns their number, less at the end of the file. */
   readInto(target: Buffer, offset: number, count: number): number {
-    if (this.#isScattered || 2 * count > blockBytes)
+    if (this.#isScattered || 2 * count > blockBytes) {
       return this.#readFile(target, 0, offset, count);
+    }
     for (let done = 0; done < count; ) {
       const at = offset + done;
       const from = at % blockBytes;

@@ -70,7 +70,9 @@ export class Preload {
         if (endMs - startMs > pacing.slowReadMs) {
           intervalMs = pacing.intervalMsMax;
           dueMs = endMs;
-        } else intervalMs *= pacing.intervalFactor;
+        } else {
+          intervalMs *= pacing.intervalFactor;
+        }
         dueMs += intervalMs;
         if (dueMs - endMs >= 1) await delay(Math.min(intervalMs, dueMs - endMs));
       }

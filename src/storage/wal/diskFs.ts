@@ -56,8 +56,9 @@ export class FsLogDisk implements LogDisk {
     useNativeCrc();
     this.#directory = directory;
     this.#check = check;
-    if (fs.mkdirSync(directory, { recursive: true, mode: 0o700 }))
+    if (fs.mkdirSync(directory, { recursive: true, mode: 0o700 })) {
       syncDirectory(path.dirname(directory));
+    }
     for (const name of fs.readdirSync(directory)) {
       if (name.endsWith(temporarySuffix)) fs.unlinkSync(this.#path(name));
     }

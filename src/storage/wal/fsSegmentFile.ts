@@ -70,8 +70,9 @@ export class FsSegmentFile implements SegmentFile {
     for (const write of this.#writes) {
       let at = write.offset - offset;
       for (const part of write.parts) {
-        if (at < count && at + part.length > 0)
+        if (at < count && at + part.length > 0) {
           into.set(part.subarray(Math.max(0, -at), count - at), Math.max(0, at));
+        }
         at += part.length;
       }
     }
@@ -80,8 +81,9 @@ export class FsSegmentFile implements SegmentFile {
 
   write(from: Uint8Array, count: number, offset: number): void {
     this.#queue.lastWriteBytes = count;
-    if (!this.#mayBlock) this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
-    else {
+    if (!this.#mayBlock) {
+      this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
+    } else {
       this.#check?.();
       writeAll(this.fd, from, count, offset);
     }
@@ -89,16 +91,18 @@ export class FsSegmentFile implements SegmentFile {
 
   writeParts(parts: readonly Uint8Array[], offset: number): void {
     this.#queue.lastWriteBytes = totalBytes(parts);
-    if (!this.#mayBlock) this.#enqueue([...parts], offset);
-    else {
+    if (!this.#mayBlock) {
+      this.#enqueue([...parts], offset);
+    } else {
       this.#check?.();
       writeAllParts(this.fd, parts, offset);
     }
   }
 
   syncNow(): void {
-    if (this.#queue.isBackground) this.#queue.add({ run: this.#sync, isBarrier: true });
-    else {
+    if (this.#queue.isBackground) {
+      this.#queue.add({ run: this.#sync, isBarrier: true });
+    } else {
       fs.fdatasyncSync(this.fd);
       this.#check?.();
     }
@@ -122,12 +126,14 @@ export class FsSegmentFile implements SegmentFile {
       this.#syncedMs = systemClock.nowMs();
       const nameSync = this.#nameSync;
       this.#nameSync = undefined;
-      if (nameSync === undefined) finish(error ?? (this.#check && failureOf(this.#check)));
-      else
+      if (nameSync === undefined) {
+        finish(error ?? (this.#check && failureOf(this.#check)));
+      } else {
         void nameSync.then((failure) =>
           // An error of the callback must not become a rejected promise.
           setImmediate(() => finish(error ?? failure ?? (this.#check && failureOf(this.#check)))),
         );
+      }
     });
   };
 

@@ -143,8 +143,9 @@ export class LogFile {
     const startMs = clock.nowMs();
     const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#busy);
     try {
-      if (zeroBytes > 0)
+      if (zeroBytes > 0) {
         this.#active.file.writeParts([new Uint8Array(zeroBytes)], offset + batch.length);
+      }
       const parts = batch.parts();
       if (parts === undefined) this.#active.file.write(batch.bytes, batch.length, offset);
       else this.#active.file.writeParts(parts, offset);
@@ -368,10 +369,11 @@ export class LogFile {
       this.#isPreparing = false;
       const wasOutOfSpace = this.#isOutOfSpace;
       this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
-      if (this.#isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
-      else if (error === undefined && wasOutOfSpace)
+      if (this.#isOutOfSpace && !wasOutOfSpace) {
+        log.warn("no space left on the disk for the log");
+      } else if (error === undefined && wasOutOfSpace) {
         log.info("disk space for the log is available again");
-      else if (error !== undefined && !this.#isOutOfSpace) {
+      } else if (error !== undefined && !this.#isOutOfSpace) {
         log.warn("the next log segment could not be prepared", { why: codeOf(error) });
       }
     });

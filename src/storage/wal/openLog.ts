@@ -121,8 +121,11 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   if (recovered.isEmpty && recovered.repair === undefined && !mayCreate) {
     throw new LogFault({ kind: "damaged", file: active.file.name, offset: recovered.tailOffset });
   }
-  if (recovered.repair !== undefined) setAside(options, { ...recovered.repair, active, rest });
-  else for (const { file } of rest) removeClosed(disk, file);
+  if (recovered.repair !== undefined) {
+    setAside(options, { ...recovered.repair, active, rest });
+  } else {
+    for (const { file } of rest) removeClosed(disk, file);
+  }
   removeStrays(options, segments);
   if (active.isNew !== true) zeroRest(active.file, recovered.tailOffset);
   return { segments, recovered };

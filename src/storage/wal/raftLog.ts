@@ -229,8 +229,9 @@ export class DiskRaftLog implements RaftLog {
   #setFloor(floor: RepairFloor | undefined): void {
     const { repair, lastIndex } = this.#state;
     this.#state.repair = floor;
-    if (floor === undefined) this.#log.info("the log is repaired");
-    else if (repair === undefined) {
+    if (floor === undefined) {
+      this.#log.info("the log is repaired");
+    } else if (repair === undefined) {
       this.#log.warn(
         "the log has lost acknowledged entries, as after a restore of an older disk image: this member will not vote until a leader has repaired it",
         { lastIndex, acknowledgedIndex: floor.index },

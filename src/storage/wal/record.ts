@@ -208,8 +208,11 @@ export class RecordBuilder {
   start(recordsBytes: number, seed: number, entries?: readonly Entry[]): void {
     let bytes = padToSector(batchHeadBytes + recordsBytes);
     assert(bytes <= recordBatchBytesMax, "a log batch is too large");
-    if (entries !== undefined && bytes > this.#uncopiedBytesMin)
-      for (const { data } of entries) if (this.#isUncopied(data)) bytes -= data.length;
+    if (entries !== undefined && bytes > this.#uncopiedBytesMin) {
+      for (const { data } of entries) {
+        if (this.#isUncopied(data)) bytes -= data.length;
+      }
+    }
     const have = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
     if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);

@@ -36,8 +36,9 @@ export class RemovalQueue {
     for (let name = names[0]; name !== undefined; name = names[0]) {
       await this.#remove(name);
       names.shift();
-      if (!this.#isUrgent && names.length > 0 && names.length <= pacedRemovalsMax)
+      if (!this.#isUrgent && names.length > 0 && names.length <= pacedRemovalsMax) {
         await this.#pause();
+      }
     }
     this.#isUrgent = false;
   }

@@ -98,8 +98,9 @@ export function checkSegmentHead(
   if (version !== logFormatVersion) throw new LogFault({ kind: "formatVersion", file, version });
   if (!passes) throw new LogFault({ kind: "damaged", file, offset: 12 });
   const { clusterId, memberId } = expected.owner;
-  if (view.getBigUint64(24, true) !== clusterId)
+  if (view.getBigUint64(24, true) !== clusterId) {
     throw new LogFault({ kind: "foreignCluster", file });
+  }
   if (view.getBigUint64(32, true) !== memberId) throw new LogFault({ kind: "foreignMember", file });
   if (view.getBigUint64(40, true) !== BigInt(expected.sequence)) {
     throw new LogFault({ kind: "damaged", file, offset: 40 });

@@ -14,14 +14,16 @@ const leadFactor = 16;
 const zeros = Buffer.alloc(pieceBytesMax);
 
 export function fillNow(fd: number, bytes: number): void {
-  for (let offset = 0; offset < bytes; offset += pieceBytesMin)
+  for (let offset = 0; offset < bytes; offset += pieceBytesMin) {
     writeAll(fd, zeros, Math.min(pieceBytesMin, bytes - offset), offset);
+  }
 }
 
 /** For a file that appends are waiting for. It is not synced. */
 export async function fillAsync(fd: number, bytes: number): Promise<void> {
-  for (let offset = 0; offset < bytes; offset += pieceBytesMax)
+  for (let offset = 0; offset < bytes; offset += pieceBytesMax) {
     await promisify(writeAsync)(fd, [zeros.subarray(0, bytes - offset)], offset);
+  }
 }
 
 interface LogProgress {
@@ -42,8 +44,9 @@ export function fillAhead(
   let pieceBytes = pieceBytesMin;
   const step = (error: Error | null): void => {
     const syncAt = Math.min(bytes, synced + pieceBytesMax);
-    if (error || log.isClosed() || synced === bytes) done(error ?? undefined);
-    else if (written === syncAt) {
+    if (error || log.isClosed() || synced === bytes) {
+      done(error ?? undefined);
+    } else if (written === syncAt) {
       synced = written;
       fs.fdatasync(fd, step);
     } else {

@@ -85,8 +85,9 @@ export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
     const leader = leaderOf(scene);
     if (open !== undefined) open.toMs = scene.atMs;
     const term = leader && leaderTermOf(leader);
-    if (leader === undefined || term === undefined) open = undefined;
-    else if (term !== open?.term) {
+    if (leader === undefined || term === undefined) {
+      open = undefined;
+    } else if (term !== open?.term) {
       open = { name: leader.name, term, fromMs: scene.atMs, toMs: scene.atMs };
       leaderTerms.push(open);
     }
@@ -100,8 +101,9 @@ const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
   // Only the leader knows when it was elected, and its report may arrive after that of a peer.
   const electedAtMs = new Map<number | undefined, number>();
-  for (const member of scenes.flatMap(({ members }) => members))
+  for (const member of scenes.flatMap(({ members }) => members)) {
     if (member.electedAtMs !== undefined) electedAtMs.set(leaderTermOf(member), member.electedAtMs);
+  }
   const reportedTerms = new Set<number>();
   let latestMs = 0;
   const events = scenes.flatMap((scene, position) => {
@@ -145,14 +147,17 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
     ),
   );
   for (const { id, name } of before.members) {
-    if (!now.members.some((member) => member.id === id))
+    if (!now.members.some((member) => member.id === id)) {
       added.push({ text: `${name} was removed`, tone: "warn" });
+    }
   }
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
-  if (before.cuts.some((cut) => !isCut(now, cut)))
+  if (before.cuts.some((cut) => !isCut(now, cut))) {
     added.push({ text: "Partition healed", tone: "good" });
-  if (cuts.length > 0)
+  }
+  if (cuts.length > 0) {
     added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
+  }
   // Within one scene, faults precede the steps of an election, and its result is last.
   const stageOf = ({ term, tone }: EventSummary): number =>
     term === undefined ? Number(tone === "warn") : 2;
@@ -166,11 +171,13 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
   const was = before.raft;
   const silentSinceMs =
     before.health === "up" && !before.indirect ? member.lastSeenAtMs : undefined;
-  if (health !== before.health && (was ?? before.indirect) !== undefined)
+  if (health !== before.health && (was ?? before.indirect) !== undefined) {
     added.push({ ...healthTexts[health], ...(silentSinceMs && { atMs: silentSinceMs }) });
+  }
   const term = leaderTermOf(member);
-  if (term !== undefined && term !== leaderTermOf(before))
+  if (term !== undefined && term !== leaderTermOf(before)) {
     added.push({ text: `is leader in term ${term}`, tone: "good", term });
+  }
   const obstacle = obstacleOf(member);
   if (storage !== undefined && obstacle !== obstacleOf(before)) {
     const isTimeUpperBound = before.storage === undefined;
@@ -186,10 +193,13 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
     (raft.role !== was?.role || raft.term !== was.term)
   ) {
     const { role } = raft;
-    if (role === "candidate")
+    if (role === "candidate") {
       added.push({ text: `started an election for term ${raft.term}`, tone: "warn" });
-    else if (role === "preCandidate") added.push({ text: "started a pre-vote", tone: "warn" });
-    else if (was?.role === "leader") added.push({ text: "stepped down", tone: "warn" });
+    } else if (role === "preCandidate") {
+      added.push({ text: "started a pre-vote", tone: "warn" });
+    } else if (was?.role === "leader") {
+      added.push({ text: "stepped down", tone: "warn" });
+    }
   }
   return added.map((one) => ({ ...one, text: `${name} ${one.text}` }));
 }

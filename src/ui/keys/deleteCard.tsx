@@ -39,8 +39,9 @@ export function DeleteCard({ client }: { readonly client: Client }) {
     const {
       results: [result],
     } = await client.txn().if(hasNoNewKeys).then(op.delete(range)).commit();
-    if (result?.kind !== "delete")
+    if (result?.kind !== "delete") {
       throw new Error("Nothing was deleted, because keys were added. Count them again.");
+    }
     setStatus(`Deleted ${counted(result.deleted, "key")}.`);
   }
 

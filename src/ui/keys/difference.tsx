@@ -37,18 +37,20 @@ function partsOf({ before, after }: Sides) {
     { value: now, added: true, removed: false },
   ];
   return changes.map(({ value, added, removed }, i) => {
-    if (added)
+    if (added) {
       return (
         <ins key={i} class="good">
           {cut(value)}
         </ins>
       );
-    if (removed)
+    }
+    if (removed) {
       return (
         <del key={i} class="bad">
           {cut(value)}
         </del>
       );
+    }
     return <span key={i}>{cut(folded(value))}</span>;
   });
 }

@@ -37,12 +37,13 @@ export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
     return { key, pair: await client.get(key, { serializable: true }) };
   }
   const { value: seen, problem, reload } = useLoaded(read, [client, name], refreshMs);
-  if (seen === undefined)
+  if (seen === undefined) {
     return (
       <Card title={shownKey(name)} class="key">
         <Problem text={problem} />
       </Card>
     );
+  }
 
   const write = (value: Uint8Array | undefined): void =>
     action.run(async () => {

@@ -138,8 +138,9 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
     if (inSight.current.length === 0) firstOfFolder.set("", { prefix: "", from: "" });
     for (const row of inSight.current.toReversed()) {
       firstOfFolder.set(row.prefix, row);
-      if (row.isOpen && row.entry)
+      if (row.isOpen && row.entry) {
         firstOfFolder.set(row.entry.key, { prefix: row.entry.key, from: "" });
+      }
     }
     for (const place of firstOfFolder.values()) await tree.load(place, signal);
   }

@@ -26,7 +26,9 @@ export function useRoute(mayLeave: () => boolean): Route {
       if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
         shown = { hash: location.hash, position };
         setHash(shown.hash);
-      } else history.go(shown.position - position);
+      } else {
+        history.go(shown.position - position);
+      }
     };
     onChange();
     addEventListener("hashchange", onChange);

@@ -66,7 +66,9 @@ export class Links implements Channel {
     const urls = isProxy
       ? directory.map(({ id }) => new URL(`members/${id}/`, location.href).href)
       : directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
-    for (const url of urls) if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
+    for (const url of urls) {
+      if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
+    }
     for (const [url, link] of this.#others) {
       if (urls.includes(url)) continue;
       link.close();

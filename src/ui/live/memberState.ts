@@ -14,8 +14,9 @@ interface Reports {
 
 export function memberState(id: Id, { own, isResponsive, all }: Reports): MemberState {
   const last = { raft: own?.raft, routes: own?.routes };
-  if (isResponsive)
+  if (isResponsive) {
     return { ...last, health: "up", storage: own?.storage, isIsolated: own?.agreement?.isIsolated };
+  }
   const peers = all.filter(({ routes }) => (routes[id]?.state ?? "down") !== "down");
   const [newest] = peers.toSorted((a, b) => b.raft.term - a.raft.term);
   if (newest === undefined) return { ...last, health: "silent" };

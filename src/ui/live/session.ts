@@ -136,8 +136,9 @@ export class Session {
 
   #onError(message: string, link: MemberLink): void {
     if (link === this.links.home) this.connectionError.value = message;
-    if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message)))
+    if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message))) {
       return;
+    }
     // A client certificate identifies its user only to the member that served the page.
     if (link !== this.links.home && this.links.home.isResponsive) return;
     this.phase.value = "needsLogin";
@@ -192,16 +193,19 @@ export class Session {
     this.historyId.value = historyId;
     this.alarms.value = alarms.join(", ");
     // Members admit only the pages of members.
-    if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id))
+    if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id)) {
       this.reopenAt.value = this.links.otherUrls[0];
+    }
   }
 
   #stateOf(id: Id): Omit<SceneMember, "id" | "name"> {
     const { sample: own, isResponsive = false, electedAtMs, sampleAtMs } = this.links.of(id) ?? {};
-    if (this.#activeFaults.down.includes(id))
+    if (this.#activeFaults.down.includes(id)) {
       return { health: "down", raft: own?.raft, lastSeenAtMs: sampleAtMs };
-    if (this.#activeFaults.paused.includes(id))
+    }
+    if (this.#activeFaults.paused.includes(id)) {
       return { health: "paused", raft: own?.raft, lastSeenAtMs: sampleAtMs };
+    }
     const state = memberState(id, { own, isResponsive, all: this.links.currentSamples() });
     return isResponsive ? { ...state, electedAtMs } : { ...state, lastSeenAtMs: sampleAtMs };
   }

@@ -116,18 +116,20 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
       </a>
     </PrefixRow>
   ));
-  if (rest.revisions > 0 && rows.length > 0)
+  if (rest.revisions > 0 && rows.length > 0) {
     rows.push(
       <PrefixRow counts={rest} total={total}>
         Other keys{omittedPrefixes > 0 && `, with ${counted(omittedPrefixes)}`}
       </PrefixRow>,
     );
-  if (total.revisions > 0)
+  }
+  if (total.revisions > 0) {
     rows.push(
       <PrefixRow counts={total} total={total}>
         <b>Total</b>
       </PrefixRow>,
     );
+  }
   return (
     <Figures
       label="Table of prefixes"

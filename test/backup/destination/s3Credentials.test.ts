@@ -32,9 +32,13 @@ const server = createServer(async (request, response) => {
   if (url.startsWith("/backups")) {
     signedWith = `${/Credential=(\w+)\/\d+\/([\w-]+)/.exec(`${headers.authorization}`)?.slice(1)}`;
     (script.shift() ?? listing())(request, response);
-  } else if (url in documents) response.end(documents[url]);
-  else if ((await text(request)).includes("WebIdentityToken=valid")) response.end(webIdentity);
-  else response.writeHead(403).end(denial);
+  } else if (url in documents) {
+    response.end(documents[url]);
+  } else if ((await text(request)).includes("WebIdentityToken=valid")) {
+    response.end(webIdentity);
+  } else {
+    response.writeHead(403).end(denial);
+  }
 });
 const url = `http://127.0.0.1:${await listen(server)}`;
 

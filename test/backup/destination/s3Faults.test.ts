@@ -224,7 +224,9 @@ test("a slow upload continues while it makes progress, and a stalled one is repe
   t.mock.method(globalThis, "clearTimeout", (timer: NodeJS.Timeout) => clock.due.delete(timer));
   const advance = (ms: number): void => {
     clock.nowMs += ms;
-    for (const [dueMs, run] of clock.due.values()) if (dueMs <= clock.nowMs) run();
+    for (const [dueMs, run] of clock.due.values()) {
+      if (dueMs <= clock.nowMs) run();
+    }
   };
   const creation = destination.create("a", [fullPart.subarray(1)]);
   await once(uploads, "put");

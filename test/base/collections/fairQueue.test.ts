@@ -20,9 +20,11 @@ function queueOf(
   limit?: QueueLimit<Item>,
 ): FairQueue<Item> {
   const queue = new FairQueue<Item>(2, ({ cost }) => cost, limit);
-  for (const [client, list] of Object.entries(costs))
-    for (const [i, cost] of list.entries())
+  for (const [client, list] of Object.entries(costs)) {
+    for (const [i, cost] of list.entries()) {
       queue.push(clientNamed(client), { name: `${client}${i}`, cost });
+    }
+  }
   return queue;
 }
 

@@ -36,7 +36,9 @@ test("RangeTree finds the same intervals as a linear search", () => {
         if (kind === "add" && !list.has(name)) {
           tree.add(interval, name);
           list.set(name, interval);
-        } else if (kind === "delete" && list.delete(name)) tree.delete(interval);
+        } else if (kind === "delete" && list.delete(name)) {
+          tree.delete(interval);
+        }
         assert.equal(tree.get(interval), list.has(name) ? name : undefined, name);
         const found: string[] = [];
         tree.visit(key, (item) => void found.push(item));

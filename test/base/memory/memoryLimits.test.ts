@@ -101,8 +101,9 @@ test("the limits follow the budget in both directions", () => {
 test("no limit falls when the budget grows", () => {
   for (let budgetMib = 32; budgetMib < 8_192; budgetMib += 32) {
     const larger: Readonly<Record<string, number>> = limitsOf(budgetMib + 32);
-    for (const [name, limit] of Object.entries(limitsOf(budgetMib)))
+    for (const [name, limit] of Object.entries(limitsOf(budgetMib))) {
       assert.ok(Number(larger[name]) >= Number(limit), `${name} at ${budgetMib} MiB`);
+    }
   }
 });
 

@@ -72,7 +72,9 @@ if (selected.length === 0) throw new Error(`no case matches ${filters.join(" or 
 // Within the project, so that the copy finds the installed packages.
 const copy = mkdtempSync(join(projectRoot, ".build", "planted-"));
 try {
-  for (const one of selected) if (!(await isNamed(one))) process.exitCode = 1;
+  for (const one of selected) {
+    if (!(await isNamed(one))) process.exitCode = 1;
+  }
 } finally {
   rmSync(copy, { recursive: true });
 }

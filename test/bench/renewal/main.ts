@@ -42,8 +42,9 @@ const report = (text: string): boolean => process.stdout.write(`${text}\n`);
 
 let members: Child[] = [await ready(hosts[0].quorlet(["init", ...flagsOf(0)]))];
 const token = members.map(printedToken).join();
-for (const [at, host] of hosts.entries())
+for (const [at, host] of hosts.entries()) {
   if (at > 0) members.push(await ready(host.quorlet(["join", token, ...flagsOf(at)])));
+}
 const writer = exportedVariables(
   await succeeds(hosts[0].quorlet(["credentials", "writer", `--out=${directory}`])),
 );

@@ -71,6 +71,7 @@ test("the examples succeed", async () => {
   const others = Object.keys(commands).filter(
     (name) => !onlyParsed.test(name) && !last.includes(name),
   );
-  for (const name of new Set([...first, ...others, ...last]))
+  for (const name of new Set([...first, ...others, ...last])) {
     await run(`${commands[name]?.example}`.replace("32695410dcc0ca06", lease));
+  }
 });

@@ -37,8 +37,9 @@ test("an unknown flag fails even if no command is recognized", async () => {
     const { code, stderr } = await ownCtl({ args: line.split(" ") });
     assert.deepEqual([code, stderr], [1, "Error: unknown flag: --endpoint\n"], line);
   }
-  for (const line of ["lease", "lease -h", "--help", "--endpoints a:1 lease --help"])
+  for (const line of ["lease", "lease -h", "--help", "--endpoints a:1 lease --help"]) {
     assert.equal((await ownCtl({ args: line.split(" ") })).code, 0, line);
+  }
 });
 
 test("every setup command has help that fits 80 columns, and a group lists its commands", () => {

@@ -123,8 +123,9 @@ test("commands honour an explicit timeout, and a failed snapshot leaves no file"
       "endpoint status",
       "put a b --user=a:b",
     ];
-    if (!greets)
+    if (!greets) {
       lines.push("watch a", "elect a -l", "lease keep-alive 1", `make-mirror ${endpoint}`);
+    }
     for (const line of lines) {
       const { stderr } = await ownCtl({ args: line.split(" "), environment });
       assert.match(stderr, /context deadline exceeded/, line);
@@ -164,8 +165,9 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
     password: "secret",
   });
   let parts = 0;
-  for await (const _ of cluster.download("/etcdserverpb.Maintenance/Snapshot", new Uint8Array()))
+  for await (const _ of cluster.download("/etcdserverpb.Maintenance/Snapshot", new Uint8Array())) {
     parts++;
+  }
   assert.ok(parts > 0);
 });
 
@@ -178,8 +180,9 @@ test("lease keep-alive outlives its token and ends when the lease is revoked", a
     ETCDCTL_COMMAND_TIMEOUT: "1m",
   };
   const ctl = (line: string, input = "") => ownCtl({ args: line.split(" "), input, environment });
-  for (const line of ["user add root:secret", "auth enable"])
+  for (const line of ["user add root:secret", "auth enable"]) {
     assert.equal((await ctl(line)).code, 0);
+  }
   const [, id = ""] = (await ctl("lease grant 9")).stdout.split(" ");
   const output = new EventEmitter();
   const kept = ownCtl({

@@ -128,8 +128,9 @@ for (const [name, { example }] of Object.entries(commandsOf("quorlet"))) {
 }
 
 test("the setup commands and benchmarks that accept --cert also accept --credentials", () => {
-  for (const [name, { flags }] of Object.entries(setupCommands))
+  for (const [name, { flags }] of Object.entries(setupCommands)) {
     assert.equal("credentials" in flags, "cert" in flags, name);
+  }
   for (const command of benchCommand("").commands) {
     const flags = command.options.map(({ long }) => long);
     assert.equal(flags.includes("--credentials"), flags.includes("--cert"), command.name());

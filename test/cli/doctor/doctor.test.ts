@@ -169,8 +169,9 @@ test("a second instance of a member is reported, but not its instance before a r
 
 test("a member remembers a limited number of peer instances", () => {
   const instances = new PeerInstances();
-  for (let i = 0; i <= instancesMax; i++)
+  for (let i = 0; i <= instancesMax; i++) {
     instances.onHandshake("1", { [instanceHeader]: `${i}`.padStart(16, "0") });
+  }
   assert.equal(instances.recent.length, instancesMax);
 });
 
@@ -232,8 +233,9 @@ test("a member that could not be checked is no problem, and does not count towar
 test("the report fits 80 columns and escapes control characters", () => {
   const members = membersWith({ quotaPercent: 100, syncMs: 1_234, peerCertificateDays: 3_650 }, 9);
   const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));
-  for (const line of reportLines(diagnose(named)).join("\n").split("\n"))
+  for (const line of reportLines(diagnose(named)).join("\n").split("\n")) {
     assert.match(line, /^\P{Cc}{0,80}$/u);
+  }
 });
 
 test("a few delayed syncs of a new member are not reported as a slow disk", () => {

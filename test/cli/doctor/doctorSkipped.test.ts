@@ -142,8 +142,9 @@ test("the settings are skipped for a user without the role root", async () => {
     "user grant-role root root",
     "user add ann:b",
     "auth enable",
-  ])
+  ]) {
     await run(...command.split(" "));
+  }
   const { stdout, code } = await run("doctor", "--user=ann:b");
   assert.match(
     stdout,

@@ -55,8 +55,9 @@ test("a map of many batches yields every entry once, in each notation", async ()
     `%YAML 1.2\n---\n${yaml.replace(/^k/gm, "# note\n\nk")}...\n`,
     yaml.replace(/^(?=.)/gm, "  "),
     entries.map(([key, value]) => `? ${key}\n: ${JSON.stringify(value)}\n`).join(""),
-  ])
+  ]) {
     assert.deepEqual(await read(text), entries, text.slice(0, 40));
+  }
   assert.deepEqual((await read(`a: &x 1\n${yaml}b: *x`)).at(-1), ["b", "1"]);
 });
 
@@ -100,10 +101,12 @@ test("a file that contains an error response is rejected, and a map with similar
     "Error: context deadline exceeded\n",
     "curl: (52) Empty reply from server\n",
     "<html><title>Error: 502</title></html>",
-  ])
+  ]) {
     await assert.rejects(read(text), /contains an error response/, text);
-  for (const text of ['{"code":"a","message":"b"}', '{"error":"a","b":1}', "error: a\nb: 1"])
+  }
+  for (const text of ['{"code":"a","message":"b"}', '{"error":"a","b":1}', "error: a\nb: 1"]) {
     assert.equal((await read(text)).length, 2, text);
+  }
 });
 
 test("an incomplete dump is imported only with --force", async () => {
@@ -113,8 +116,9 @@ test("an incomplete dump is imported only with --force", async () => {
   await assert.rejects(read(limited), /incomplete: it has only 2 of 3 keys/);
   await assert.rejects(read('{"header":{"revision":"4"},"count":"3"}'), /only 0 of 3 keys/);
   const whole = await dump("--limit=0");
-  for (const text of [whole.slice(0, -20), whole + whole])
+  for (const text of [whole.slice(0, -20), whole + whole]) {
     await assert.rejects(read(text), /one complete response/);
+  }
   assert.equal((await quorlet("import - --force", limited)).stdout, "0 written, 2 skipped\n");
   assert.match((await quorlet("import -", await dump("--keys-only"))).stderr, /values are empty/);
 });

@@ -151,8 +151,9 @@ test("an invalid or ambiguous file is rejected with the reason", async () => {
     ["consul", '[{"key":"a"}]', /entry 1/],
     ["consul", '{"a":"1"}', /JSON array/],
   ];
-  for (const [format, text, error] of rows)
+  for (const [format, text, error] of rows) {
     await assert.rejects(read(text, format), error, text.slice(0, 40));
+  }
 });
 
 test("without --format, the error names the format", async () => {
@@ -170,8 +171,9 @@ test("without --format, the error names the format", async () => {
     ["a 1", "properties", "app.properties"],
     ['[\n\t{\n\t\t"key": "a",\n\t\t"flags": 0,\n\t\t"value": ""\n\t}\n]', "consul"],
   ];
-  for (const [text, format, name] of rows)
+  for (const [text, format, name] of rows) {
     await assert.rejects(read(text, undefined, name), new RegExp(`--format ${format}`), text);
+  }
 });
 
 test("a flat map needs no --format, even if it resembles another format", async () => {

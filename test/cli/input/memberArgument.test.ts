@@ -14,8 +14,9 @@ test("a name selects a member only if it is unambiguous", () => {
   );
   assert.throws(() => selectMember(members, "twin"), /several members.* 2, 3$/);
   assert.throws(() => selectMember(members, "1"), /several members.* 1, 4$/);
-  for (const text of ["", "other"])
+  for (const text of ["", "other"]) {
     assert.throws(() => selectMember(members, text), /unknown member/);
+  }
 });
 
 test("a complete ID needs no request", async () => {

@@ -111,8 +111,9 @@ test("a version flag prints the version regardless of other flags", () => {
   for (const line of ["--version", "-version", "--name a --version"]) {
     assert.ok(requestsVersion(line.split(" ")), line);
   }
-  for (const line of ["", "dev --version", "--name=a"])
+  for (const line of ["", "dev --version", "--name=a"]) {
     assert.ok(!requestsVersion(line.split(" ")), line);
+  }
 });
 
 test("the help describes every flag once and fits 80 columns", () => {

@@ -29,11 +29,12 @@ test("a quota or retention of 0 overrides the cluster's setting, and an empty on
   for (const value of ["0", ""]) {
     const inputs = inputForms({ "quota-backend-bytes": value, "auto-compaction-retention": value });
     const isOff = value === "0";
-    for (const input of inputs)
+    for (const input of inputs) {
       assert.deepEqual(wholeConfig(input).settings.turnedOff, {
         quota: isOff,
         autoCompaction: isOff,
       });
+    }
   }
 });
 

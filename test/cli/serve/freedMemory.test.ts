@@ -81,8 +81,9 @@ test("a trim returns the free memory between buffers, and leaves those intact", 
   const before = anonymousBytes();
   await trim();
   assert.ok(anonymousBytes() < before - (32 << 20), `${anonymousBytes()} of ${before} bytes`);
-  for (let i = 1; i < buffers.length; i += 2)
+  for (let i = 1; i < buffers.length; i += 2) {
     assert.ok(buffers[i]?.equals(Buffer.alloc(1 << 20, i + 1)));
+  }
 });
 
 test("after a trim near the limit, freed buffers return to the system without another trim", {

@@ -46,8 +46,9 @@ test("two members form a cluster over Unix sockets", async (t) => {
   await t.test("every output line is JSON except the ready line", async () => {
     await a.line({ pattern: /established TCP streaming connection with remote peer/, timeoutMs });
     await a.line({ pattern: /ready to serve client requests/, timeoutMs });
-    for (const line of a.output.split("\n"))
+    for (const line of a.output.split("\n")) {
       assert.ok(line.startsWith("ready ") || JSON.parse(line).msg, line);
+    }
   });
 
   await t.test("one address serves clients with and without TLS", async () => {

@@ -183,8 +183,9 @@ test("corruption checks are enabled by a flag or a feature gate", () => {
     [["--feature-gates=CompactHashCheck=true"], { ...never, compactedEveryMs: 60_000 }],
     [["--feature-gates=AllAlpha=true,CompactHashCheck=false"], { ...never, atStart: true }],
   ];
-  for (const [args, want] of rows)
+  for (const [args, want] of rows) {
     assert.deepEqual(config({ args }).settings.dataChecks, want, `${args}`);
+  }
   const { warnings } = config({ args: ["--feature-gates=LeaseCheckpoint=true"] });
   assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint is ignored: it is always on"]);
   const rejected = (gates: string): string =>

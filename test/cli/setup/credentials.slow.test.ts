@@ -99,8 +99,15 @@ test("revoking a serial number rejects one certificate, also after a restart", a
   // With --out, the word is a user's name.
   await run(`credentials list --out ${tempDir()}`);
   const list = await run("credentials list");
-  for (const row of [/alice +revoked/, /alice +valid/, /root +valid/, /list +valid/, / - +revoked/])
+  for (const row of [
+    /alice +revoked/,
+    /alice +valid/,
+    /root +valid/,
+    /list +valid/,
+    / - +revoked/,
+  ]) {
     assert.match(list, row);
+  }
 });
 
 test("revoking root disconnects a command that uses the data directory, which is not listed", async () => {
@@ -138,8 +145,9 @@ test("the certificate of a deleted user is rejected by every method and on open 
     );
     return response.kind === "ok" ? "ok" : response.text;
   };
-  for (const name of ["root", "leaver"])
+  for (const name of ["root", "leaver"]) {
     await call(root, "Auth/UserAdd", "AuthUserAdd", { name, options: { no_password: true } });
+  }
   await call(root, "Auth/UserGrantRole", "AuthUserGrantRole", { user: "root", role: "root" });
   assert.equal(await call(root, "Auth/AuthEnable", "AuthEnable"), "ok");
   assert.equal(await call(leaver, "Lease/LeaseGrant", "LeaseGrant", { ID: 7, TTL: 600 }), "ok");
@@ -160,8 +168,9 @@ test("the certificate of a deleted user is rejected by every method and on open 
     ["Maintenance/Status", "Status", {}],
     ["Maintenance/Alarm", "Alarm", {}],
     ["Auth/AuthStatus", "AuthStatus", {}],
-  ] as const)
+  ] as const) {
     assert.equal(await call(leaver, path, type, fields), "etcdserver: permission denied", path);
+  }
 });
 
 test("member remove with --data-dir advises a CA rotation", async () => {

@@ -99,8 +99,9 @@ test("an interrupted join resumes, with authentication enabled", async () => {
     "user add root --no-password",
     "user grant-role root root",
     "auth enable",
-  ])
+  ]) {
     await ctl(a, line);
+  }
   await interrupt(b, `join ${token}`);
   await fails(start(b, "init"), /unfinished join/);
   await start(b, `join ${token}`).line({ pattern: /^Joining/, timeoutMs });
@@ -146,8 +147,9 @@ test("the same commands restart the cluster after the token is revoked", async (
   await succeeds(c.quorlet(["token", "revoke", token]));
   await Promise.all(hosts.map((host) => host.kill()));
   const members = [start(a, "init"), start(b, `join ${token}`), start(c, "join")];
-  for (const member of members)
+  for (const member of members) {
     assert.doesNotMatch((await ready(member)).output, /qjt1|1 of 1 members|contradict/);
+  }
   await fails(start(d, `join ${token}`), /token is revoked/);
   await fails(start(a, "init"), /in use/);
 });

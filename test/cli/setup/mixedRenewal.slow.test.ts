@@ -94,8 +94,9 @@ test("renewals and revocations hold through an upgrade, a crash and a rollback",
   // The last renewal is only in the journals.
   await restart([release, release]);
   await revoke(a, "late");
-  for (const directory of [early, late])
+  for (const directory of [early, late]) {
     await fails(renew(b, directory, "2s"), /rejected the client certificate/);
+  }
 
   await restart([serverEntry, release]);
   assert.deepEqual(stored(a, "late"), [true, true]);

@@ -185,8 +185,9 @@ test("a directory without endpoints, as from an earlier release, needs them only
 test("no certificate is requested for a directory that cannot store it", async (t) => {
   const files = await issue("read-only", atMember);
   // Permissions would not stop root.
-  for (const method of ["writeFile", "symlink"] as const)
+  for (const method of ["writeFile", "symlink"] as const) {
     t.mock.method(fs, method, () => Promise.reject(new Error("EROFS")));
+  }
   await assert.rejects(renew(files), /must be writable for a renewal: EROFS/);
   const listed = await credentials("list", atMember);
   assert.equal(listed.match(/read-only/g)?.length, 1);
@@ -229,20 +230,23 @@ test("revoking a serial number revokes the renewals of every copy, and nothing e
 
 test("without authentication, no client manages certificates", async () => {
   const root = as(await issue("root", atMember));
-  for (const words of [["bob", `--out=${tempDir()}`], ["list"], ["revoke", "app"]])
+  for (const words of [["bob", `--out=${tempDir()}`], ["list"], ["revoke", "app"]]) {
     await assert.rejects(credentials(...words, ...root), /authentication must be enabled/);
+  }
 });
 
 test("with authentication, only root does, and a deleted user cannot renew", async () => {
-  for (const name of ["root", "admin", "app", "leaver"])
+  for (const name of ["root", "admin", "app", "leaver"]) {
     await quorlet(`user add ${name} --no-password`);
+  }
   for (const name of ["root", "admin"]) await quorlet(`user grant-role ${name} root`);
   await quorlet("auth enable");
   const admin = await issue("admin", atMember);
   const app = await issue("app", ...as(admin));
   const leaver = await issue("leaver", ...as(admin));
-  for (const words of [["root", `--out=${tempDir()}`], ["list"], ["revoke", "root"]])
+  for (const words of [["root", `--out=${tempDir()}`], ["list"], ["revoke", "root"]]) {
     await assert.rejects(credentials(...words, ...as(app)), /permission denied/);
+  }
   assert.match(await credentials("list", ...as(admin)), /leaver +valid/);
   await assert.rejects(credentials("app", `--out=${leaver.path}`, ...as(admin)), /another user/);
   assert.match(

@@ -134,11 +134,13 @@ test("a production cluster gives an application access with one command", async 
   );
 
   await t.test("init names the clients that authentication locks out", async () => {
-    for (const name of ["webshop", "idle", "former", "root"])
+    for (const name of ["webshop", "idle", "former", "root"]) {
       await succeeds(host.quorlet(["credentials", name, "--out", join(folder, name)]));
+    }
     await succeeds(host.quorlet(["credentials", "revoke", "former"]));
-    for (const line of ["user add idle --no-password", "user grant-role idle shared"])
+    for (const line of ["user add idle --no-password", "user grant-role idle shared"]) {
       await asRoot(line);
+    }
     await host.kill();
     const plainUrl = `http://127.0.0.1:${plainPort}`;
     const member = host.quorlet([
@@ -173,11 +175,13 @@ test("a command finds this host's member only at the default endpoint", {
     "get where --endpoints=:2379",
     "get where --user=a:b",
     "check perf",
-  ])
+  ]) {
     await fails(run(line, soon), /deadline exceeded|no response/);
+  }
   await fails(run("get where", { ...soon, ETCDCTL_ENDPOINTS: "" }), /no response/);
-  for (const name of ["ETCDCTL_ENDPOINT", "QUORLET_NO_HOST_MEMBER"])
+  for (const name of ["ETCDCTL_ENDPOINT", "QUORLET_NO_HOST_MEMBER"]) {
     await fails(run("get where", { ...soon, [name]: "1" }), /no response/);
+  }
   assert.equal(await succeeds(run("get missing", { ETCDCTL_API: "3" })), "");
   const inShell = (...words: readonly string[]): Child =>
     host.spawn(words, {
@@ -201,8 +205,9 @@ test("a command finds this host's member only at the default endpoint", {
       `unset ETCDCTL_COMMAND_TIMEOUT; ${first}; TTL=1h; ${logIn} && $Q get where`,
     );
   const toRemote = `TTL=1h; ${logIn}; unset ETCD_DATA_DIR`;
-  for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`])
+  for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`]) {
     assert.match(await succeeds(retry(first)), /^production$/m);
+  }
   for (const other of [
     "$Q credentials env missing",
     "ETCD_DATA_DIR=/none $Q credentials app",

@@ -41,8 +41,9 @@ test("an invalid tunnel is rejected, and a password is not repeated", () => {
     "https://a.org/?x=1",
     "https://a.org/a,b",
     "https://0.0.0.0",
-  ])
+  ]) {
     assert.throws(() => flagsOf(`--tunnel=${text}`), /--tunnel: it must be a URL such as/, text);
+  }
   assert.throws(
     () => flagsOf("--tunnel=https://me:hunter2@a.org"),
     ({ message }: Error) => /user name or password/.test(message) && !message.includes("hunter2"),
@@ -50,8 +51,9 @@ test("an invalid tunnel is rejected, and a password is not repeated", () => {
 });
 
 test("--advertise with a port or a scheme names the flags that work", () => {
-  for (const text of ["a.org:443", "https://a.org/quorlet"])
+  for (const text of ["a.org:443", "https://a.org/quorlet"]) {
     assert.throws(() => flagsOf(`--advertise=${text}`), /--peer-port PORT.*--tunnel https:/);
+  }
 });
 
 test("a server with etcd's flags cannot advertise a tunnel", () => {

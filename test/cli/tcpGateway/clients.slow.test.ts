@@ -94,8 +94,9 @@ test("etcdctl and the Go and Python clients keep a watch and a lock, and save a 
   await retryTransient(() => succeeds(etcdctl(["put", "signal", "killed"])), "a new leader");
 
   await watcher.line({ pattern: /^killed$/, timeoutMs });
-  for (const program of programs)
+  for (const program of programs) {
     assert.match(await succeeds(program), /^event killed$.*^owner true$/ms);
+  }
   assert.match(await succeeds(etcdctl(["get", "ctl-lock", "--prefix"])), /^ctl-lock\//m);
   await holder.stop();
   await succeeds(etcdctl(["lock", "ctl-lock", "true"]));

@@ -48,11 +48,12 @@ test("a value that could not be read back is rejected", () => {
 
 test("a field whose contents JSON would lose is rejected", () => {
   for (const codec of [json(), json(z.unknown())]) {
-    for (const field of [Number.NaN, 1 / 0, new Map([[1, 2]]), new Set([1]), Promise.resolve(1)])
+    for (const field of [Number.NaN, 1 / 0, new Map([[1, 2]]), new Set([1]), Promise.resolve(1)]) {
       assert.throws(
         () => codec.encode({ field }),
         /^TypeError: .*received \w+ in the field "field"/,
       );
+    }
     const kept = { a: null, b: {}, c: undefined, d: new Date(0) };
     assert.equal(codec.encode(kept), JSON.stringify(kept));
   }
@@ -75,11 +76,12 @@ test("a field that the schema derives again is accepted, but not a lost one besi
   for (const move of [
     (set: Set<number>) => ({ set }),
     (set: Set<number>) => Array.from(set, (n) => n + 1),
-  ])
+  ]) {
     assert.throws(
       () => json(z.any().transform<unknown>(move)).encode(new Set([1])),
       /received Set/,
     );
+  }
 });
 
 test("a RegExp that would be read back as another one is rejected", () => {

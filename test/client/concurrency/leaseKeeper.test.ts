@@ -75,7 +75,9 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
       if (ids.some(isDenied)) {
         streams.delete(reader);
         reader.onEnd(errPermissionDenied);
-      } else for (const id of ids.splice(0)) reader.onMessage(responseFor(id));
+      } else {
+        for (const id of ids.splice(0)) reader.onMessage(responseFor(id));
+      }
     }
   }
   assert.deepEqual(

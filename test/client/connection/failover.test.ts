@@ -29,8 +29,9 @@ test("a read finds the healthy member, even one that failed earlier", async (t) 
     (call) =>
       i === healthy ? call.respond(bytes(`${i}`)) : call.fail(errTimeout);
   const { client } = world(t, [0, 1, 2].map(member));
-  for (healthy of [2, 1, 0, 2])
+  for (healthy of [2, 1, 0, 2]) {
     assert.equal(text(await client.unary(range, bytes("k"))), `${healthy}`);
+  }
 });
 
 test("a member on which a write times out does not get the next one", async (t) => {

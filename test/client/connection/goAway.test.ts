@@ -102,8 +102,9 @@ test("a client that has not asked for the announcement keeps its connection, and
   const { client: channel, members } = world(t, [echo]);
   await channel.unary(put, bytes("put"));
   members[0]?.server.drain();
-  for (let i = 0; i < 2; i++)
+  for (let i = 0; i < 2; i++) {
     await assert.rejects(channel.unary(put, bytes("put")), { message: errNoLeader.message });
+  }
 });
 
 test("an earlier outage does not lengthen the pauses after a member has stopped", async (t) => {

@@ -34,8 +34,9 @@ const ends = [...Object.keys(finalErrors), "success", "abort"] as readonly End[]
 function* sequences(lengthMax: number): Generator<readonly Temporary[]> {
   yield [];
   if (lengthMax === 0) return;
-  for (const rest of sequences(lengthMax - 1))
+  for (const rest of sequences(lengthMax - 1)) {
     for (const first of Object.keys(temporaryErrors)) yield [first as Temporary, ...rest];
+  }
 }
 
 async function check(failures: readonly Temporary[], end: End): Promise<void> {

@@ -323,10 +323,11 @@ withEachServer(({ server, client: root }) => {
       .object({ name: z.string().trim(), at: z.coerce.date(), n: z.number().default(1) })
       .transform((fields) => ({ ...fields, total: fields.n * 10 }));
     await client.put("order", '{"name":" a ","at":0,"total":3,"unknown":1}');
-    for (let i = 0; i < 2; i++)
+    for (let i = 0; i < 2; i++) {
       await client.modify("order", (old) => old && { ...old, n: old.n + 1 }, {
         codec: json(order),
       });
+    }
     const expected = { name: "a", at: new Date(0), n: 3, total: 30 };
     assert.deepEqual((await client.get("order"))?.as(json(order)), expected);
 
@@ -339,8 +340,9 @@ withEachServer(({ server, client: root }) => {
         ms: plain.decode(bytes).ms * 1000,
       }),
     };
-    for (let i = 0; i < 3; i++)
+    for (let i = 0; i < 3; i++) {
       await client.modify("timer", (timer = { ms: 5000, version: 0 }) => timer, { codec });
+    }
     assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
   });
 

@@ -17,7 +17,9 @@ const describeEvent = ({ kind, pair }: WatchEvent): string =>
 /** Reads `count` events, then closes. */
 async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
-  for await (const event of watch) if (events.push(event) === count) break;
+  for await (const event of watch) {
+    if (events.push(event) === count) break;
+  }
   return events;
 }
 
@@ -61,7 +63,9 @@ withEachServer(({ client }) => {
       .commit();
     await client().txn().then(op.delete("txn/a"), op.put("txn/c", "3")).commit();
     const batches: WatchBatch[] = [];
-    for await (const batch of watch.batches()) if (batches.push(batch) === 2) break;
+    for await (const batch of watch.batches()) {
+      if (batches.push(batch) === 2) break;
+    }
     assert.deepEqual(
       batches.map(({ events }) => events.map(describeEvent)),
       [
@@ -121,8 +125,9 @@ withEachServer(({ client }) => {
     const counts = watches.map((watch, i) => take(watch, i % 2 === 0 ? 100 : 1));
     await Promise.all(Array.from({ length: 100 }, (_, i) => client().put(`many/${i}`, `${i}`)));
     for (const [i, events] of (await Promise.all(counts)).entries()) {
-      if (i % 2 === 1) assert.deepEqual(events.map(describeEvent), [`put many/${i}=${i}`]);
-      else {
+      if (i % 2 === 1) {
+        assert.deepEqual(events.map(describeEvent), [`put many/${i}=${i}`]);
+      } else {
         const revisions = events.map(({ pair }) => pair.modRevision);
         assert.deepEqual(
           revisions,

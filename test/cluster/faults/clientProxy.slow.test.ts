@@ -127,11 +127,12 @@ test("a proxy's faults affect its client and no other", async (t) => {
       await assert.rejects(run.proxy({ port: 65_536 }), /port must be between/);
       await assert.rejects(run.proxy({ port: Number(port) }), /is in use/);
       await assert.rejects(proxy.delay({}), /requires latencyMs/);
-      for (let i = 0; i < proxyConnectionsMax; i++)
+      for (let i = 0; i < proxyConnectionsMax; i++) {
         await once(
           connectTcp(Number(port), host).on("error", () => {}),
           "connect",
         );
+      }
       await once(connectTcp(Number(port), host).resume(), "close");
       await proxy.close();
       await assert.rejects(proxy.isolate(), /proxy a is closed/);
@@ -176,8 +177,9 @@ test("a proxy works with TLS and users, and follows restarts and new members", a
 
 test("a fault that can have no effect is an error", async (t) => {
   const run = await testCluster(t);
-  for (const name of ["slowNetwork", "leaderPartition", "leaderFlap", "leaderIsCutOff"] as const)
+  for (const name of ["slowNetwork", "leaderPartition", "leaderFlap", "leaderIsCutOff"] as const) {
     await assert.rejects(run.injectFault(name), /the cluster has only one member/);
+  }
   await assert.rejects(run.injectFault("leaseExpiry"), /requires a lease/);
   await assert.rejects(run.injectFault("compaction"), /requires a history/);
   await run.cluster.faults.kill(0);

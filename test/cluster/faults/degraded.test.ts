@@ -30,8 +30,9 @@ test("link and disk faults affect writes until they are healed", async (t) => {
   }
   const { faults } = run.cluster;
   faults.flap(0, "m2", 100);
-  for (const count of [2, 0, 2])
+  for (const count of [2, 0, 2]) {
     await turnsUntil(() => faults.inForce().cuts.length === count, "the link flaps");
+  }
   assert.throws(() => faults.slowLink(0, 1, { latencyMs: -1 }), /latencyMs must be between/);
   faults.hangDisk(0);
 });

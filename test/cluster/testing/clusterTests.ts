@@ -38,8 +38,9 @@ kitTest("each fault can be injected and healed under its 0.2.0 name", async (sta
     const lease = await client.lease({ ttl: 600 });
     const before = await run.cluster.leader();
     const fault = await run.harm(name as HarmName);
-    if (isOther)
+    if (isOther) {
       assert.notEqual((await run.cluster.leader({ except: before.name })).name, before.name);
+    }
     if (name === "allDie") {
       assert.deepEqual(
         run.cluster.members.map(({ state }) => state),
@@ -178,8 +179,9 @@ async function checkEmpty(run: TestCluster): Promise<TestCluster> {
       "etcd_debugging_lease_granted_total",
       "etcd_debugging_mvcc_watcher_total",
       "etcd_server_proposals_failed_total",
-    ])
+    ]) {
       assert.equal(numberOf(metrics, name), 0, name);
+    }
   }
   // It needs a working disk and working links, and the clock must not end it.
   const lease = await client.lease({ ttl: 600 });

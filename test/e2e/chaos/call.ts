@@ -96,8 +96,9 @@ export function recordResponse(call: Call, message: Buffer): void {
       const response = decodeMessage("TxnResponse", message);
       call.revision = revisionOf(response);
       call.swapped = response.succeeded === true;
-      if (!call.swapped)
+      if (!call.swapped) {
         recordRange(call, fieldsOf(fieldsOf(listOf(response.responses)[0]).response_range));
+      }
       break;
     }
     case "get":

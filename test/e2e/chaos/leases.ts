@@ -109,9 +109,11 @@ export class LeaseLoad {
     if (response.kind !== "ok") return;
     this.checkedCount++;
     const { kvs } = decodeMessage("RangeResponse", response.message);
-    if (listOf(kvs).length === 0) checkExpiry(lease, this.#nowUs(), "Range");
-    else
+    if (listOf(kvs).length === 0) {
+      checkExpiry(lease, this.#nowUs(), "Range");
+    } else {
       check(fieldsOf(listOf(kvs)[0]).lease === lease.id, name, () => `${lease.key} lost its lease`);
+    }
   }
 
   async #revoke(caller: Caller, lease: HeldLease): Promise<void> {

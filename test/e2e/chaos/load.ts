@@ -98,8 +98,9 @@ export class Load {
 
   async #run(client: Client): Promise<void> {
     while (!this.#isOver) {
-      if (client.random.oneIn(switchMemberOdds))
+      if (client.random.oneIn(switchMemberOdds)) {
         client.at = client.random.integer(this.#cluster.names.length);
+      }
       const isHappy = await this.#request(client, this.#next(client));
       if (!isHappy) client.at = (client.at + 1) % this.#cluster.names.length;
       await wait(isHappy ? client.random.integer(this.#thinkMsMax + 1) : retryMs);
@@ -179,8 +180,9 @@ export class Load {
     const kind = random.integer(100);
     if (kind < 10) return { kind: "delete", key };
     if (kind < 18) return this.#pair(random);
-    if (kind < 36)
+    if (kind < 36) {
       return { kind: "swap", key, guard: this.#guard(id, key, random), value: this.#value() };
+    }
     if (kind < 58) return { kind: "get", key, serializable: random.oneIn(6) };
     if (kind < 66) return { kind: "list", serializable: random.oneIn(4) };
     return { kind: "put", key, value: this.#value() };

@@ -163,8 +163,9 @@ export class Probe {
     const message = encodeMessage("RangeRequest", { key: bytesOf("k"), count_only: true });
     for (;;) {
       const response = await this.#call(at, "/etcdserverpb.KV/Range", message, tryMsMax);
-      if (response.kind === "ok")
+      if (response.kind === "ok") {
         return revisionOf(decodeMessage("RangeResponse", response.message));
+      }
       if (performance.now() > endMs) {
         const reason = `${this.#cluster.names[at]} does not serve ${serveMsMax} ms after the faults`;
         throw new Error(`${reason}: ${JSON.stringify(response)}\n${this.#cluster.output}`);

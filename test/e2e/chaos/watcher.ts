@@ -115,9 +115,11 @@ export class Watcher {
             this.#fault = error instanceof Error ? error : new Error(String(error));
             stayFor = 0;
           }
-          if (--stayFor <= 0) stream.cancel();
-          else if (this.#mayStall && this.#random.oneIn(stallOdds)) this.#stall(stream);
-          else if (this.#random.oneIn(progressOdds)) {
+          if (--stayFor <= 0) {
+            stream.cancel();
+          } else if (this.#mayStall && this.#random.oneIn(stallOdds)) {
+            this.#stall(stream);
+          } else if (this.#random.oneIn(progressOdds)) {
             stream.send(encodeMessage("WatchRequest", { progress_request: {} }));
           }
         },

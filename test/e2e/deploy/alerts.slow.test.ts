@@ -95,8 +95,9 @@ test("members and backups report each metric and label that the alert rules name
   const page = new MetricsText();
   writeAgreement(page, { status: {}, ...differingPeer });
   writeExpiringClients(page, [{ name: "app", expiresMs: 0 }]);
-  for (const { samples } of parseMetrics(page.take()).values())
+  for (const { samples } of parseMetrics(page.take()).values()) {
     for (const { name, labels } of samples) reported.set(name, Object.keys(labels));
+  }
   assert.ok(rules.length > 0);
   for (const rule of rules) {
     const { metrics, labels } = namesReadBy(rule);

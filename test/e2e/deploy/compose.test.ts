@@ -23,8 +23,9 @@ test("each Compose file builds its image once", () => {
     });
     const all = Object.values<Record<string, unknown>>(services);
     assert.equal(all.filter(({ build }) => build !== undefined).length, 1, name);
-    for (const { image, pull_policy } of all)
+    for (const { image, pull_policy } of all) {
       assert.deepEqual([image, pull_policy], ["quorlet", "never"]);
+    }
   }
 });
 
@@ -35,8 +36,9 @@ test("a recovery gets the variables with which the backup reached S3", () => {
   const settings = read("src/backup/destination/s3Settings.ts");
   const needed = [...settings.matchAll(/read(?:\(|, )"(\w+)"/g)].map(([, name = ""]) => name);
   assert.ok(needed.includes("AWS_CA_BUNDLE"));
-  for (const name of ["http_proxy", "https_proxy", "no_proxy"])
+  for (const name of ["http_proxy", "https_proxy", "no_proxy"]) {
     needed.push(name, name.toUpperCase());
+  }
   // Server-side encryption is requested only for writes.
   const missing = needed.filter((name) => !passed.has(name) && !name.startsWith("QUORLET_S3_SSE"));
   assert.deepEqual(missing, []);

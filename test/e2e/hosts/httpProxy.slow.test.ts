@@ -28,7 +28,9 @@ test("members, commands and the typed client work through a proxy", { skip }, as
   const one = host(1);
   const two = host(2);
   const outside = host(3);
-  for (const from of [1, 2, 3]) for (const to of [1, 2, 3]) await lab.cut(from, to);
+  for (const from of [1, 2, 3]) {
+    for (const to of [1, 2, 3]) await lab.cut(from, to);
+  }
   const proxy = await startTinyproxy(t, lab.address(254));
   const flag = `--http-proxy=${proxy.url}`;
   const env = { HTTPS_PROXY: proxy.url };

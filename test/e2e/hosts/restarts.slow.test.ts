@@ -52,8 +52,9 @@ test("a member that is asked to stop relays until the others are linked, or stop
   const second = await stopRelay(leader, a, b);
   await Promise.all([second.stopped, cluster.host(a).stop(), cluster.host(b).stop()]);
   assert.match(cluster.host(leader).output, /no voter needs this relay/);
-  for (const host of [a, b])
+  for (const host of [a, b]) {
     assert.doesNotMatch(cluster.host(host).output, /delaying the shutdown/);
+  }
 });
 
 test("a member is ready only after the initial corruption check", { skip }, async () => {

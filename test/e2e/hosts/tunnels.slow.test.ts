@@ -205,8 +205,9 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
         ALPNProtocols: [joinProtocol],
       };
       const guess = (): Promise<unknown> => send(target, "join", { secret: newSecret() });
-      for (let i = 0; i < attemptsMax; i++)
+      for (let i = 0; i < attemptsMax; i++) {
         await assert.rejects(guess(), /unknown to this cluster/);
+      }
       await assert.rejects(guess(), /too many join attempts/);
       await write(40);
       const proxy = `--http-proxy=http://${lab.address(5)}:8888`;
@@ -229,7 +230,8 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
   await t.test("the recording proxy has seen no value and no token", () => {
     const seen = Buffer.concat(recorder.seen);
     assert.ok(seen.length > 1_200_000, "it has carried the large value");
-    for (const secret of [value, "key/1", parseToken(token).secret, "PRIVATE KEY", "x-quorlet"])
+    for (const secret of [value, "key/1", parseToken(token).secret, "PRIVATE KEY", "x-quorlet"]) {
       assert.ok(!seen.includes(secret), secret);
+    }
   });
 });

@@ -34,10 +34,12 @@ const { values } = parseArgs({
 });
 const from = Number(values.from);
 const count = Number(values.sequences);
-if (![from, count].every((number) => Number.isSafeInteger(number) && number > 0))
+if (![from, count].every((number) => Number.isSafeInteger(number) && number > 0)) {
   throw new RangeError("--from and --sequences must be positive integers");
+}
 let failed = 0;
-for (let seed = from; seed < from + count; seed++)
+for (let seed = from; seed < from + count; seed++) {
   if (!(await passes(seed, values.trace ? console.log : () => {}))) failed++;
+}
 console.log(`${count - failed} passed, ${failed} failed`);
 process.exitCode = failed > 0 ? 1 : 0;

@@ -162,8 +162,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
 
   async restore(host: number, file: SnapshotFile): Promise<void> {
     const dataDir = this.#path(host);
-    if (this.kind === "init")
+    if (this.kind === "init") {
       cpSync(this.#path(`keys${host}`), join(dataDir, "quorlet-pki"), { recursive: true });
+    }
     const identity = [...this.#host(host).identityFlags, this.#initialCluster(host)];
     const flags = this.kind === "init" ? [`--data-dir=${dataDir}`] : identity;
     const args = ["snapshot", "restore", this.#path(file), ...flags];
@@ -273,8 +274,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
       ...pki.issueClientCertificate("root", 3_600_000),
       ca: pki.read("client-ca").cert,
     };
-    for (const host of allHosts)
+    for (const host of allHosts) {
       cpSync(join(this.#path(host), "quorlet-pki"), this.#path(`keys${host}`), { recursive: true });
+    }
   }
 
   /** @returns undefined for a host of `init` that has nothing to start. */
@@ -282,10 +284,12 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     const joined = this.#joinArguments.get(host);
     if (joined !== undefined) return joined;
     const dataDir = this.#path(host);
-    if (this.kind === "init")
+    if (this.kind === "init") {
       return existsSync(join(dataDir, "member")) ? [`--data-dir=${dataDir}`] : undefined;
-    if (this.kind === "import")
+    }
+    if (this.kind === "import") {
       return [...this.#etcdFlags(host), `--from-etcd=${this.#path("etcd")}`];
+    }
     const isOfEtcd = existsSync(join(dataDir, "member", "snap", "db"));
     return [...this.#etcdFlags(host), ...(isOfEtcd ? [`--from-etcd=${dataDir}`] : [])];
   }
@@ -332,8 +336,9 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   }
 
   async #succeed(host: number, ...words: readonly string[]): Promise<void> {
-    for (let attempts = 0; (await this.#run(host, ...words)) === undefined; attempts++)
+    for (let attempts = 0; (await this.#run(host, ...words)) === undefined; attempts++) {
       assert.ok(attempts < 10, `${words.join(" ")} keeps failing`);
+    }
   }
 
   #initialCluster(host: number): string {

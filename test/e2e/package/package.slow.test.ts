@@ -128,8 +128,9 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
         read(path).match(/(?<=^\/\/ .*node_modules\/)(@[^/]+\/)?[^/]+(?!.*node_modules)/gm) ?? [],
     );
   assert.ok(inCode.includes("ws"));
-  for (const name of [...inCode, "preact", "@aws-sdk/client-s3"])
+  for (const name of [...inCode, "preact", "@aws-sdk/client-s3"]) {
     assert.ok(listed.includes(name), name);
+  }
   const { dependencies } = JSON.parse(read("package.json"));
   // Browsers need msgpackr, and applications that are bundled again need ws.
   assert.deepEqual(
@@ -196,8 +197,9 @@ test("the AWS SDK is bundled, and prints no warning", async () => {
 test("the scripts are ASCII, which is read without decoding", () => {
   const scripts = files.filter((path) => /-[A-Z\d]{8}\.cjs$/.test(path));
   assert.ok(scripts.length > 0);
-  for (const path of scripts)
+  for (const path of scripts) {
     assert.ok(isAscii(readFileSync(join(project, "node_modules/quorlet", path))), path);
+  }
 });
 
 test("the browser client is a single file", async () => {

@@ -60,8 +60,9 @@ export async function runEndurance(durationMs: number, seed: number): Promise<vo
       repeat("role changes", 60_000, changeRoles),
       report(),
     ]);
-    for (const keys of [steady, churn, leased, bulk])
+    for (const keys of [steady, churn, leased, bulk]) {
       for (const user of users) await keys.read(user);
+    }
     assert.deepEqual(await any(admins).maintenance.alarms(), []);
     console.log(`${counts.join("\n")}\nAll results matched the model.`);
   } catch (error) {

@@ -65,12 +65,14 @@ function parse(): () => Promise<boolean> {
     if (stray !== undefined) throw new Error(`--${stray} requires --table`);
     const durationMs = positive("minutes", minutes ?? "30") * 60_000;
     const seed = Number(seedText ?? randomInt(2 ** 31));
-    if (!Number.isSafeInteger(seed))
+    if (!Number.isSafeInteger(seed)) {
       throw new Error(`--seed must be an integer; received "${seedText}"`);
+    }
     return () => runEndurance(durationMs, seed).then(() => true);
   }
-  if ((minutes ?? seedText) !== undefined)
+  if ((minutes ?? seedText) !== undefined) {
     throw new Error("--minutes and --seed cannot be used with --table");
+  }
   const names = selected(
     "rows",
     values.rows,
@@ -84,7 +86,9 @@ function parse(): () => Promise<boolean> {
   };
   return async () => {
     let hasPassed = true;
-    for (const budget of memory) if (!(await runTable(budget, options))) hasPassed = false;
+    for (const budget of memory) {
+      if (!(await runTable(budget, options))) hasPassed = false;
+    }
     return hasPassed;
   };
 }

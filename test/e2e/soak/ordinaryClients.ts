@@ -112,8 +112,12 @@ export class OrdinaryClients {
               return await operation.call(this, { signal, waitsFor });
             } catch (error) {
               const isUnavailable = error instanceof CallError && error.reason === "unavailable";
-              if (!isUnavailable || (name === "writer" && /too many requests/.test(error.message)))
+              if (
+                !isUnavailable ||
+                (name === "writer" && /too many requests/.test(error.message))
+              ) {
                 throw error;
+              }
               lastError = `; last error: ${error.message}`;
               await sleep(retryPauseMs, undefined, { signal });
             }
@@ -185,8 +189,9 @@ export class OrdinaryClients {
     const revision = await this.#put(`${followedPrefix}event`, operation, eventBytes);
     operation.waitsFor(`the event of revision ${revision} has not arrived`);
     await poll(() => {
-      if (watched.error !== undefined)
+      if (watched.error !== undefined) {
         throw new Error(`the watch failed: ${errorMessage(watched.error)}`);
+      }
       return watched.revision >= revision;
     }, operation.signal);
     await this.#compareSize(watched.keys.size, watched.revision, operation);
@@ -332,13 +337,16 @@ function disagreement(report: string, truth: Truth, hasAlarm: boolean): string |
   const [claim, count] = /can survive (\d+) more/.exec(report) ?? [];
   const summary = /(Problem: |No problems found).{0,200}/.exec(report)?.[0] ?? report.slice(-200);
   const isCautious = truth.isPartlyHidden && Number(count ?? 0) < truth.failuresTolerated;
-  if (Number(count) !== truth.failuresTolerated && !isCautious)
+  if (Number(count) !== truth.failuresTolerated && !isCautious) {
     return `must say that the cluster can survive ${truth.failuresTolerated} more failures, but says: ${claim ?? ""}; ${summary}`;
-  if (/raised the alarm/.test(report) !== hasAlarm)
+  }
+  if (/raised the alarm/.test(report) !== hasAlarm) {
     return `${hasAlarm ? "omits an" : "reports a cleared"} alarm: ${summary}`;
+  }
   if (truth.finding?.test(report) === false) return `does not report ${truth.finding}: ${summary}`;
-  if (truth.failuresTolerated > 0 && /is unreachable|has a full disk/.test(report))
+  if (truth.failuresTolerated > 0 && /is unreachable|has a full disk/.test(report)) {
     return `reports a fault that does not exist: ${summary}`;
+  }
   return undefined;
 }
 

@@ -141,8 +141,9 @@ export class ProductionCluster implements AsyncDisposable {
 
   /** Sets the settings and quotas of the guide. */
   async applyPolicies(): Promise<void> {
-    for (const [name, value] of Object.entries(settings))
+    for (const [name, value] of Object.entries(settings)) {
       await this.root.config.set(name as keyof typeof settings, value);
+    }
     for (const prefix of quotaPrefixes) await this.root.quotas.set(prefix, quota);
   }
 

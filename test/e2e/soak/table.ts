@@ -31,8 +31,9 @@ export async function runTable(
       ({ result, isReusable } = await Trial.run(row, cluster, deadlineMs));
       if (isVerbose && result.failures.size > 0) console.error(cluster.output);
     } catch (error) {
-      if (error instanceof Unavailable) result = { ...result, notRun: error.message };
-      else {
+      if (error instanceof Unavailable) {
+        result = { ...result, notRun: error.message };
+      } else {
         console.error(error);
         const reason = `the cluster did not start: ${errorMessage(error)}`;
         result = {

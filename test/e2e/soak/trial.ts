@@ -218,8 +218,9 @@ export class Trial {
         await row.run(this);
       };
       await this.expect("the row has not ended", run(), deadlinesPerRow * this.deadlineMs);
-      if (!this.#passed.has("writer"))
+      if (!this.#passed.has("writer")) {
         throw new Error("the row did not check the ordinary clients");
+      }
       this.#passed.add("own");
     } catch (error) {
       if (error instanceof Unavailable) return error.message;
@@ -245,8 +246,9 @@ export class Trial {
       await root.compact(revision, { physical: true }).catch(ignoreCompacted);
       const { members } = await root.memberList();
       const id = members.find(({ name }) => name === leader.name)?.id ?? 0n;
-      if ((await leader.metric("etcd_server_is_leader")) === 0)
+      if ((await leader.metric("etcd_server_is_leader")) === 0) {
         await root.maintenance.moveLeader(id);
+      }
       return cluster.renewalDaemon.running && (await root.maintenance.alarms()).length === 0;
     };
     return await within(
@@ -275,7 +277,9 @@ export class Trial {
       } else if ((ownMiB + socketMiB) * mebibyte > memoryBytes) {
         const use = `${Math.round(ownMiB)} MiB of anonymous memory and ${Math.round(socketMiB)} MiB in sockets`;
         this.#failures.set("members", `${name} exceeds its limit with ${use}`);
-      } else continue;
+      } else {
+        continue;
+      }
       this.#ended.abort(new Error("a member has failed"));
     }
   }

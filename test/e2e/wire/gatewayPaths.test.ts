@@ -365,8 +365,9 @@ test("every gateway path responds to valid and invalid requests as etcd does", {
     assert.ok(wanted && got);
     // etcd responds to a membership change before Raft counts it as applied, and until then drops the
     // next one. Listing the alarms goes through the log, so it completes only afterwards.
-    if (row[0].startsWith("/v3/cluster/member/"))
+    if (row[0].startsWith("/v3/cluster/member/")) {
       await Promise.all(sides.map((side) => side.runStep(["/v3/maintenance/alarm", "{}"])));
+    }
     seen.add(`${row[0]} ${wanted.isSuccess ? "right" : "wrong"}`);
     if (wanted.text === got.text) continue;
     differences.push(`${row[0]} ${row[1]}\n  etcd: ${wanted.text}\n  ours: ${got.text}`);

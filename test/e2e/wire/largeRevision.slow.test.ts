@@ -97,8 +97,9 @@ async function assertJson(lines: AsyncIterable<unknown>): Promise<void> {
   for await (const line of lines) {
     const events: { prev_kv: { value: string } }[] | undefined = JSON.parse(`${line}`).result
       .events;
-    if (events !== undefined)
+    if (events !== undefined) {
       return assertAllValues(events.map(({ prev_kv }) => atob(prev_kv.value)));
+    }
   }
   assert.fail("the stream has ended");
 }

@@ -37,10 +37,11 @@ before(async () => {
   member = await serveMember([`--memory-budget-bytes=${128 << 20}`, ...log]);
   address = member.endpoints[0] ?? "";
   client = connect(address);
-  for (let from = 0; from < keys.length; from += 20)
+  for (let from = 0; from < keys.length; from += 20) {
     await Promise.all(
       keys.slice(from, from + 20).map((key) => client.put(key, valueFor(key), patient)),
     );
+  }
 });
 
 after(async () => {
@@ -115,10 +116,11 @@ test("only a limited number of long JSON requests wait for memory", async (t) =>
 });
 
 test("a deletion returns more previous values than fit into memory", async () => {
-  for (let from = 0; from < keys.length; from += 20)
+  for (let from = 0; from < keys.length; from += 20) {
     await Promise.all(
       keys.slice(from, from + 20).map((key) => client.put(`d${key}`, valueFor(key), patient)),
     );
+  }
   const key = btoa("dk/");
   const range_end = btoa("dk0");
   const success = [
@@ -141,8 +143,12 @@ test("a deletion returns more previous values than fit into memory", async () =>
   const { responses } = (await response.json()) as {
     responses: [{ response_range: { kvs: Rows } }, { response_delete_range: { prev_kvs: Rows } }];
   };
-  for (const rows of [responses[0].response_range.kvs, responses[1].response_delete_range.prev_kvs])
+  for (const rows of [
+    responses[0].response_range.kvs,
+    responses[1].response_delete_range.prev_kvs,
+  ]) {
     assert.ok(keys.every((each, i) => atob(rows[i]?.value ?? "") === valueFor(each)));
+  }
 });
 
 test("a long gRPC response shows one revision, although its keys are deleted and compacted meanwhile", async (t) => {

@@ -30,8 +30,9 @@ test("metric families shared with etcd have the same type, labels and buckets", 
     [etcd, server].map(async ({ endpoints }) => {
       const client = new GatewayClient(endpoints[0] ?? "");
       await client.post("/v3/kv/put", { key: "YQ==" });
-      for (const path of ["/health", "/readyz", "/livez"])
+      for (const path of ["/health", "/readyz", "/livez"]) {
         await client.request({ method: "GET", path });
+      }
       const { text } = await client.request({ method: "GET", path: "/metrics" });
       client.close();
       return parseMetrics(text);

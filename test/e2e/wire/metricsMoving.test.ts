@@ -248,8 +248,9 @@ async function typicalLoad(gateway: GatewayClient): Promise<void> {
   await good(gateway.post("/v3/auth/role/add", { name: "r" }));
   await good(gateway.post("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE" }));
   await good(gateway.post("/v3/maintenance/defragment", {}));
-  for (const path of ["/health", "/livez", "/readyz"])
+  for (const path of ["/health", "/livez", "/readyz"]) {
     await gateway.request({ method: "GET", path });
+  }
 }
 
 /** One that takes nothing, until its events wait; and one whose request makes no sense. */

@@ -26,8 +26,9 @@ function startProxy(
   folder: CertificateFolder,
   name: string,
 ): Child {
-  if (command === "haproxy")
+  if (command === "haproxy") {
     return new Child({ command, args: ["-db", "-f", folder.write(name, config)] });
+  }
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (kind) => `${kind}_temp_path .;`,
   );
@@ -74,8 +75,9 @@ async function startPair(t: TestContext, section: string, edit = (config: string
       peerListenUrl: `${isTcp ? "https" : "http"}://${back}`,
     });
     members.push(member);
-    if (existing)
+    if (existing) {
       assert.match(await ctl(existing, "member", "add", name, `--peer-urls=${url}`), /added/);
+    }
     const child = member.launch([
       ...member.serverFlags,
       initialClusterFlag(members),
@@ -117,9 +119,10 @@ test("both ends log that a proxy drops the upgrade", { skip }, async (t) => {
   const [{ child }] = await startPair(t, "nginx, HTTP", (config) =>
     config.replace(/proxy_set_header.*/g, ""),
   );
-  for (const message of ["could not connect to a peer", "refused a peer connection"])
+  for (const message of ["could not connect to a peer", "refused a peer connection"]) {
     await child.line({
       pattern: new RegExp(`a proxy dropped the WebSocket.*${message}`),
       timeoutMs,
     });
+  }
 });

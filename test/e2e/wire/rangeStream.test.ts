@@ -9,11 +9,12 @@ const keyOf = (i: number): string => `big/${String(i).padStart(5, "0")}`;
 
 async function fill(client: Client): Promise<void> {
   const puts = Array.from({ length: keyCount }, (_, i) => op.put(keyOf(i), `${i}`.repeat(20)));
-  while (puts.length > 0)
+  while (puts.length > 0) {
     await client
       .txn()
       .then(...puts.splice(0, 125))
       .commit();
+  }
   await client.put("bigger", "out of range");
 }
 

@@ -54,8 +54,9 @@ test("keys are read and reverted at a time", async (t) => {
     assert.equal((await client.namespace("app/").get("b", { at: at.toJSON() }))?.text(), "good");
     assert.equal(await valuesOf(client.scan(range, { at })), "good,good");
     const pages: string[] = [];
-    for await (const { pairs } of client.pages(range, { at, size: 1 }))
+    for await (const { pairs } of client.pages(range, { at, size: 1 })) {
       pages.push(`${pairs[0]?.text()}`);
+    }
     assert.deepEqual(pages, ["good", "good"]);
     const counts = await client.revert(range, { at, dryRun: true });
     assert.deepEqual(counts, { put: 2, deleted: 0, kept: 0, skipped: 0 });

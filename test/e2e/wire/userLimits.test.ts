@@ -68,8 +68,9 @@ test("a limited user can release a lock and resign as the Go client does, but de
     await post("auth/user/grant", { user: name, role: "root" });
   }
   await post("lease/grant", { ID: 0x4d, TTL: 600 });
-  for (const key of ["lock/4d", "election/4d", "locks/name", "other"])
+  for (const key of ["lock/4d", "election/4d", "locks/name", "other"]) {
     await post("kv/put", { key, lease: 0x4d });
+  }
   await post("kv/put", { key: "plain/4e" });
   await post("auth/enable", {});
   const token = `${(await post("auth/authenticate", { name: "alice", password: "secret" })).token}`;
@@ -95,8 +96,9 @@ test("a limited user can release a lock and resign as the Go client does, but de
     ["kv/txn", resign("locks/name"), true],
     ["lease/revoke", { ID: 0x4d }, true],
   ] as const;
-  for (const [path, body, expected] of rows)
+  for (const [path, body, expected] of rows) {
     assert.equal(await isServed(path, body), expected, JSON.stringify(body));
+  }
 });
 
 test("a rate allows a burst of one second, and a large response delays the next request", () => {

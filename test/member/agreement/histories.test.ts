@@ -89,8 +89,9 @@ test("an isolated member catches up when it returns to a state that the others s
   cluster.start(missed);
   write(cluster, 1);
   assert.equal(cluster.historyOf(missed).length, 22);
-  for (const { member } of cluster.machines)
+  for (const { member } of cluster.machines) {
     assert.equal(member?.internals.divergence.differences.size, 0);
+  }
 });
 
 test("a difference within one term is still found after a compaction and a restart", () => {

@@ -79,8 +79,9 @@ test("only a provisional member stops for its log, and it never counts against o
 
 test("an unused member stops no import, and a member stands by only if it is unused", () => {
   forAll((verdict, self, peer) => {
-    if (verdict === "standBy")
+    if (verdict === "standBy") {
       return self.isUnused && peer.standing !== undefined && peer.hasLeader;
+    }
     if (peer.standing === undefined || !peer.isUnused || self.origin !== "import") return true;
     // A peer that has renewed the history ID was forced, and so is not unused.
     return peer.historyIds.length > 1 || !verdict.startsWith("stop");

@@ -355,7 +355,9 @@ test("a renewal of an expiring lease waits until the expiry is applied", () => {
   renew(leader, LeaseId(1n));
   cluster.settle();
   // The entry of the expiry cannot be committed.
-  for (const id of cluster.ids) if (id !== leader.id) cluster.paused.add(id);
+  for (const id of cluster.ids) {
+    if (id !== leader.id) cluster.paused.add(id);
+  }
   cluster.tick(1);
   const renewal = renew(leader);
   cluster.settle();
@@ -397,7 +399,9 @@ test("a renewal of a checkpointed lease completes only after the checkpoint is c
   const leader = cluster.leader();
   renew(leader, LeaseId(1n));
   cluster.settle();
-  for (const id of cluster.ids) if (id !== leader.id) cluster.paused.add(id);
+  for (const id of cluster.ids) {
+    if (id !== leader.id) cluster.paused.add(id);
+  }
   const renewal = renew(leader);
   cluster.settle();
   assert.equal(renewal.ttlSec, undefined, "the clearing is not committed");
@@ -466,7 +470,9 @@ test("a lease that reuses an ID gets its own TTL", () => {
   cluster.settle();
   cluster.tick(2 * secTicks + graceTicks - 1);
   // Revoked and granted in the turn in which it ends.
-  for (const id of cluster.ids) if (id !== leader.id) cluster.paused.add(id);
+  for (const id of cluster.ids) {
+    if (id !== leader.id) cluster.paused.add(id);
+  }
   const gone = revoke(leader, lease);
   const again = grant(leader, lease, 30);
   cluster.tick(1);
@@ -596,7 +602,9 @@ function confirmLeader(cluster: LocalCluster): void {
 }
 
 function pauseFollowers(cluster: LocalCluster): void {
-  for (const id of cluster.ids) if (id !== cluster.leader().id) cluster.paused.add(id);
+  for (const id of cluster.ids) {
+    if (id !== cluster.leader().id) cluster.paused.add(id);
+  }
 }
 
 test("no lease of an expiring batch is renewed, until its ID is granted again", () => {

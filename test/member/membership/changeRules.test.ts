@@ -42,8 +42,9 @@ const leader = member(1, { isLearner: false, condition: "healthy" });
 function* memberships(members: Members = [leader], firstKind = 0): Generator<Members> {
   yield members;
   if (members.length > peersMax) return;
-  for (const [i, kind] of kinds.entries())
+  for (const [i, kind] of kinds.entries()) {
     if (i >= firstKind) yield* memberships([...members, member(members.length + 1, kind)], i);
+  }
 }
 
 const isActive = ({ condition }: Member): boolean => !["down", "never started"].includes(condition);
@@ -125,8 +126,9 @@ test("a learner is added up to the limit, and by default only if a voter could b
 test("a learner is promoted only if it has caught up and a majority has started", () => {
   checkAll("promote", (members, policy, target) => {
     if (target.condition !== "healthy") return errLearnerNotReady;
-    if (policy.strict && !isMajority([...votersOf(members), target], hasStarted))
+    if (policy.strict && !isMajority([...votersOf(members), target], hasStarted)) {
       return errNotEnoughStarted;
+    }
     return target.isLearner ? undefined : errMemberNotLearner;
   });
 });

@@ -93,8 +93,9 @@ export function listOf(members: readonly MemberInfo[]): string {
 export function followerOf(cluster: LocalCluster): Member {
   const leader = cluster.leader();
   for (const member of cluster.members.values()) {
-    if (member !== leader && !member.service.status().isLearner && !cluster.cut.has(member.id))
+    if (member !== leader && !member.service.status().isLearner && !cluster.cut.has(member.id)) {
       return member;
+    }
   }
   throw new Error("no follower");
 }

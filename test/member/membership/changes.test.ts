@@ -358,7 +358,9 @@ suite("pending membership changes", () => {
   test("a membership change times out without a leader", () => {
     const cluster = started(3, 13);
     const leader = cluster.leader();
-    for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
+    for (const id of cluster.ids) {
+      if (id !== leader.id) cluster.cut.add(id);
+    }
     const result = change(leader, addVoter(4));
     cluster.tick(69);
     assert.equal(result.text, "waiting");
@@ -447,7 +449,9 @@ suite("leadership transfer", () => {
     assert.equal(count, 1);
     const cluster = started(3, 25);
     const leader = cluster.leader();
-    for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
+    for (const id of cluster.ids) {
+      if (id !== leader.id) cluster.cut.add(id);
+    }
     cluster.tick(11);
     leader.handOver(() => count++);
     assert.equal(count, 2);

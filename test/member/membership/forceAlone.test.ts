@@ -63,7 +63,9 @@ test("a forced member connects to no former member, even before it has applied t
 test("the members that a force asks include one that only the log has", () => {
   const cluster = started(3, 3);
   const leader = cluster.leader();
-  for (const id of cluster.ids) if (id !== leader.id) cluster.cut.add(id);
+  for (const id of cluster.ids) {
+    if (id !== leader.id) cluster.cut.add(id);
+  }
   change(leader, addVoter(5));
   cluster.settle();
   const emptyStore = new MemoryEngine({ defer: (run) => run() });
@@ -81,7 +83,9 @@ test("a new cluster can be forced from a learner, or with a membership change in
   assertAlone(cluster, memberId(4));
   const other = started(3, 3);
   const leader = other.leader();
-  for (const id of other.ids) if (id !== leader.id) other.cut.add(id);
+  for (const id of other.ids) {
+    if (id !== leader.id) other.cut.add(id);
+  }
   change(leader, addVoter(5));
   other.settle();
   other.cut.clear();

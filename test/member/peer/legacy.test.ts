@@ -21,14 +21,16 @@ test("every message is sent and received as the bytes of version 4, also through
     assert.deepEqual(peer.send(current), legacy, message.kind);
     assert.deepEqual(peer.receive(legacy), current, message.kind);
     const envelope = peer.send(relayed(current));
-    if (message.kind.startsWith("relay")) assert.equal(envelope, undefined, "no second hop");
-    else {
+    if (message.kind.startsWith("relay")) {
+      assert.equal(envelope, undefined, "no second hop");
+    } else {
       assert.deepEqual(envelope?.subarray(20), legacy, message.kind);
       assert.deepEqual(peer.receive(envelope), relayed(current), message.kind);
     }
   }
-  for (const { message, legacy } of earlierSamples)
+  for (const { message, legacy } of earlierSamples) {
     assert.deepEqual(decodeMessage(peer.receive(legacy)), message);
+  }
 });
 
 test("a repeated frame follows the version of the current connection", () => {
@@ -54,8 +56,9 @@ test("truncated frames and deeply nested JSON reach the member as bad frames", (
   for (const frame of [
     Buffer.from(nested),
     ...legacySamples.map(({ legacy }) => legacy.subarray(0, 3)),
-  ])
+  ]) {
     assert.equal(frameKind(peer.receive(frame)), "bad");
+  }
 });
 
 test("the earlier encodings are imported only where a link is created", () => {

@@ -80,8 +80,9 @@ test("the largest messages that members send are within the limits", () => {
     },
     { ...tokens, tokens: Array(40_000).fill(tokens.tokens[0]) },
   ];
-  for (const message of messages)
+  for (const message of messages) {
     assert.equal(decodeMessage(encodeMessage(message)).kind, message.kind);
+  }
 });
 
 test("a snapshot frame with a flipped bit or a missing byte is rejected, in both encodings", () => {
@@ -92,8 +93,9 @@ test("a snapshot frame with a flipped bit or a missing byte is rejected, in both
       for (const [at, byte] of frame.entries()) {
         assertRejected(peer.receive(frame.subarray(0, at)));
         // Another number may be that of a later message.
-        for (let bit = 0; bit < 8 && at !== 1; bit++)
+        for (let bit = 0; bit < 8 && at !== 1; bit++) {
           assertRejected(peer.receive(frame.with(at, byte ^ (1 << bit))));
+        }
       }
     }
   }
@@ -125,8 +127,9 @@ test("msgpack that would be expensive is rejected before it is decoded", (t) => 
     [Buffer.of(0xd4, 0x72, 0x40), /type 0xd4/],
     [Buffer.of(0x90, 0), /after its end/],
   ];
-  for (const [header, reason] of rows)
+  for (const [header, reason] of rows) {
     assertRejected(frameOf(messageTypes.tokens.number, header), reason);
+  }
   assertRejected(frameOf(messageTypes.ping.number, Buffer.alloc(20_000)), /too large/);
   assert.equal(unpack.mock.callCount(), 0);
 });

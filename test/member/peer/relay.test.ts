@@ -91,8 +91,9 @@ test("without heartbeats, one ping and one pong per interval prove both directio
   const { link, sent, routeAfter } = network(2);
   routeAfter(timeoutTicks);
   sent.length = 0;
-  for (let i = 0; i < 6 * timeoutTicks; i++)
+  for (let i = 0; i < 6 * timeoutTicks; i++) {
     assert.deepEqual([routeAfter(1), link(2).route(idOf(1)).state], ["direct", "direct"]);
+  }
   assert.equal(sent.length, 2 * (20 + 3), "20 intervals, and 3 round trips that member 2 measures");
 });
 
@@ -191,8 +192,9 @@ test("nothing is relayed with protocol version 1, or for a member that lost its 
 
 test("malformed relay frames are passed to the member, which counts them", () => {
   const { link, received } = network(3);
-  for (const { number } of [messageTypes.ping, messageTypes.relayForward])
+  for (const { number } of [messageTypes.ping, messageTypes.relayForward]) {
     link(1).receive(idOf(2), Uint8Array.of(1, number, 0, 0, 0, 0));
+  }
   assert.equal(received.length, 2);
 });
 
@@ -232,8 +234,9 @@ test("a member that has just returned depends on the relay only if it has no dir
     const { link, closed, routeAfter } = network(3);
     for (const direction of ["1>2", "2>1", "3>2", "2>3"]) closed.add(direction);
     routeAfter(5);
-    for (const direction of ["3>2", "2>3", ...(isLinked ? ["1>2", "2>1"] : [])])
+    for (const direction of ["3>2", "2>3", ...(isLinked ? ["1>2", "2>1"] : [])]) {
       closed.delete(direction);
+    }
     link(3).prepareToStop();
     assert.equal(link(3).dependents([1, 2, 3].map(idOf)).join(), isLinked ? "" : "1,2");
   }

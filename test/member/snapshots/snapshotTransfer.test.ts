@@ -125,11 +125,15 @@ function worldWith(
 
 function receive(world: World, frame: PeerMessage): void {
   const { receiver } = world;
-  if (frame.kind === "snapshotOffer" && receiver === undefined)
+  if (frame.kind === "snapshotOffer" && receiver === undefined) {
     world.receiver = receiverOf(world, frame);
-  else if (frame.kind === "snapshotOffer") receiver?.onRepeat();
-  else if (frame.kind === "snapshotChunk") receiver?.onChunk(frame);
-  else if (frame.kind === "snapshotEnd") receiver?.onEnd(frame);
+  } else if (frame.kind === "snapshotOffer") {
+    receiver?.onRepeat();
+  } else if (frame.kind === "snapshotChunk") {
+    receiver?.onChunk(frame);
+  } else if (frame.kind === "snapshotEnd") {
+    receiver?.onEnd(frame);
+  }
 }
 
 function receiverOf(
@@ -285,8 +289,9 @@ test("no chunk is sent twice over a slow link", () => {
   let sentCount = 0;
   for (let tick = 1; stepOf(world) !== "finished"; tick++) {
     assert.ok(tick < 100 * ticksPerChunk, "it comes to an end");
-    while (world.sender.turn() && underWay.length < windowFramesMax)
+    while (world.sender.turn() && underWay.length < windowFramesMax) {
       underWay.push(...world.toPeer.splice(0));
+    }
     underWay.push(...world.toPeer.splice(0));
     const [frame] = tick % ticksPerChunk === 0 ? underWay.splice(0, 1) : [];
     if (frame !== undefined) {

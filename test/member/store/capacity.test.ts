@@ -57,8 +57,9 @@ test("every member compares the quotas with the memory of the smallest voter", (
     [...cluster.members.values()].flatMap(({ service }) => [...shortageWarnings(service)]);
   setQuota(cluster, 500e6);
   assert.equal(warnings().length, 3);
-  for (const warning of warnings())
+  for (const warning of warnings()) {
     assert.match(warning, /500 MB.* memory of m?2,.* a sum of 25MB, or a memory budget of \d/);
+  }
   setQuota(cluster, 25e6);
   assert.deepEqual(warnings(), []);
 });

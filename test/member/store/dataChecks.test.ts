@@ -51,9 +51,11 @@ class Fixture {
         isLeader: () => this.isLeader,
         compactedRevision: () => side.compacted,
         hash: (revision, { onResult, onRejected }) => {
-          if (side.isFar) onRejected(errFutureRevision);
-          else if (side.hashError) onRejected(side.hashError);
-          else {
+          if (side.isFar) {
+            onRejected(errFutureRevision);
+          } else if (side.hashError) {
+            onRejected(side.hashError);
+          } else {
             const hashRevision = Revision(revision || 9);
             const { hash, compacted: compactRevision } = side;
             onResult({ revision: Revision(9), hashRevision, compactRevision, hash });

@@ -125,8 +125,11 @@ for (const form of ["commands of one entry", "puts of one transaction"]) {
     const peak = cluster.watchSmall(id, t);
     const success = keys.map((key) => ({ kind: "put", request: copyOf(key) }) as const);
     const txn = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    if (form.startsWith("puts")) cluster.send(leader, CommandKind.txn, txn);
-    else for (const key of keys) cluster.put(leader, copyOf(key));
+    if (form.startsWith("puts")) {
+      cluster.send(leader, CommandKind.txn, txn);
+    } else {
+      for (const key of keys) cluster.put(leader, copyOf(key));
+    }
     cluster.tick(15);
     assert.ok(Math.max(peak.backlog, peak.batch) < limit, JSON.stringify(peak));
     const { applier } = cluster.member(id).internals;

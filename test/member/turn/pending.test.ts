@@ -150,7 +150,9 @@ test("other commands in flight do not extend the timeout of a command", () => {
     if (caller) pending.add(CommandKind.put, body("a"), caller);
     pending.proposeTurn();
     pending.tick();
-    for (const each of callers) if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
+    for (const each of callers) {
+      if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
+    }
   }
   assert.deepEqual(
     callers.map((caller) => endedAt.get(caller)),

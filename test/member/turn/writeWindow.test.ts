@@ -42,8 +42,9 @@ class Path {
     let sent = 0;
     let latencyMs = 0;
     for (let done = 0; done < commands; done++) {
-      for (const window of this.windows.slice(0, memberCount))
+      for (const window of this.windows.slice(0, memberCount)) {
         for (; sent < commands && window.cost < window.limit; sent++) this.#send(window);
+      }
       const tookMs = this.#complete();
       onDone(done);
       if (2 * done > commands) latencyMs = Math.max(latencyMs, tookMs);
@@ -56,8 +57,9 @@ class Path {
     window.cost += commandCost;
     this.#linkFreeMs = Math.max(this.#linkFreeMs, this.nowMs) + commandCost / this.costPerMs;
     const arrivalMs = this.#linkFreeMs + this.delayMs;
-    if (arrivalMs > this.#syncStartMs)
+    if (arrivalMs > this.#syncStartMs) {
       this.#syncStartMs = Math.max(arrivalMs, this.#syncStartMs + this.syncMs);
+    }
     const mark = { costBefore: cost, costAfter: window.cost, deliveredCost };
     const endMs = this.#syncStartMs + this.syncMs;
     this.#batches.push({ window, mark, startMs: this.nowMs, endMs });

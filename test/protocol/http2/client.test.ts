@@ -92,8 +92,9 @@ test("an unread stream receives at most one window and does not block other stre
 
 test("a reset ends one stream, and a server that shuts down completes accepted requests", async (t) => {
   const client = await clientOf(t, (stream, note) => {
-    if (note === "reset") stream.close(constants.NGHTTP2_INTERNAL_ERROR);
-    else {
+    if (note === "reset") {
+      stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+    } else {
       stream.session?.ping(() => {
         stream.session?.goaway();
         echo(stream, note);

@@ -349,7 +349,9 @@ test("reads are delayed until clients have received the earlier responses", asyn
   // A canceled read loses its turn.
   peer.frame(FrameType.rstStream, 0, 5, u32(ErrorCode.cancel));
   peer.window(0, 64 * mib);
-  for (const id of ids) if (id !== 5) peer.window(id, mib);
+  for (const id of ids) {
+    if (id !== 5) peer.window(id, mib);
+  }
   let bytes = 0;
   for (let ended = 0; ended < 19; ) {
     const { type, flags, payload, fields } = await peer.next(() => true, "all answers");
@@ -541,7 +543,9 @@ test("a slow client receives the complete response in frames of bounded size", a
     const frame = await peer.next(({ type }) => type === data || type === headers, "more");
     if (frame.type === data) {
       bodies.set(frame.streamId, (bodies.get(frame.streamId) ?? 0) + frame.payload.length);
-    } else if (frame.flags & Flag.endStream) ended += 1;
+    } else if (frame.flags & Flag.endStream) {
+      ended += 1;
+    }
   }
   assert.deepEqual(new Set(bodies.values()), new Set([mib + 5]));
   peer.destroy();

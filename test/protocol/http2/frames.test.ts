@@ -170,7 +170,9 @@ test("a peer's smaller HPACK table size is acknowledged and respected", () => {
     for (const settled of [false, true]) {
       const blocks = new ResponseBlocks(defaultFields);
       const peer = new Reader();
-      if (settled) for (const block of [blocks.head(), blocks.trailers()]) peer.read(block);
+      if (settled) {
+        for (const block of [blocks.head(), blocks.trailers()]) peer.read(block);
+      }
       for (const size of sizes) blocks.onTableSize(size);
       const update = Math.min(...sizes) < 4096;
       const block = blocks.head();

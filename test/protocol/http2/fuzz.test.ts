@@ -158,7 +158,9 @@ function play(seed: number): { readonly written: number } {
     bytes = bytes.subarray(cut);
     if (random.oneIn(3)) connection.flush();
     if (random.oneIn(5)) timers.advance(random.integer(20));
-    if (random.oneIn(4)) for (const done of pending.splice(0)) done();
+    if (random.oneIn(4)) {
+      for (const done of pending.splice(0)) done();
+    }
     if (random.oneIn(200)) connection.drain();
     connection.sweep(timers.nowMs(), 1);
   }

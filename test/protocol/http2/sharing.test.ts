@@ -60,8 +60,9 @@ for (const bytes of [60_000, 100_000]) {
     const errors = calls.map(async (call) => (await once(call, "response"))[0]["grpc-status"]);
     // The last byte is withheld, because Node 26 would complete each request before it sends the next.
     for (const call of calls) call.write(message.subarray(0, -1));
-    while (session.remoteSettings.initialWindowSize !== reducedWindowBytes)
+    while (session.remoteSettings.initialWindowSize !== reducedWindowBytes) {
       await once(session, "remoteSettings");
+    }
     for (const call of calls) call.end(message.subarray(-1));
     await ask(10);
     assert.deepEqual(new Set(await Promise.all(errors)), new Set(["5"]));

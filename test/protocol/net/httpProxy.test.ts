@@ -53,8 +53,9 @@ test("a URL applies to every scheme, env selects a variable, and NO_PROXY applie
     ["own:3", "https://a.lan", undefined],
     ["own:3", "https://127.0.0.1", undefined],
     ["localhost:3", "https://127.0.0.1", "localhost:3"],
-  ] as const)
+  ] as const) {
     assert.equal(proxyFor(new URL(target), rulesOf(option, env))?.host, expected, target);
+  }
   assert.equal(parseProxyOption("", "--http-proxy", env), undefined);
 });
 
@@ -133,8 +134,9 @@ test("a timeout names the step that stalled", async (t) => {
     command("doctor", `--endpoints=https://${silent}`),
     command("get", "a", "--endpoints=a.test:1", `--http-proxy=u:s3cret@${silent}`, "--debug"),
   ]);
-  for (const text of [join, get.stderr, doctor.stdout + doctor.stderr])
+  for (const text of [join, get.stderr, doctor.stdout + doctor.stderr]) {
     assert.match(text.replace(/\s+/g, " "), stalled);
+  }
   assert.match(joinHint(join).hint ?? "", /MTU/);
   assert.match(connectionRemedy(join) ?? "", /keep the member.*MTU/);
   assert.match(proxied.stderr, /through the proxy .*: the CONNECT request timed out/);

@@ -17,8 +17,9 @@ test("the kernel accepts little for a client that does not read", {
   assert.equal(limitUnsentBytes(socket, 16_384), undefined);
   const chunk = Buffer.alloc(16_384);
   let accepted = 0;
-  for (let written = 1; written > 0; accepted += written)
+  for (let written = 1; written > 0; accepted += written) {
     written = writeDirectly(socket, chunk, chunk.length);
+  }
   // This includes the client's receive buffer. Without the limit, it is about 4 MB.
   assert.ok(accepted > 0 && accepted < 1_000_000, `${accepted} bytes`);
 });

@@ -106,8 +106,9 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
         // What follows the cut is still in memory; it must not be read.
         decode(whole.subarray(0, length));
       }
-      if (whole.length > 0)
+      if (whole.length > 0) {
         assert.ok(decode(Buffer.concat([whole, whole.subarray(0, 1)])) instanceof Malformed);
+      }
     });
     fc.assert(property, { numRuns: 50 });
   });

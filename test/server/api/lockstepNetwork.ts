@@ -101,12 +101,17 @@ export class LockstepClient {
     if (type === FrameType.headers) this.#decoder.decode(bytes, from, to);
     if (streamId === 0) this.#onControl(type, flags, bytes.subarray(from, to));
     if (call === undefined) return true;
-    if (type === FrameType.windowUpdate) call.creditBytes += bytes.readUInt32BE(from);
-    else if (type === FrameType.data) call.receivedBytes += to - from;
-    else if (type === FrameType.rstStream) call.status = "reset";
-    else if (flags & Flag.endStream)
+    if (type === FrameType.windowUpdate) {
+      call.creditBytes += bytes.readUInt32BE(from);
+    } else if (type === FrameType.data) {
+      call.receivedBytes += to - from;
+    } else if (type === FrameType.rstStream) {
+      call.status = "reset";
+    } else if (flags & Flag.endStream) {
       call.status = this.#decoder.fields.find(({ name }) => name === "grpc-status")?.value;
-    else this.answered.push(call);
+    } else {
+      this.answered.push(call);
+    }
     if (call.status !== undefined) this.#calls.delete(streamId);
     return true;
   }
@@ -114,8 +119,9 @@ export class LockstepClient {
   #onControl(type: number, flags: number, payload: Buffer): void {
     if (type === FrameType.windowUpdate) this.#windowBytes += payload.readUInt32BE(0);
     if (type !== FrameType.settings || flags & Flag.ack) return;
-    if (payload.readUInt16BE(0) === Setting.initialWindowSize)
+    if (payload.readUInt16BE(0) === Setting.initialWindowSize) {
       this.#streamWindowBytes = payload.readUInt32BE(2);
+    }
     this.#output.push(frameBytes(FrameType.settings, Flag.ack, 0, Buffer.alloc(0)));
   }
 
@@ -180,8 +186,9 @@ export class LockstepNetwork {
 
   /** All clients send at once, and the member does all that it can without hearing from them again. */
   async roundTrip(): Promise<void> {
-    for (const client of this.#clients)
+    for (const client of this.#clients) {
       for (const frame of client.takeOutput()) client.socket.push(frame);
+    }
     do {
       this.server.cluster.settle();
       await setImmediate();
@@ -206,8 +213,9 @@ export class LockstepNetwork {
 
   #flush(): void {
     const { unfinishedRequests, openCalls, responses } = this.memory;
-    for (const { used, usedMax } of [unfinishedRequests, openCalls, responses.budget])
+    for (const { used, usedMax } of [unfinishedRequests, openCalls, responses.budget]) {
       this.peakShare = Math.max(this.peakShare, used / usedMax);
+    }
     this.#needsFlush = false;
     this.#http2.flush();
   }

@@ -94,8 +94,9 @@ for (const path of methodProperties.keys()) {
         await shared.finish([call]);
         const title = `${caller} gets "${call.result}" for ${each.title}`;
         checkNothingLeaks(caller, call, title);
-        if (allowed[need].includes(caller)) assert.match(`${call.result}`, result, title);
-        else {
+        if (allowed[need].includes(caller)) {
+          assert.match(`${call.result}`, result, title);
+        } else {
           assert.match(`${call.result}`, denials[caller] ?? /permission denied/, title);
           assert.equal(stateOf(shared), initial, title);
         }
@@ -115,8 +116,9 @@ for (const role of ["leader", "follower"]) {
       .map((each) => ({ ...each, call: server.send("root", each.path, each.fields, at) }));
     t.after(() => reads.map(({ call }) => call.close()));
     cluster.tick(2);
-    for (const { call, title } of reads.filter(({ consistency }) => consistency === "local"))
+    for (const { call, title } of reads.filter(({ consistency }) => consistency === "local")) {
       await turnsUntil(() => call.result !== undefined, `${title} is served`, 20_000);
+    }
     const early = reads.filter((each) => each.consistency !== "local" && each.call.result);
     assert.deepEqual(
       early.map(({ title }) => title),

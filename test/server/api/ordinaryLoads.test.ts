@@ -117,8 +117,9 @@ const loads: Readonly<Record<string, Load>> = {
   ) => {
     const others = await network.connect(connectionCount);
     const watchers = others.slice(-500).flatMap((client) => times(10, () => client.start(watch)));
-    for (let i = 0; i < 200; i += 20)
+    for (let i = 0; i < 200; i += 20) {
       await send(network, others.slice(i, i + 20), [upload(100_000)]);
+    }
     await network.pass(2_000);
     await assertDistantClients(network);
     assert.ok(
@@ -132,8 +133,9 @@ const loads: Readonly<Record<string, Load>> = {
     const requests = times(3, () => writesWithValues)
       .flat()
       .map((write, i) => write(Buffer.from(`object/${i}`)));
-    for (const i of requests.keys())
+    for (const i of requests.keys()) {
       await send(network, [client], [put(`object/${i}`, objectBytes)]);
+    }
     times(100, () => client.start(watch));
     const lists = times(12, () =>
       client.start(requestOf("KV/Range", { ...prefix("pods"), serializable: true })),
@@ -240,8 +242,9 @@ for (const [budgetMib, idleCount] of [
     for (let round = 0; round < scaled(2); round++) {
       for (let step = 0; step < 40; step++) {
         if (below(8) === 0) idle.push(...(await network.connect(below(idleCount >> 1))));
-        if (below(16) === 0)
+        if (below(16) === 0) {
           for (const { socket } of idle.splice(0, below(idle.length + 1))) socket.destroy();
+        }
         const first = below(clients.length);
         const requests = Array(1 + below(2) * below(6)).fill(upload(anySize()));
         await send(network, clients.slice(first, first + 1 + below(3)), requests);

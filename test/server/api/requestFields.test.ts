@@ -90,11 +90,12 @@ function* variants(
     const target = field.oneof?.endsWith("target_union") ? field.number - 4 : 0;
     const base = { ...common, ...byType[type.name.replace(/.*\./, "")], target };
     const set = (value: unknown): Fields => ({ ...base, [name]: repeated ? [value] : value });
-    if (!message?.fields.length || parents.includes(message))
+    if (!message?.fields.length || parents.includes(message)) {
       yield [name, base, set(otherValue(field))];
-    else {
-      for (const [path, a, b] of variants(message, [...parents, type]))
+    } else {
+      for (const [path, a, b] of variants(message, [...parents, type])) {
         yield [`${name}.${path}`, set(a), set(b)];
+      }
     }
   }
 }
@@ -111,8 +112,9 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
   };
   member.propose = (kind, body, completion) => {
     // The service itself handles `physical`, once the compaction is applied.
-    if (kind === CommandKind.compact)
+    if (kind === CommandKind.compact) {
       completion.onOutcome({ kind: "compact", revision: 1 } as Outcome);
+    }
     record(kind, decoders[kind]?.(body) ?? body);
   };
   member.leases = {
@@ -203,7 +205,8 @@ test("the protobuf definitions include every request field of the etcd3 package'
   for (const type of namespace.nestedArray) {
     if (!(type instanceof protobuf.Type) || !/Request|Compare/.test(type.name)) continue;
     const { byNumber } = findMessage(`etcdserverpb.${type.name}`);
-    for (const { id, name } of type.fieldsArray)
+    for (const { id, name } of type.fieldsArray) {
       assert.equal(byNumber.get(id)?.name, name, type.name);
+    }
   }
 });

@@ -150,8 +150,9 @@ export class SecuredServer {
 }
 
 function* setup(): Iterable<readonly [string, Fields]> {
-  for (const ID of Object.values(leases))
+  for (const ID of Object.values(leases)) {
     yield ["/etcdserverpb.Lease/LeaseGrant", { ID, TTL: 600 }];
+  }
   yield ["/etcdserverpb.KV/Put", { key: leader.key, value: "hidden", lease: leader.lease }];
   yield ["/etcdserverpb.KV/Put", { key: "p/hidden", value: "hidden", lease: leases.ofHidden }];
   yield ["/etcdserverpb.KV/Put", { key: "p/key", value: "secret", lease: leases.ofKey }];

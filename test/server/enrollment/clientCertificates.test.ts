@@ -131,8 +131,9 @@ test("an invalid request, or one of an unsuitable caller, gets no certificate", 
     ...["1000", 999, 100 * yearMs + 1].map((ttlMs) => ({ ttlMs })),
     { publicKey: privateKeyText(key) },
     proofFor(otherCurve),
-  ])
+  ]) {
     await assert.rejects(issue(root, request), { status: 400 }, JSON.stringify(request));
+  }
   await assert.rejects(
     issue(root, { publicKey: proofFor(newPrivateKey()).publicKey }),
     /must be signed/,
@@ -265,8 +266,9 @@ test("a rotation waits for every member, then rejects old peers, and finally old
   await restarted().advance();
   assert.deepEqual(state(), [Phase.overlap, true, false]);
   assert.deepEqual(accepts(revoked), [false]);
-  for (const serialPrefix of [undefined, serialOf(ann), serialOf(early)])
+  for (const serialPrefix of [undefined, serialOf(ann), serialOf(early)]) {
     await assert.rejects(renew(signed("root", { serialPrefix })), /was not listed/);
+  }
   const late = await renew(await renew(early));
   clock.nowMs += hourMs / 2;
   await restarted().advance();
@@ -317,9 +319,11 @@ test("trust states merge to the later rotation and revocation, and incomplete on
     id,
     overlapEndsMs,
   }));
-  for (const [i, a] of ascending.entries())
-    for (const [k, b] of ascending.entries())
+  for (const [i, a] of ascending.entries()) {
+    for (const [k, b] of ascending.entries()) {
       assert.equal(laterRotation(a, b), ascending[Math.max(i, k)]);
+    }
+  }
   const merged = mergeTrust(state, { names: [{ name: "ann", untilMs: 1, generation: 2 }] }, 0);
   assert.deepEqual(merged.names, [{ name: "ann", untilMs: Date.now(), generation: 2 }]);
   assert.ok(isTrustState(state));

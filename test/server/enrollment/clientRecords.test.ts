@@ -88,8 +88,9 @@ test("a user is reported only if its newest certificate has a long lifetime and 
     [[record(1, 1, 7)], false],
     [[record(1, 10, 30)], false],
     [[record(1, 7, 30)], true],
-  ] as const)
+  ] as const) {
     assert.equal(isReported(certificates), expected, JSON.stringify(certificates));
+  }
   assert.equal(isReported([record(1, 2)], true), false, "its user was deleted");
 });
 

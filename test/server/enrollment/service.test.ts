@@ -150,8 +150,9 @@ test("a token does not replace a peer certificate for any other operation", asyn
 
 test("invalid requests, and those for another member, change nothing", async (t) => {
   const { store, peer, anonymous, size } = await start(t);
-  for (const head of [{ method: "GET" }, { headers: { origin: "https://page.invalid" } }])
+  for (const head of [{ method: "GET" }, { headers: { origin: "https://page.invalid" } }]) {
     assert.equal((await anonymous("join", joiner, head)).status, 400);
+  }
   for (const [change, status] of [
     [{ secret: undefined }, 400],
     [{ name: "" }, 400],
@@ -166,12 +167,13 @@ test("invalid requests, and those for another member, change nothing", async (t)
     [{ name: "m1" }, 409],
     [{ replaces: "1" }, 409],
     [{ id: "1" }, 410],
-  ] as const)
+  ] as const) {
     assert.equal(
       (await anonymous("join", { ...joiner, ...change })).status,
       status,
       `${Object.keys(change)}`,
     );
+  }
   for (const [operation, body, status] of [
     ["ca-rotate", {}, 400],
     ["ca-rotate", { overlapMs: -1 }, 400],
@@ -184,12 +186,13 @@ test("invalid requests, and those for another member, change nothing", async (t)
     ["leave", {}, 409],
     ["remove-stopped", { id: "1" }, 409],
     ["join", joiner, 404],
-  ] as const)
+  ] as const) {
     assert.equal(
       (await peer(operation, body)).status,
       status,
       `${operation} ${JSON.stringify(body)}`,
     );
+  }
   assert.deepEqual([size(), store.rotation], [1, undefined]);
 });
 
@@ -204,8 +207,9 @@ test("tokens and rotations need a majority, which receives each stored change", 
   assert.deepEqual(shared, ["false", "false,false", "false,false", "true,false"]);
   exchange.mock.mockImplementation(() => Promise.reject(new Error("no majority")));
   assert.equal((await anonymous("join", { ...joiner, secret: "other" })).status, 503);
-  for (const operation of ["token-list", "credentials-list", "ca-rotate", "ca-finish"] as const)
+  for (const operation of ["token-list", "credentials-list", "ca-rotate", "ca-finish"] as const) {
     assert.equal((await peer(operation, { overlapMs: 0 })).status, 503, operation);
+  }
   assert.deepEqual([size(), store.rotation], [1, undefined]);
 });
 

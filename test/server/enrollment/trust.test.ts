@@ -145,8 +145,9 @@ test("rotations that start on two members end with one set of CAs", async () => 
   const members = await clusterOf(3);
   await Promise.all(members.slice(0, 2).map(({ controller }) => controller.rotate(0)));
   await Promise.all(members.map(({ controller }) => controller.advance()));
-  for (const { controller } of members)
+  for (const { controller } of members) {
     assert.equal((await controller.status()).phase, Phase.complete);
+  }
   const files = members.map(({ pki }) => readFileSync(pki.file("peer-ca.crt"), "utf8"));
   assert.equal(new Set(files).size, 1);
   assert.ok(!files.join().includes(original.read("peer-ca").cert));
@@ -285,8 +286,9 @@ test("an exchange ends only when both members have all pages, and revocations co
   await second.store.merge({ certificates: fleet.slice(3 * pageRecordsMax) });
   await second.store.merge({ certificates: [{ ...issued(fleet.length - 1), revoked: true }] });
   await Promise.all([1, 2, 3].map(() => first.exchange.withMajority()));
-  for (const { pki } of [first, second])
+  for (const { pki } of [first, second]) {
     assert.deepEqual(serialsIn(pki.readTrust()), serialsIn({ certificates: fleet, names: [] }));
+  }
   assert.match(first.frames.find((frame) => frame.includes("serial")) ?? "", /"revoked":true/);
 });
 
@@ -302,8 +304,9 @@ test("concurrent renewals share a round, but never one that began before them", 
 
 test("trust.json alone has every revocation and family, and all records after a stop", async () => {
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
-  for (const one of [issued(1), issued(2), issued(1, 1), issued(3), issued(2, 1)])
+  for (const one of [issued(1), issued(2), issued(1, 1), issued(3), issued(2, 1)]) {
     await store.merge({ certificates: [one] });
+  }
   assert.equal(mainFileOf(pki).certificates.length, 4);
   await store.merge({ certificates: [{ ...issued(2), revoked: true }] });
   assert.equal(mainFileOf(pki).certificates.filter(({ revoked }) => revoked).length, 2);

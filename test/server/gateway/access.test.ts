@@ -69,8 +69,9 @@ test("a list of origins excludes other pages, but not the member's own, also beh
   ] as const) {
     const request = requestOf({ host: "member:2379", ...headers });
     assert.equal(access.hasUnlistedOrigin(request), isRejected, JSON.stringify(headers));
-    for (const cors of [[], ["*"]])
+    for (const cors of [[], ["*"]]) {
       assert.equal(new SiteAccess({ cors, hostWhitelist: [] }).hasUnlistedOrigin(request), false);
+    }
   }
 });
 
@@ -80,8 +81,9 @@ test("a WebSocket has its certificate's user, unless it comes from another page 
   const userWith = (headers: object): unknown =>
     webSocketUser({ socket, headers: { host: "own", ...headers } } as never);
   assert.deepEqual([userWith({}), userWith({ origin: "https://own" })], ["ann", "ann"]);
-  for (const name of ["origin", "forwarded", "x-forwarded-for", "x-real-ip", "via"])
+  for (const name of ["origin", "forwarded", "x-forwarded-for", "x-real-ip", "via"]) {
     assert.equal(userWith({ [name]: "http://own" }), undefined, name);
+  }
 });
 
 test("the dashboard accepts only names that cannot be rebound, and only the members' pages", () => {

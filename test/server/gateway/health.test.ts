@@ -193,8 +193,9 @@ test("a member that can read but not commit is alive, but neither healthy nor re
   const stalled = { obstacle: "commit stalled" };
   assert.equal(ask(stalled, "/health").body, '{"health":"false","reason":"COMMIT STALLED"}\n');
   assert.match(ask(stalled, "/readyz").body, /linearizable_read failed: commit stalled/);
-  for (const url of ["/livez", "/health?serializable=true"])
+  for (const url of ["/livez", "/health?serializable=true"]) {
     assert.equal(ask(stalled, url).status, 200);
+  }
 });
 
 test("a quorum read that hangs fails the check once, at its timeout", (t) => {

@@ -80,8 +80,9 @@ test("grpc-js: messages of many lengths are echoed, sequentially and concurrentl
   const responses = await Promise.all(
     lengths.map((length) => call("/test.T/Echo", pattern(length))),
   );
-  for (const [i, response] of responses.entries())
+  for (const [i, response] of responses.entries()) {
     assert.deepEqual(response, pattern(lengths[i] ?? 0));
+  }
 });
 
 test("grpc-js: a 20 MiB response is delivered", async () => {

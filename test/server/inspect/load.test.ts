@@ -108,8 +108,9 @@ test("the probes of top and of a backup are left out, and a failed write counts 
 
 test("requests that are rejected for overload count for their client and prefix, on all members", () => {
   const { clock, read, report } = setUp();
-  for (const error of [undefined, errTooManyRequests, errTooManyRequests])
+  for (const error of [undefined, errTooManyRequests, errTooManyRequests]) {
     read("a:1", "/a/b", { error });
+  }
   clock.ms = 1_000;
   const own = report();
   const olderRelease = JSON.parse(

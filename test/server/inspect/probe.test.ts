@@ -17,8 +17,9 @@ test("a put that the state machine rejects is not counted as a write", () => {
   internals.observe(probe);
   const put = bindMethods(service).unary.get("/etcdserverpb.KV/Put");
   const unknownLease = 7;
-  for (const lease of [0, unknownLease, unknownLease])
+  for (const lease of [0, unknownLease, unknownLease]) {
     callUnary(put, new FakeCall(), encode("etcdserverpb.PutRequest", { key: "k", lease }));
+  }
   cluster.settle();
   const { writes, batchCommands } = probe.takeBatches();
   assert.deepEqual([writes, batchCommands.total], [1, 3]);

@@ -43,8 +43,9 @@ test("the root URL redirects only a browser to the dashboard", async () => {
   const { statusCode, headers } = await responseTo(`http://${own}/`, browser);
   assert.deepEqual([statusCode, headers.location], [302, "ui/"]);
   const java = "text/html, image/gif, image/jpeg, */*; q=0.2";
-  for (const accept of ["", "*/*", "application/json", "text/html;q=0", java])
+  for (const accept of ["", "*/*", "application/json", "text/html;q=0", java]) {
     assert.equal((await responseTo(`http://${own}/`, { accept })).statusCode, 404, accept);
+  }
   assert.equal((await responseTo(`http://${own}/other`, browser)).statusCode, 404);
   assert.equal((await fetch(`http://${own}/`, { method: "POST", headers: browser })).status, 404);
 });

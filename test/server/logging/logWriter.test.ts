@@ -26,7 +26,9 @@ test("lines for an unread pipe are dropped without blocking, and counted when re
       // The writer waits for its reader, but nothing waits for the writer.
       for (let bytes = 0; bytes < 2 * waitingBytesMax; bytes += line.length) write(line);
       reader.stdin.write("go\n");
-    } else if (text.includes("lost")) lost += JSON.parse(text).lines;
+    } else if (text.includes("lost")) {
+      lost += JSON.parse(text).lines;
+    }
     // The loss is reported in several parts if the pipe fills again.
     if (lost > 1_000) return;
     // The next logged line reports how many were dropped.

@@ -56,8 +56,9 @@ async function openListeners(
         const who = `${listener} ${name}`;
         const session = sessions.get(who);
         const keep = (made: Buffer): void => void sessions.set(who, made);
-        if (await isAccepted({ ...offer, port, ...(session && { session }) }, caller, keep))
+        if (await isAccepted({ ...offer, port, ...(session && { session }) }, caller, keep)) {
           found.push(who);
+        }
       }
     }
     return found;

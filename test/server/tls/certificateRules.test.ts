@@ -76,8 +76,9 @@ test("a certificate must have one of the allowed names", () => {
     [{ allowedHostname: "127.0.0.2,::1%lo" }, false],
     [{ allowedCn: "ann", allowedHostname: "bob.invalid" }, false],
     [{ allowedCn: "bob", allowedHostname: "ann.invalid" }, false],
-  ] as const)
+  ] as const) {
     assert.equal(accepts([ann], [ca], policy), expected, JSON.stringify(policy));
+  }
   assert.equal(accepts([bob], [ca], { allowedCn: "bob, jr" }), true);
   assert.equal(accepts([middle], [ca], { allowedHostname: "middle" }), false);
 });
@@ -110,8 +111,9 @@ test("a certificate that OpenSSL rejects is accepted only where Go accepts it", 
     ["for servers", issue("x", { issuer: ca, purposes: ["serverAuth"] }), ca, purpose, false],
     ["expired", issue("x", { issuer: ca, ...expired }), ca, purpose, false],
     ["not yet valid", issue("x", { issuer: ca, nowMs: Date.now() + yearMs }), ca, purpose, false],
-  ] as const)
+  ] as const) {
     assert.equal(accepts([certificate], [unrelated, issuer], {}, error), expected, what);
+  }
 });
 
 test("revocation is checked along a verified chain, except for its root", () => {
@@ -130,8 +132,9 @@ test("revocation is checked along a verified chain, except for its root", () => 
     ["another root", [bob, middle, ca], [unrelated], ann, false],
     ["a root of the system", [bob, middle, ca], [], ann, true],
     ["no root", [bob, middle], [], ann, false],
-  ] as const)
+  ] as const) {
     assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), expected, what);
+  }
 });
 
 /** An unsigned revocation list in DER. */
@@ -180,14 +183,16 @@ test("the lists of a certificate's issuer decide, and without one, any list does
     [[listOf(ca, bob), listOf(middle)], undefined],
     [[listOf(ca, middle)], middle],
     [[listOf(unrelated, middle)], undefined],
-  ] as const)
+  ] as const) {
     assert.equal(read(ca.cert + lists.map(pem).join("")).revokedOf([bob, middle]), expected);
+  }
   for (const serialPrefix of ["01", "0080", "80", "f1", "1001"]) {
     const certificate = issue("x", { issuer: ca, serialPrefix });
     assert.equal(read(listOf(ca, certificate)).revokedOf([certificate]), certificate, serialPrefix);
   }
-  for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)])
+  for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)]) {
     assert.throws(() => read(content), /revocation list|empty/);
+  }
 });
 
 test("the TLS URLs that a member's certificate does not cover are found", () => {

@@ -38,10 +38,12 @@ test("connectFromEnv uses the certificate's user, unless a user and password are
 });
 
 test("connectFromEnv names the variable that is missing or invalid", () => {
-  for (const name of ["ETCDCTL_ENDPOINTS", "ETCDCTL_KEY"])
+  for (const name of ["ETCDCTL_ENDPOINTS", "ETCDCTL_KEY"]) {
     assert.throws(() => connectFromEnv({}, { ...alice, [name]: "" }), new RegExp(name));
-  for (const name of ["ETCDCTL_CACERT", "ETCDCTL_USER"])
+  }
+  for (const name of ["ETCDCTL_CACERT", "ETCDCTL_USER"]) {
     assert.throws(() => connectFromEnv({}, { ...alice, [name]: "missing" }), new RegExp(name));
+  }
 });
 
 test("a WebSocket of another origin or of a proxy does not get the certificate's user", async () => {

@@ -179,8 +179,9 @@ for (const { name, open } of [
       const received = collect(pair.two);
       for (let i = 0; i < 50; i++) pair.one.send(second, frameOf(i, 300));
       await turnsUntil(() => received.length === 50, "all arrive");
-      for (const frame of received)
+      for (const frame of received) {
         assert.ok(frame.buffer.byteLength <= 600, "pins a larger array");
+      }
     });
 
     test("a peer link rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {

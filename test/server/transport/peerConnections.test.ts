@@ -127,8 +127,9 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
   const got: number[] = [];
-  for (const socket of lanes.values())
+  for (const socket of lanes.values()) {
     socket.on("message", (frame: Buffer) => got.push(frame.length));
+  }
   lanes.get("bulk")?.pause();
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "the lane is known to be open");
   // More than the kernel takes of what is not read.
@@ -190,8 +191,9 @@ test("when both peers dial at once, no frame is lost or duplicated", async (t) =
       }
       return sides.every(({ received }) => received.length >= count);
     }, "all frames arrive");
-    for (const { received } of sides)
+    for (const { received } of sides) {
       assert.deepEqual([received.length, new Set(received).size], [count, count]);
+    }
     assert.equal(disconnects, 0);
   }
 });

@@ -172,7 +172,9 @@ test("a writer waits while the other end does not read, and nothing is lost", as
   const countMax = 64;
   let count = 0;
   const writing = (async () => {
-    for (; count < countMax; count++) if (!writer.write(chunk)) await once(writer, "drain");
+    for (; count < countMax; count++) {
+      if (!writer.write(chunk)) await once(writer, "drain");
+    }
     writer.end();
   })();
   for (let [turns, last] = [0, 0]; turns < 500; last = count) {

@@ -33,8 +33,9 @@ for (const unsortedKeysMax of [1, keys / 2, keys, 2 * keys]) {
   test(`keys are in order when they are sorted after ${unsortedKeysMax} of ${keys}`, () => {
     const state = new ArrivingState(undefined, unsortedKeysMax);
     let steps = 0;
-    for (const all = [...rows()]; all.length > 0; state.add(all.splice(0, 500)))
+    for (const all = [...rows()]; all.length > 0; state.add(all.splice(0, 500))) {
       while (state.sortIfDue()) steps++;
+    }
     while (state.step()) steps++;
     const index = state.parts.builder.finish(state.parts.lessor);
     const everything = { from: emptyBytes, to: undefined };

@@ -47,7 +47,9 @@ function holdsInSteps(guard: Compare, keys: number): boolean {
     revision: store.revision,
     step: { ...defaultReadBounds.step, keys },
   });
-  for (let next = task.next(); ; next = task.next()) if (next.done) return next.value;
+  for (let next = task.next(); ; next = task.next()) {
+    if (next.done) return next.value;
+  }
 }
 
 for (const target of targets) {

@@ -29,8 +29,9 @@ test("a grant accepts any ID except 0, and checks the TTL before the ID", () => 
     { id: 8n, ttl: 9_000_000_001, want: "rejected 11 etcdserver: too large lease TTL" },
     { id: 0n, ttl: 10, want: "rejected 5 etcdserver: requested lease not found" },
   ];
-  for (const { id, ttl, want } of rows)
+  for (const { id, ttl, want } of rows) {
     assert.equal(show(machine.do(command.grant(id, ttl))), want);
+  }
 });
 
 test("a revoke deletes the keys in byte order at one revision", () => {

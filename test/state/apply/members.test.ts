@@ -194,8 +194,9 @@ test("member records round-trip, and malformed ones are rejected", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const decoded = decodeAttributes(bytes);
-      if (decoded !== undefined)
+      if (decoded !== undefined) {
         assert.deepEqual(decodeAttributes(encodeAttributes(decoded)), decoded);
+      }
       decodeContext(bytes);
     }),
   );

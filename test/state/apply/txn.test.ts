@@ -304,8 +304,9 @@ test("the quota of a prefix counts the puts and deletions of the selected branch
   machine.apply({ kind: CommandKind.quota, body }, command.put("q/a"));
   const put = op.put("q/b");
   const deletion = op.delete("q/a");
-  for (const ops of [[put], [op.txn([], [put])], [op.txn([], [put], [deletion])]])
+  for (const ops of [[put], [op.txn([], [put])], [op.txn([], [put], [deletion])]]) {
     assert.match(show(machine.do(command.txn([], ops))), /quota exceeded for prefix/);
+  }
   assert.match(show(machine.do(command.txn([], [], [put]))), /^@2 then/);
   assert.match(show(machine.do(command.txn([], [put, op.txn([], [deletion])]))), /^@3 then/);
 });

@@ -75,14 +75,16 @@ function setUp() {
     ["ann", "y"],
     ["ann", "x"],
     ["bob", "y"],
-  ] as const)
+  ] as const) {
     apply({ kind: "userGrant", name, role });
+  }
   for (const change of [
     grant("x", "write", "b"),
     grant("x", "read", "a", "c"),
     grant("y", "readWrite", "c"),
-  ])
+  ]) {
     apply(change);
+  }
   apply({ kind: "enable" });
   for (const user of ["ann", "bob"]) logIn(user);
   return { state, apply, logIn, reload: () => AuthState.load(engine) };
@@ -161,8 +163,9 @@ for (const [who, [caller, expected, ...changes]] of Object.entries(callers)) {
   test(`each check gives the expected result for ${who}, also after a restart`, () => {
     const { state, apply, reload } = setUp();
     for (const change of changes) assert.ifError(apply(change));
-    for (const one of [state, reload()])
+    for (const one of [state, reload()]) {
       assert.equal(resultsOf(new Access(() => one, caller, isWithin)), expected);
+    }
   });
 }
 
@@ -236,8 +239,9 @@ test("a login removes only expired tokens, and needs a user and authentication",
   for (const [nowMs, count] of [
     [9, 3],
     [10, 1],
-  ])
+  ]) {
     assert.deepEqual([logIn("root", nowMs), reload().tokens.count], [undefined, count]);
+  }
   assert.match(`${logIn("none")?.message}`, /user name not found/);
   apply({ kind: "disable" });
   assert.match(`${logIn("root")?.message}`, /not enabled/);

@@ -89,14 +89,16 @@ test("auth changes are validated in etcd's order, and only effective changes inc
     [{ kind: "disable" }, "revision 6"],
     [{ kind: "userDelete", name: "root" }, "revision 7"],
   ];
-  for (const [change, want] of rows)
+  for (const [change, want] of rows) {
     assert.equal(fixture.apply(change), want, JSON.stringify(change));
+  }
 });
 
 test("a permission for the same key range replaces the previous one, regardless of other permissions", () => {
   const fixture = new Fixture();
-  for (const change of [roleAdd("a"), roleGrant("a", permission(0, "k", "l"))])
+  for (const change of [roleAdd("a"), roleGrant("a", permission(0, "k", "l"))]) {
     fixture.apply(change);
+  }
   fixture.apply(roleGrant("a", permission(2, "k", "m")));
   fixture.apply(roleGrant("a", permission(0, "k", "m")));
   const kinds = fixture.state.roles
@@ -110,8 +112,9 @@ test("a permission for the same key range replaces the previous one, regardless 
 
 test("auth state is restored from the store, and a deleted role is revoked from its users", () => {
   const fixture = new Fixture();
-  for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")])
+  for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")]) {
     fixture.apply(change);
+  }
   fixture.apply(roleGrant("a", permission(2, "k")));
   fixture.apply(userGrant("u", "a"));
   fixture.apply({ kind: "enable" });
@@ -132,10 +135,12 @@ test("auth state is restored from the store, and a deleted role is revoked from 
 test("a new role with the name of a deleted one is granted to none of its former users", () => {
   const fixture = new Fixture();
   const names = ["u", "v", "w"];
-  for (const change of [roleAdd("deleted"), roleAdd("kept"), ...names.map(userAdd)])
+  for (const change of [roleAdd("deleted"), roleAdd("kept"), ...names.map(userAdd)]) {
     fixture.apply(change);
-  for (const name of names)
+  }
+  for (const name of names) {
     for (const role of ["deleted", "kept"]) fixture.apply(userGrant(name, role));
+  }
   fixture.apply({ kind: "roleDelete", name: "deleted" });
   fixture.apply(roleAdd("deleted"));
   fixture.reopen();
@@ -150,8 +155,9 @@ test("tokens are invalidated when their user is deleted, the password changes or
   ];
   for (const ender of enders) {
     const fixture = new Fixture();
-    for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u")])
+    for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u")]) {
       fixture.apply(change);
+    }
     fixture.apply({ kind: "enable" });
     const { revision } = fixture.state;
     const first = logIn("u", "t", 900);
@@ -177,8 +183,9 @@ test("tokens are invalidated when their user is deleted, the password changes or
 
 test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended range from that key", () => {
   const fixture = new Fixture();
-  for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")])
+  for (const change of [userAdd("root"), userGrant("root", "root"), userAdd("u"), roleAdd("a")]) {
     fixture.apply(change);
+  }
   fixture.apply(roleGrant("a", permission(2, "k")));
   fixture.apply(userGrant("u", "a"));
   fixture.apply({ kind: "enable" });

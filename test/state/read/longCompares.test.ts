@@ -78,10 +78,13 @@ const repair = value.map((v) =>
 const act = fc.oneof(writes, writes, repair, fc.constantFrom("compact", "flush", "restart"));
 
 function perform(machine: Machine, what: Command | "compact" | "flush" | "restart"): void {
-  if (what === "flush") machine.flush();
-  else if (what === "restart") machine.restart();
-  else if (what !== "compact") machine.do(what);
-  else {
+  if (what === "flush") {
+    machine.flush();
+  } else if (what === "restart") {
+    machine.restart();
+  } else if (what !== "compact") {
+    machine.do(what);
+  } else {
     machine.do(command.compact(machine.applier.revision));
     while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();

@@ -197,8 +197,9 @@ test("reads of few keys and small rows complete in one step", () => {
     { limit: singleStepKeysMax - 1 },
     { countOnly: true },
   ];
-  for (const fields of short)
+  for (const fields of short) {
     assert.deepEqual(begin(fields), range(harness.store, ask(fields)), JSON.stringify(fields));
+  }
   const long: readonly Partial<RangeRequest>[] = [
     {},
     { keysOnly: true },

@@ -56,8 +56,9 @@ function finish(
 ): { readonly result: LongTxnOutcome; readonly steps: number } {
   for (let steps = 1; ; steps++) {
     const result = long.step(harness.store);
-    if (result === undefined) between();
-    else {
+    if (result === undefined) {
+      between();
+    } else {
       long.end();
       return { result, steps };
     }

@@ -14,7 +14,7 @@ function openClient({ hub }: WatchHarness) {
 for (const [name, options] of [
   ["number", { limits: { watchersMax: 10 } }],
   ["memory", { memoryLimits: { ...fullMemoryLimits, watcherBytes: 6_100 } }],
-] as const)
+] as const) {
   test(`at the limit of their ${name}, a new client displaces the newest watcher of the heaviest`, () => {
     const harness = new WatchHarness(options);
     const light = openClient(harness);
@@ -30,6 +30,7 @@ for (const [name, options] of [
     for (const { stream } of [light, heavy, late]) stream.close();
     assert.equal(harness.hub.bytes, 0);
   });
+}
 
 test("when the limit of memory falls, the heaviest client loses watchers", () => {
   const memoryLimits = { ...fullMemoryLimits };

@@ -47,7 +47,9 @@ for (const [source, changes] of [
 
   test(`the resumed watchers of a slow stream advance evenly through ${source}`, () => {
     const harness = new WatchHarness();
-    for (let i = 0; i < changes; i++) for (const key of "abc") harness.put(key);
+    for (let i = 0; i < changes; i++) {
+      for (const key of "abc") harness.put(key);
+    }
     const { sink, stream } = openSlow(harness);
     for (const key of "abc") stream.create(spec(key, { start: 2 }));
     for (let i = 0; i < 9; i++) {

@@ -349,8 +349,9 @@ test("a large deletion is sent as one message or as fragments, according to each
   const keys = Array.from({ length: 5_000 }, (_, i) => `k${10_000 + i}`);
   harness.txn(keys.map((put) => ({ put, value: put })));
   const { sink, stream } = harness.open();
-  for (const wants of [0, Want.prevKv | Want.fragment, Want.noDelete])
+  for (const wants of [0, Want.prevKv | Want.fragment, Want.noDelete]) {
     stream.create(spec("a..z", { wants }));
+  }
   harness.deleteFrom("k");
   harness.put("b");
   assert.ok(harness.settle() > 5);

@@ -204,9 +204,11 @@ class Model {
     if (opened === undefined) return;
     const { sink, stream } = opened;
     const own = this.watchers.filter((watcher) => watcher.stream === stream && !watcher.over);
-    if (kind === "progress") stream.requestProgress();
-    else if (kind === "shut") sink.open = false;
-    else if (kind === "drain") {
+    if (kind === "progress") {
+      stream.requestProgress();
+    } else if (kind === "shut") {
+      sink.open = false;
+    } else if (kind === "drain") {
       sink.open = true;
       stream.drained();
     } else if (kind === "close") {
@@ -258,15 +260,17 @@ class Model {
       assert.ok(last < record.compacted, `cancelled at ${record.compacted}, sent to ${last}`);
     }
     const next = all[sent.length];
-    if (next !== undefined)
+    if (next !== undefined) {
       assert.notEqual(next.revision, sent.at(-1)?.revision, "a revision is whole");
+    }
     for (const [i, event] of sent.entries()) this.#checkPrevious(event, expected[i], wants);
     this.#checkMessages(record.messages, record.fragments);
   }
 
   #checkPrevious(event: SentEvent, expected: SentEvent | undefined, wants: number): void {
-    if ((wants & Want.prevKv) === 0) assert.equal(event.prev, undefined, "nobody asked");
-    else if (event.prev !== undefined || event.revision - 1 >= this.floor) {
+    if ((wants & Want.prevKv) === 0) {
+      assert.equal(event.prev, undefined, "nobody asked");
+    } else if (event.prev !== undefined || event.revision - 1 >= this.floor) {
       assert.equal(event.prev, expected?.prev, `the pair before ${event.key} at ${event.revision}`);
     }
   }
@@ -287,8 +291,9 @@ class Model {
 
   #checkProgress(sink: TestSink, id: WatcherId | undefined, revision: number): void {
     for (const watcher of this.watchers) {
-      if (watcher.sink !== sink || watcher.over || (id !== undefined && watcher.id !== id))
+      if (watcher.sink !== sink || watcher.over || (id !== undefined && watcher.id !== id)) {
         continue;
+      }
       if (sink.record(watcher.id).compacted !== undefined) continue;
       const wanted = this.#wanted(watcher, revision);
       assert.equal(sink.events(watcher.id).length, wanted.length, `progress ${revision}: all sent`);

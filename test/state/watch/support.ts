@@ -201,7 +201,9 @@ export class WatchHarness {
 
   /** Turns until nothing is left to do. @returns how many. */
   settle(): number {
-    for (let turns = 1; turns < 100_000; turns++) if (!this.hub.turn()) return turns;
+    for (let turns = 1; turns < 100_000; turns++) {
+      if (!this.hub.turn()) return turns;
+    }
     throw new Error("the hub does not come to rest");
   }
 

@@ -104,8 +104,9 @@ onEachEngine(
     const planned = await pagesAfter((file) => file.lastLeaf(Table.key));
     assert.equal(all.appended, rows.length);
     assert.deepEqual(planned.stat, all.stat);
-    if (engine === "lmdb")
+    if (engine === "lmdb") {
       assert.ok(planned.appended < rows.length / 3, `${planned.appended} rows`);
+    }
   },
 );
 

@@ -45,8 +45,9 @@ onEachEngine(
       try {
         scanLmdbFile(file, { table: Table.key, isChecked: false }, () => true);
       } catch (error) {
-        if (!(error instanceof EngineFault))
+        if (!(error instanceof EngineFault)) {
           throw new Error(`round ${round}, at ${at}`, { cause: error });
+        }
         faults++;
       }
       fs.writeSync(fd, whole, at, Math.min(noise.length, whole.length - at), at);

@@ -102,8 +102,9 @@ onEachEngine(
     const file = path.join(directory, "data.mdb");
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const rows = numbered(0, 20_000, 200);
-    for (let i = 0; i < rows.length; i += 4_000)
+    for (let i = 0; i < rows.length; i += 4_000) {
       await submit(backend.engine, { puts: rows.slice(i, i + 4_000) });
+    }
     await submit(backend.engine, {
       puts: numbered(0, 3, 5_000, Table.lease),
       deletes: rows.filter((_, i) => i % 4 > 0),

@@ -48,7 +48,9 @@ function makeHistory(random: Prng): LogHistory {
     const dice = random.integer(10);
     if (dice === 0 && log.lastIndex() > log.firstIndex()) {
       log.compact(LogIndex(log.lastIndex() - random.integer(3)), membership);
-      for (const index of kept.keys()) if (index < log.firstIndex()) kept.delete(index);
+      for (const index of kept.keys()) {
+        if (index < log.firstIndex()) kept.delete(index);
+      }
       continue;
     }
     if (dice === 1) {
@@ -69,7 +71,9 @@ function makeHistory(random: Prng): LogHistory {
     const added = entries(from, from + 1 + random.integer(4), term, bytes);
     const state = isNewer ? hardState(term, vote, log.base().index) : undefined;
     log.save({ hardState: state, entries: added }, true, never);
-    for (const index of kept.keys()) if (index >= from) kept.delete(index);
+    for (const index of kept.keys()) {
+      if (index >= from) kept.delete(index);
+    }
     for (const entry of added) kept.set(entry.index, entry);
   }
   const first = log.firstIndex();
@@ -183,7 +187,7 @@ for (const [name, fault] of Object.entries(faults)) {
         const log = openOrReject(disk, true);
         counts[log === undefined ? "rejected" : checkOutcome(history, log)]++;
         // And once more, as the next start finds it.
-        if (log !== undefined)
+        if (log !== undefined) {
           checkOutcome(
             history,
             open(
@@ -191,6 +195,7 @@ for (const [name, fault] of Object.entries(faults)) {
               true,
             ),
           );
+        }
       } catch (error) {
         throw new Error(`seed ${seed}, run ${run}: ${what}: ${error}`, { cause: error });
       }

@@ -35,7 +35,7 @@ test("the records of a batch are the same with and without copies", () => {
   assert.ok(uncopied.bytes.length < copied.length / 10);
 });
 
-for (const isQueued of [false, true])
+for (const isQueued of [false, true]) {
   test(`large entries survive partial writes ${isQueued ? "in the background" : "on the member's thread"}`, async (t) => {
     const directory = path.join(folder, `${isQueued}`);
     const disk = new FsLogDisk(directory);
@@ -70,6 +70,7 @@ for (const isQueued of [false, true])
     );
     reopened.close();
   });
+}
 
 test("uncommitted entries stay in memory beyond the limit, up to a multiple of it", () => {
   const recent = new RecentEntries(25_000);

@@ -226,8 +226,9 @@ describe("log writes on a failing disk", () => {
     const log = openRaftLog(options(disk, { segmentBytesMax, log: notes }));
     disk.faults.create = "ENOSPC";
     let index = 1;
-    while (disk.prepared.length === 0)
+    while (disk.prepared.length === 0) {
       assert.ok(log.save({ entries: [entry(index++)] }, true, never));
+    }
     disk.completeSync();
     assert.deepEqual(lines, ["no space left on the disk for the log"]);
     let error: Error | undefined;
@@ -252,8 +253,9 @@ describe("log writes on a failing disk", () => {
     disk.faults.prepare = "ENOSPC";
     let index = 1;
     const fill = (data: Uint8Array): void => {
-      while (disk.prepared.length === 0)
+      while (disk.prepared.length === 0) {
         assert.ok(log.save({ entries: [{ ...entry(index++), data }] }, true, never));
+      }
     };
     fill(new Uint8Array(100_000));
     disk.completeSync();

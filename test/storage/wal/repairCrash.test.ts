@@ -84,8 +84,9 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   const record = (text: string): void => void lines.push(text);
   const logger = { ...silentLog, warn: record, info: record };
   const log = openRaftLog(options(new FaultyDisk(), { log: logger }));
-  for (const index of [3, 5])
+  for (const index of [3, 5]) {
     log.save({ entries: [], repair: { index: LogIndex(index), term: Term(1) } }, true, never);
+  }
   log.save({ entries: entries(1, 6), repaired: true }, true, never);
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });

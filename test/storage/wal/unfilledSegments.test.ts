@@ -22,8 +22,9 @@ const repeated = (count: number, bytes: number): number[] => Array(count).fill(b
 
 function append(log: DiskRaftLog, bytes: number): Promise<Error | undefined> {
   return new Promise((resolve) => {
-    if (log.save({ entries: [entry(log.lastIndex() + 1, 1, bytes)] }, true, resolve))
+    if (log.save({ entries: [entry(log.lastIndex() + 1, 1, bytes)] }, true, resolve)) {
       resolve(undefined);
+    }
   });
 }
 
@@ -47,7 +48,7 @@ test("zeros are written ahead of small appends only, and only once", async (t) =
   assert.ok(zerosIn(3) > 0.7 * segmentBytesMax && zerosIn(3) < segmentBytesMax);
 });
 
-for (const writers of [1, 2])
+for (const writers of [1, 2]) {
   test(`syncs of 60 kB need zeros only for a single writer: ${writers}`, (t) => {
     const disk = new FaultyDisk();
     const prepare = t.mock.method(disk, "prepare").mock;
@@ -58,6 +59,7 @@ for (const writers of [1, 2])
     }
     assert.equal(prepare.calls[0]?.arguments[1], writers === 1);
   });
+}
 
 test(`a power cut at any step between large and small appends loses nothing (seed ${seed})`, async () => {
   const random = new Prng(seed);
@@ -115,7 +117,7 @@ async function writeLog(
   return { segments, hasFilled };
 }
 
-for (const isBackground of [false, true])
+for (const isBackground of [false, true]) {
   test(`the files are the same with and without fallocate: ${isBackground ? "background" : "blocking"}`, async (t) => {
     const probe = fs.openSync(join(tempDir(), "probe"), "w");
     const isSupported = await allocate(probe, 4_096);
@@ -130,6 +132,7 @@ for (const isBackground of [false, true])
     assert.equal(reserved.segments.length, 2);
     assert.ok(Buffer.concat(reserved.segments).equals(Buffer.concat(filled.segments)));
   });
+}
 
 test("a failed fallocate is not taken for a reservation", async () => {
   assert.equal(await allocate(-1, 4_096), false);

@@ -66,6 +66,7 @@ export async function makeUsers(client: WireClient): Promise<void> {
     ["UserGrantRole", "AuthUserGrantRoleRequest", { user: "ann", role: "r" }],
     ["AuthEnable", "AuthEnableRequest", {}],
   ];
-  for (const [method, name, fields] of calls)
+  for (const [method, name, fields] of calls) {
     await anonymous.requestOk(`Auth/${method}`, name, fields);
+  }
 }

@@ -57,9 +57,13 @@ export async function runAuthDifferential(
         const revocation = revocationBefore(call);
         if (revocation !== undefined) await compare(revocation, "root", number);
         await compare(call, prng.oneIn(5) ? caller : "root", number);
-      } else if (kind < 6) await compare(generator.authQuery(), caller, number);
-      else if (kind < 8) await compare(generator.maintenance(), caller, number);
-      else await compare(generator.dataRequest(), caller, number);
+      } else if (kind < 6) {
+        await compare(generator.authQuery(), caller, number);
+      } else if (kind < 8) {
+        await compare(generator.maintenance(), caller, number);
+      } else {
+        await compare(generator.dataRequest(), caller, number);
+      }
     }
     return { counts, known: differences };
   } finally {
@@ -141,8 +145,9 @@ function textOf(call: AuthCall, response: WireResponse): string {
   if (Array.isArray(fields.leases)) fields.leases.sort((a, b) => (a.ID < b.ID ? -1 : 1));
   if (Array.isArray(fields.keys)) fields.keys = fields.keys.map((key) => `${key}`).sort();
   // Go's sort leaves the order of equal keys open.
-  if (Array.isArray(fields.perm))
+  if (Array.isArray(fields.perm)) {
     fields.perm = fields.perm.map((one) => JSON.stringify(one)).sort();
+  }
   return JSON.stringify({ revision, ...fields });
 }
 

@@ -132,12 +132,13 @@ async function open(
     range_end: rangeEnd,
     count_only: true,
   });
-  if (message.number("count") === 0)
+  if (message.number("count") === 0) {
     return {
       cluster,
       client: await call.client(),
       prefix: `${prefix}${randomUUID().slice(-runIdBytes)}`,
     };
+  }
   const del = call.commandText("del", "--prefix", prefix);
   throw new Failure(
     `prefix ${quoted(prefix)} has keys. Delete with ${del} first`,

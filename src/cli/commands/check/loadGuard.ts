@@ -68,14 +68,16 @@ export class LoadGuard implements Disposable {
       for (const member of this.#members) void this.#update(member, false);
     }, pollMs).unref();
     const notes: string[] = [];
-    if (unread.length > 0)
+    if (unread.length > 0) {
       notes.push(
         `Warning: cannot read /metrics of ${unread.join(", ")}, so the load may exceed limits that only this page reports, such as memory, disk space and retention.`,
       );
-    if (pages.some(isEtcd) && !this.#scope.mayCompact)
+    }
+    if (pages.some(isEtcd) && !this.#scope.mayCompact) {
       notes.push(
         "etcd does not report its retention. With --auto-compaction-mode=revision, writes shorten the history of all keys.",
       );
+    }
     return notes;
   }
 
@@ -101,8 +103,9 @@ export class LoadGuard implements Disposable {
       })
       .filter(({ free }) => free < Infinity)
       .sort((a, b) => b.share - a.share || a.free - b.free);
-    if (closest === undefined)
+    if (closest === undefined) {
       return { rejection: undefined, available: "the cluster reports no quota" };
+    }
     const { name, needed, free } = closest;
     const { resource, text, remedy } = limits[name];
     const available = `${amountText(free, resource)} can safely be used within ${text}`;
@@ -151,8 +154,9 @@ export class LoadGuard implements Disposable {
     const list = await Promise.any(
       endpoints.map((endpoint) => call(endpoint, "/etcdserverpb.Cluster/MemberList")),
     ).catch(() => undefined);
-    if (list === undefined)
+    if (list === undefined) {
       return endpoints.filter((_, at) => !this.#members[at]?.reading.metrics.size);
+    }
     const unread = list.parts("members").map(async (member) => {
       const id = member.id("ID").toString(16);
       const series = `etcd_server_id{server_id="${id}"}`;

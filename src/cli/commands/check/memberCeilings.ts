@@ -45,8 +45,9 @@ export class MemberCeilings {
   async update(ms: number, mustScrape: boolean): Promise<void> {
     const spent = spentOf(this.#allowance);
     this.#recent.push({ ms, spent });
-    while (ms - (this.#recent[0]?.ms ?? ms) >= lagMs)
+    while (ms - (this.#recent[0]?.ms ?? ms) >= lagMs) {
       this.#settled = this.#recent.shift()?.spent ?? spent;
+    }
     const settled = beforeDeletion(this.#settled);
     const [status, hasScraped] = await Promise.all([
       // etcd may require the role root for the status.
@@ -70,8 +71,9 @@ export class MemberCeilings {
       const most = sent[resource] + free;
       const isCurrent = isFresh && (mustScrape || free !== this.#scrapedHeadroom.get(name));
       const least = isCurrent ? settled[resource] + free : -Infinity;
-      if (isFresh || resource === "storeBytes")
+      if (isFresh || resource === "storeBytes") {
         this.ceilings.set(name, Math.min(most, Math.max(least, previous ?? most)));
+      }
     }
     if (isFresh) this.#scrapedHeadroom = headroom;
   }

@@ -87,6 +87,7 @@ export const history = command(historyFlags, async ({ flags: { limit }, words, i
     table: () => ({ head: ["REVISION", "CHANGE", "VALUE", "TIME"], rows }),
   });
   const unknown = events.filter(({ time }) => time === undefined).length;
-  if (unknown > 0)
+  if (unknown > 0) {
     io.writeError(`The server knows no time for ${unknown} of ${events.length} changes.`);
+  }
 });

@@ -37,8 +37,9 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
   if (call.line.repeated.has("to-time")) throw badArguments("--to-time must be given only once");
   const { revision, summary } = await resolveTime(call, await cutoffOf(call, flags["to-time"]));
   io.writeError(summary);
-  if (dryRun)
+  if (dryRun) {
     return io.write(`would compact revision ${revision} (dry run: nothing was changed)\n`);
+  }
   // A scheduled compaction of an idle cluster selects the same revision again.
   await compact(BigInt(revision)).catch((error) => {
     if (!(error instanceof EtcdError && error.message === errCompacted.message)) throw error;

@@ -61,8 +61,9 @@ export const du = command(duFlags, async (call) => {
 function requestOf({ words, flags }: DuCall): UsageRequest {
   const { consistency, depth, limit, separator } = flags;
   if (words.length > 1) throw badArguments(`du takes at most one prefix, got ${words.length}`);
-  if (consistency !== "l" && consistency !== "s")
+  if (consistency !== "l" && consistency !== "s") {
     throw badArguments(`--consistency must be l or s, got ${quoted(consistency)}`);
+  }
   const options = {
     depth,
     limit,

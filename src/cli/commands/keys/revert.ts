@@ -36,10 +36,12 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
     throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
   }
   if (words.length > 0) throw badArguments("revert takes no arguments, only flags");
-  if (isByTime && line.given.has("to-revision"))
+  if (isByTime && line.given.has("to-revision")) {
     throw badArguments("--to-revision and --to-time must not be combined");
-  if (!isByTime && flags["to-revision"] < 1)
+  }
+  if (!isByTime && flags["to-revision"] < 1) {
     throw badArguments(`--to-revision must be at least 1, got ${flags["to-revision"]}`);
+  }
   const dryRun = flags["dry-run"];
   // Refuses other formats before anything is written.
   await call.print({ simple: () => [] });
@@ -84,8 +86,9 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
 function lineFor(change: RevertChange): string {
   const key = quoted(change.key);
   if (change.kind === "delete") return `delete ${key}`;
-  if (change.kind === "skipped")
+  if (change.kind === "skipped") {
     return `skip ${key}, which ${change.pair?.lease ? "has" : "had"} a lease`;
+  }
   if (change.kind === "put") {
     const { lostLease, pair } = change;
     const without =

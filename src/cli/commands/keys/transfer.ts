@@ -32,8 +32,9 @@ const exportFlags = {
 } as const satisfies FlagTable;
 
 export const exportKeys = command(exportFlags, async ({ flags, words, io, ...call }) => {
-  if (words.length > 0)
+  if (words.length > 0) {
     throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
+  }
   const prefix = bytesOf(flags.prefix);
   const print = (lines: Lines): Promise<void> => printLines(lines, io, flags["skip-leased"]);
   const sources = ["at", "rev", "from-snapshot"].filter((name) => call.line.given.has(name));
@@ -77,8 +78,9 @@ async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Pro
     await io.drained?.();
   }
   io.write(output);
-  if (leased > 0)
+  if (leased > 0) {
     io.writeError(`Warning: ${leasedWarning(leased)} To leave them out, pass --skip-leased.`);
+  }
 }
 
 const importFlags = {
@@ -98,10 +100,11 @@ export const importKeys = command(importFlags, async ({ flags, words, io, ...cal
   const path = onlyArgument(words, "import needs one file, or - for standard input");
   const { overwrite: overwrites, "dry-run": dryRun, "skip-leased": skipLeased, force } = flags;
   const format = formatNames.find((name) => name === flags.format);
-  if (format === undefined && call.line.given.has("format"))
+  if (format === undefined && call.line.given.has("format")) {
     throw badArguments(
       `--format must be one of ${formatNames.join(", ")}; received ${JSON.stringify(flags.format)}`,
     );
+  }
   const { given, repeated } = call.line;
   // An unset variable in a script must not make the keys replace those outside the prefix.
   if (given.get("prefix") === "") throw badArguments("--prefix must not be empty");

@@ -199,10 +199,13 @@ class Watch {
         this.#isProgressWanted = false;
         continue;
       }
-      if (canceled) this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
-      else
-        for (const each of fragments.splice(0))
+      if (canceled) {
+        this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
+      } else {
+        for (const each of fragments.splice(0)) {
           await this.#print(parsed(decodeWatchResponse(each)), each);
+        }
+      }
       await this.#print(response, bytes);
       if (canceled) return;
       this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;

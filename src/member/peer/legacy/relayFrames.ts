@@ -34,8 +34,9 @@ export const relayCodec: LegacyCodec = {
 
   decode(reader) {
     const { kind } = reader.read(head);
-    if (kind !== "ping" && kind !== "pong")
+    if (kind !== "ping" && kind !== "pong") {
       return { kind, ...reader.read(envelope), payload: reader.readRest() };
+    }
     const { ms } = reader.read(time);
     const sentMs = Math.abs(new Reader(packTime(ms, 0)).read(time).ms);
     if (kind === "ping") return { kind, sentMs, confirms: ms < 0 || Object.is(ms, -0) };

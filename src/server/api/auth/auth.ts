@@ -173,9 +173,11 @@ export class AuthService {
     const check = (): void => {
       const { isEnabled, users, revision } = this.#member.auth;
       const user = users.get(name);
-      if (!isEnabled) call.fail(errAuthNotEnabled);
-      else if (user?.hasNoPassword) call.fail(errNoPasswordUser);
-      else {
+      if (!isEnabled) {
+        call.fail(errAuthNotEnabled);
+      } else if (user?.hasNoPassword) {
+        call.fail(errNoPasswordUser);
+      } else {
         const hash = user && isBcryptHash(user.passwordHash) ? user.passwordHash : undefined;
         this.#parts.passwords.check({ password, hash }, call, (isRight) => {
           if (isRight instanceof EtcdError) call.fail(isRight);

@@ -38,7 +38,9 @@ export class BufferedStream implements StreamHandler {
     this.#bytes += message.length;
     if (this.#messages.length < bufferedMessagesMax && this.#bytes <= bufferedBytesMax) {
       this.#messages.push(Buffer.from(message));
-    } else this.#reject(this.#overflowError);
+    } else {
+      this.#reject(this.#overflowError);
+    }
   }
 
   onHalfClose(): void {

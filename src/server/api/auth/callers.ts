@@ -102,8 +102,9 @@ export class Callers {
   #stream(path: string, open: StreamMethod): StreamMethod {
     const forCaller: StreamMethod = (call) => {
       // Other streams act for their user even now, since they continue when authentication is enabled.
-      if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call))
+      if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call)) {
         return open(call);
+      }
       const start = (table: MethodTable | undefined): StreamHandler =>
         this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
       const table = this.#tableOf(call);
@@ -139,8 +140,9 @@ export class Callers {
     return {
       onMessage: (message) => {
         const error = errorNow();
-        if (error === undefined) open?.onMessage(message);
-        else if (open !== undefined && !open.onUnauthenticated?.(message, error)) {
+        if (error === undefined) {
+          open?.onMessage(message);
+        } else if (open !== undefined && !open.onUnauthenticated?.(message, error)) {
           open = undefined;
           handler.onCancel();
           call.fail(error);

@@ -68,8 +68,9 @@ export class UserLimits {
   set(limits: ReadonlyMap<string, UserLimit>): void {
     this.#limits = limits;
     this.#accounts = new Map();
-    for (const [user, limit] of limits)
+    for (const [user, limit] of limits) {
       this.#accounts.set(user, new Account(limit, this.#clock.nowMs()));
+    }
   }
 
   /** @param count the user's watchers on this member. */
@@ -92,14 +93,17 @@ export class UserLimits {
     const unary = new Map(methods.unary);
     const stream = new Map(methods.stream);
     const isLimited = (path: string): boolean => methodProperties.get(path)?.isLimited === true;
-    for (const [path, method] of unary)
-      if (isLimited(path))
+    for (const [path, method] of unary) {
+      if (isLimited(path)) {
         unary.set(
           path,
           this.#unary(user, method, (message) => isRelease(path, message)),
         );
-    for (const [path, method] of stream)
+      }
+    }
+    for (const [path, method] of stream) {
       if (isLimited(path)) stream.set(path, this.#stream(user, method));
+    }
     return { unary, stream };
   }
 

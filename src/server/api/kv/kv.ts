@@ -86,8 +86,9 @@ export class KvService {
 
   readonly put: UnaryMethod = (call, message) => {
     // A put of only a key and a value is valid.
-    if (plainPut.read(message, 0, message.length))
+    if (plainPut.read(message, 0, message.length)) {
       return this.#propose(call, CommandKind.put, message);
+    }
     const request = decodePutRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkPut(request);
@@ -159,7 +160,9 @@ export class KvService {
     if (isLong || wantComparedRows(member.state, request)) {
       const read = new ReadDriver(member, call);
       read.start(checkedTxn(read, Buffer.from(message), completion, !isLong));
-    } else member.propose(CommandKind.txn, message, completion);
+    } else {
+      member.propose(CommandKind.txn, message, completion);
+    }
   }
 
   #propose(
@@ -217,7 +220,9 @@ class ResponseEncoder {
     if (isWrite && held !== undefined) {
       const read = new ReadDriver(this.#context.member, call);
       read.start(longWriteResponse(read, this.#context, outcome, held));
-    } else this.#respondAtOnce(call, outcome);
+    } else {
+      this.#respondAtOnce(call, outcome);
+    }
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {
@@ -228,9 +233,11 @@ class ResponseEncoder {
       }
       // The command is already executed, since the log does not know the listener's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
-      if (rowBytes > 0 && rowBytes > call.responseBytesMax)
+      if (rowBytes > 0 && rowBytes > call.responseBytesMax) {
         call.fail(errResponseTooLarge(rowBytes, call.responseBytesMax));
-      else call.respond(this.#encode(outcome));
+      } else {
+        call.respond(this.#encode(outcome));
+      }
     } catch (error) {
       call.fail(rejectionOf(error));
     }

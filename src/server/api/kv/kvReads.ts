@@ -61,8 +61,9 @@ export class RangeRead extends UnaryRead {
     const header = headers.at(revision);
     const counts = (): string => countText(rows.length);
     const areRowsLarge = totalBytes(rows) > rows.length * sharedRowBytesMin;
-    if (!areRowsLarge || this.call.takesSharedParts !== true)
+    if (!areRowsLarge || this.call.takesSharedParts !== true) {
       return { bytes: encodeRangeResponse(writer, header, outcome), counts };
+    }
     const shared = { ...outcome, parts: shareRows(writer, rows) };
     return { parts: encodeRangeParts(writer, header, shared), counts };
   }

@@ -52,7 +52,9 @@ function writesOf(ops: readonly RequestOp[]): Writes | undefined {
     if (op.kind !== "txn") continue;
     const nested = writesOfTxn(op.request);
     if (nested === undefined) return undefined;
-    for (const key of nested.puts) if (puts.has(key) || deletes.cover(key)) return undefined;
+    for (const key of nested.puts) {
+      if (puts.has(key) || deletes.cover(key)) return undefined;
+    }
     puts = union(puts, nested.puts);
     deletes.add(nested.deletes);
   }
@@ -114,7 +116,9 @@ function writesOfTxn(request: TxnRequest): Writes | undefined {
 
 function ownDeletes(ops: readonly RequestOp[]): readonly Span[] {
   const spans: Span[] = [];
-  for (const op of ops) if (op.kind === "deleteRange") spans.push(spanOf(op.request));
+  for (const op of ops) {
+    if (op.kind === "deleteRange") spans.push(spanOf(op.request));
+  }
   spans.sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0));
   return joined(spans);
 }
@@ -159,7 +163,9 @@ function merged(a: readonly Span[], b: readonly Span[]): readonly Span[] {
     } else if (right !== undefined) {
       both.push(right);
       j++;
-    } else return joined(both);
+    } else {
+      return joined(both);
+    }
   }
 }
 

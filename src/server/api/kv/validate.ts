@@ -77,7 +77,9 @@ function checkTxnOps(request: TxnRequest, opsMax: number): EtcdError | undefined
   const { compare, success, failure } = request;
   const ops = Math.max(compare.length, success.length, failure.length);
   if (ops > opsMax) return errTooManyOps;
-  for (const { key } of compare) if (key.length === 0) return errEmptyKey;
+  for (const { key } of compare) {
+    if (key.length === 0) return errEmptyKey;
+  }
   return checkOps(success, opsMax - ops) ?? checkOps(failure, opsMax - ops);
 }
 

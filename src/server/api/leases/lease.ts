@@ -82,8 +82,9 @@ export class LeaseService {
       }
       // Check again: keys may have been attached or permissions revoked in the meantime.
       const rejection = keys ? access.readLease(id) : undefined;
-      if (rejection !== undefined) call.fail(rejection);
-      else {
+      if (rejection !== undefined) {
+        call.fail(rejection);
+      } else {
         respond(call, () =>
           encodeLeaseTimeToLiveResponse(this.#writer, this.#headers.current(), { id, ...times }),
         );
@@ -113,8 +114,9 @@ export class LeaseService {
   };
 
   readonly keepAlive: StreamMethod = (call) => {
-    if (!this.#member.rejectsClients)
+    if (!this.#member.rejectsClients) {
       return new KeepAliveCall(call, this.#member, this.#respondToRenewal, this.#observers);
+    }
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
@@ -237,8 +239,9 @@ class KeepAliveCall implements StreamHandler, RenewSink {
 
   #endIfDone(): void {
     if (this.#isOver || this.#pendingRenewals > 0) return;
-    if (this.#denial !== undefined) this.#end(this.#denial);
-    else if (this.#isHalfClosed) {
+    if (this.#denial !== undefined) {
+      this.#end(this.#denial);
+    } else if (this.#isHalfClosed) {
       this.#isOver = true;
       this.#call.end();
     }

@@ -127,13 +127,17 @@ export class Claims implements TxnObserver {
       if (result === CompareResult.equal) {
         isExact ||= operand?.kind === "mod";
         isNew ||= operand?.kind === "create" && operand.value === 0;
-      } else if (result === CompareResult.notEqual && operand?.kind === "mod")
+      } else if (result === CompareResult.notEqual && operand?.kind === "mod") {
         tag = operand.value >= callTagMin ? operand.value : tag;
+      }
     }
     if (op.kind === "deleteRange") {
       if (tag !== undefined) claim.withdrawnRevision = revision;
-    } else if (isNew && tag === claim.tag) claim.onCreated(revision);
-    else if (isExact || tag !== undefined) claim.onClaimed(tag, revision);
+    } else if (isNew && tag === claim.tag) {
+      claim.onCreated(revision);
+    } else if (isExact || tag !== undefined) {
+      claim.onClaimed(tag, revision);
+    }
   }
 
   onReplaced(lastRevision: number): void {

@@ -94,9 +94,11 @@ export class ObserveCall implements StreamHandler, WatchSink {
       // After a change of leader, the remaining events are read again by a new watcher.
       if (id !== this.#watchId) break;
       const { isDelete, row } = eventRow(event);
-      if (isDelete) this.#leave(() => this.#check());
-      else if (this.#leader !== undefined) isTaken = this.#write(row, revision) && isTaken;
-      else {
+      if (isDelete) {
+        this.#leave(() => this.#check());
+      } else if (this.#leader !== undefined) {
+        isTaken = this.#write(row, revision) && isTaken;
+      } else {
         const modRevision = rowModRevision(row);
         const leader = copyBytes(rowKey(row));
         isTaken = this.#write(row, modRevision) && isTaken;

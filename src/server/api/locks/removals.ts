@@ -108,8 +108,9 @@ export class EarlierRemovals {
 
   /** Calls back once, within the call or later, unless `stopWaiting` is called first. */
   whenEnded(onEnded: () => void): void {
-    if (this.haveEnded) onEnded();
-    else {
+    if (this.haveEnded) {
+      onEnded();
+    } else {
       this.#connection.waiting ??= new Map();
       this.#connection.waiting.set(this, onEnded);
     }

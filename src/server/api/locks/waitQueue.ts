@@ -136,8 +136,9 @@ export class WaitQueue implements WatchSink {
     if (found === undefined) return true;
     for (const event of events) {
       const { isDelete, row } = eventRow(event);
-      if (isDelete) found.view.remove(rowKey(row));
-      else if (rowCreateRevision(row) === rowModRevision(row)) {
+      if (isDelete) {
+        found.view.remove(rowKey(row));
+      } else if (rowCreateRevision(row) === rowModRevision(row)) {
         found.view.add(rowKey(row), rowCreateRevision(row));
       }
     }

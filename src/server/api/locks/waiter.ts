@@ -117,8 +117,9 @@ export class Waiter {
   }
 
   start(): void {
-    if (this.#lease !== noLease) this.#enter();
-    else {
+    if (this.#lease !== noLease) {
+      this.#enter();
+    } else {
       this.#isWriting = true;
       this.#queue.commands.grant({
         onDone: ({ id }) => {
@@ -143,8 +144,9 @@ export class Waiter {
   check(): void {
     const claim = this.#claim;
     const place = this.#place;
-    if (!this.#isOver && !this.#isWriting && claim !== undefined && place !== undefined)
+    if (!this.#isOver && !this.#isWriting && claim !== undefined && place !== undefined) {
       this.#guarded(() => this.#checkPlace(claim, place));
+    }
   }
 
   #enter(): void {
@@ -167,8 +169,11 @@ export class Waiter {
         this.#earlier = undefined;
         this.#enqueue(claim);
       });
-    } else if (succeeded) this.#takePlace(claim, revision, revision);
-    else this.#claimExistingKey(claim, revision);
+    } else if (succeeded) {
+      this.#takePlace(claim, revision, revision);
+    } else {
+      this.#claimExistingKey(claim, revision);
+    }
   }
 
   #claimExistingKey(claim: Claim, enteredRevision: number): void {
@@ -180,9 +185,9 @@ export class Waiter {
     const { value } = this.#spec;
     const createRevision = rowCreateRevision(row);
     const takePlace = (): void => this.#takePlace(claim, createRevision, enteredRevision);
-    if (claim.mayAcquire(row) && (value === undefined || equalBytes(value, rowValue(row))))
+    if (claim.mayAcquire(row) && (value === undefined || equalBytes(value, rowValue(row)))) {
       takePlace();
-    else {
+    } else {
       this.#rewrite(claim, row, value, ({ succeeded }) =>
         succeeded ? takePlace() : this.#claimExistingKey(claim, enteredRevision),
       );
@@ -241,13 +246,13 @@ export class Waiter {
    */
   #acquire(claim: Claim, place: QueuePlace, isRewritten = false): void {
     const row = this.#queue.reader.rowOf(claim.key);
-    if (row === undefined || rowCreateRevision(row) !== place.createRevision)
+    if (row === undefined || rowCreateRevision(row) !== place.createRevision) {
       this.#onDeleted(claim, place);
-    else if (!claim.mayAcquire(row) || (rowLease(row) !== this.#lease && !isRewritten))
+    } else if (!claim.mayAcquire(row) || (rowLease(row) !== this.#lease && !isRewritten)) {
       this.#rewrite(claim, row, undefined, ({ succeeded }) =>
         this.#acquire(claim, place, succeeded),
       );
-    else if (this.#finish()) {
+    } else if (this.#finish()) {
       claim.onAcquired();
       this.#leave();
       this.#completion.onFirst(place, this.#queue.member.state.revision);

@@ -106,9 +106,11 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
     this.#state = "running";
     try {
       const next = steps.next();
-      if (next.done) this.end();
-      else if (this.steps === undefined) steps.return();
-      else {
+      if (next.done) {
+        this.end();
+      } else if (this.steps === undefined) {
+        steps.return();
+      } else {
         this.#state = next.value;
         return next.value;
       }

@@ -30,8 +30,9 @@ export function respondWithParts(
   hasEffect = false,
 ): void {
   const laterFrom = parts.findIndex((part) => !isEncoded(part));
-  if (laterFrom < 0) call.respondInParts(parts.filter(isEncoded));
-  else {
+  if (laterFrom < 0) {
+    call.respondInParts(parts.filter(isEncoded));
+  } else {
     const later = new StreamedResponse(member, call, parts.slice(laterFrom), hasEffect);
     call.respondInParts(parts.slice(0, laterFrom).filter(isEncoded), later);
   }
@@ -65,8 +66,9 @@ class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
     this.#receiver = receiver;
     this.#isRequested = true;
     const error = this.#result?.error;
-    if (error === undefined) this.onCapacity();
-    else {
+    if (error === undefined) {
+      this.onCapacity();
+    } else {
       const fail = (): void => this.fail(error);
       this.member.continueRead({ isPart: true, onReady: fail, onRejected: fail });
     }

@@ -58,8 +58,9 @@ async function bindAll<T extends Bound>(
     try {
       bound.push(await binding(at, bind(at), nameOf(address, host)));
     } catch (error) {
-      if (isAddressUnavailable(error)) missing ??= error;
-      else {
+      if (isAddressUnavailable(error)) {
+        missing ??= error;
+      } else {
         await Promise.all(bound.map((one) => one.close()));
         throw error;
       }

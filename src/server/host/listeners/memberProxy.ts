@@ -116,10 +116,11 @@ export class MemberProxy {
     this.#connections.add(connection);
     Atomics.add(this.#counters.connections, 0, 1);
     client.on("close", () => Atomics.sub(this.#counters.connections, 0, 1));
-    for (const socket of [client, upstream])
+    for (const socket of [client, upstream]) {
       socket.on("close", () => {
         if (client.destroyed && upstream.destroyed) this.#connections.delete(connection);
       });
+    }
   }
 
   #loseResponse(address: string): void {

@@ -80,8 +80,9 @@ export class GarbageLimit {
       this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
       const endMs = this.#clock.nowMs();
-      if (this.#memory.processBytes() === 0)
+      if (this.#memory.processBytes() === 0) {
         this.#checkedMs = endMs + pauseFactor * (endMs - nowMs);
+      }
     });
   };
 }

@@ -79,8 +79,9 @@ export function thisThread(): ThreadMemory {
   return {
     processBytes: () => {
       const ms = performance.now();
-      if (globalThis.gc !== undefined && ms - sample.ms >= processSampleMs)
+      if (globalThis.gc !== undefined && ms - sample.ms >= processSampleMs) {
         sample = { ms, bytes: anonymousBytes() };
+      }
       return sample.bytes;
     },
     busyShare: () => {

@@ -61,10 +61,13 @@ export function logMemoryBudget(log: Log, budget: MemoryBudget, connections: num
   const { bytes, source, members, heapBytes } = budget;
   const { indexBytes } = memoryLimitsOf(budget);
   const fields = { bytes, source, members, heapBytes, indexBytes, connections };
-  if (!Number.isFinite(bytes))
+  if (!Number.isFinite(bytes)) {
     log.warn("the size of the memory is unknown: set --memory-budget-bytes", { heapBytes });
-  else if (bytes >= 0.95 * supportedMemoryBytes) log.info("memory budget", fields);
-  else log.warn("memory budget is below 256 MiB, so heavy load can end this member", fields);
+  } else if (bytes >= 0.95 * supportedMemoryBytes) {
+    log.info("memory budget", fields);
+  } else {
+    log.warn("memory budget is below 256 MiB, so heavy load can end this member", fields);
+  }
 }
 
 function processLimit(system: MemorySystem): Pick<MemoryBudget, "bytes" | "source"> {

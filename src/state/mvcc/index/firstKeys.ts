@@ -63,8 +63,9 @@ export class FirstKeys {
     bytes.free(places[2 * at] ?? 0, places[2 * at + 1] ?? 0);
     const indexByAddress = new Map<number, number>();
     bytes.emptyNext((_, address) => {
-      if (indexByAddress.size === 0)
+      if (indexByAddress.size === 0) {
         for (let i = 0; i < places.length; i += 2) indexByAddress.set(places[i] ?? 0, i);
+      }
       const i = indexByAddress.get(address) ?? unreachable("each key has a place");
       const length = places[i + 1] ?? 0;
       places[i] = bytes.add(bytes.span(address, length), anyOwner);

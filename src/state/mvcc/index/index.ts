@@ -145,7 +145,9 @@ export class Index {
       this.sort(slots);
       for (const slot of slots) this.#sorted.noteDead(slot, 1);
       ended.set(slots, 0);
-    } else ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd), 0);
+    } else {
+      ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd), 0);
+    }
     return ended;
   }
 
@@ -360,8 +362,9 @@ export class Index {
   #fill(sorted: Uint32Array): void {
     this.#table.filled();
     const isDead = new Uint8Array(this.#table.slotEnd);
-    for (let slot = 1; slot < isDead.length; slot++)
+    for (let slot = 1; slot < isDead.length; slot++) {
       if (this.#table.version(slot) === 0) isDead[slot] = 1;
+    }
     this.#sorted.fill(sorted, isDead);
   }
 

@@ -91,8 +91,11 @@ export class IndexBuilder {
 
   /** Sorts the keys so far without pauses. */
   sort(onProgress?: OnProgress): void {
-    if (this.#sorting !== undefined) while (this.sortNext());
-    else if (!this.#isSorted) this.#index.seal(onProgress);
+    if (this.#sorting !== undefined) {
+      while (this.sortNext());
+    } else if (!this.#isSorted) {
+      this.#index.seal(onProgress);
+    }
     this.#isSorted = true;
   }
 
@@ -104,8 +107,9 @@ export class IndexBuilder {
       const to = Math.min(from + groupRows, count);
       this.#index.restore(heads.keys, heads.keyOffsets.subarray(from, to + 1), this.#slots);
       this.#enter(heads, from, to);
-      if (heads.leases !== undefined || this.#leasePages.size > 0)
+      if (heads.leases !== undefined || this.#leasePages.size > 0) {
         this.#noteLeases(heads, from, to);
+      }
     }
   }
 

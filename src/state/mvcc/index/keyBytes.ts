@@ -50,8 +50,11 @@ export class KeyBytes {
     const address = length > sharedBytesMax ? this.#addSlab(length) : this.#place(length, owner);
     const slab = this.#slabs[address >>> 16] ?? noBytes;
     const at = 4 * (address & 0xffff);
-    if (length > loopBytesMax) slab.set(bytes.subarray(from, to), at);
-    else for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
+    if (length > loopBytesMax) {
+      slab.set(bytes.subarray(from, to), at);
+    } else {
+      for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
+    }
     this.usedBytes += storedKeyBytes(length);
     return address;
   }
@@ -83,8 +86,9 @@ export class KeyBytes {
     const units = this.#units[number] ?? noUnits;
     if (number === this.#currentSlabIndex) this.#currentSlabIndex = -1;
     const { usedBytes } = this;
-    for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0)
+    for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0) {
       at += owner < 0 ? -owner : unitsOf(move(owner, (number << 16) | (at + 1)));
+    }
     this.usedBytes = usedBytes;
     this.#release(number);
     return true;

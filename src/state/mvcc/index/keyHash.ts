@@ -29,8 +29,11 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
       const at = from + 4 * step;
       word = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
       word |= ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
-    } else if (step === words) word = tailOf(bytes, tailAt, to) | ((to - from) << 24);
-    else if (step === words + 1) v2 ^= 0xff;
+    } else if (step === words) {
+      word = tailOf(bytes, tailAt, to) | ((to - from) << 24);
+    } else if (step === words + 1) {
+      v2 ^= 0xff;
+    }
     v3 ^= word;
     v0 = (v0 + v1) | 0;
     v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;

@@ -123,9 +123,11 @@ export class KeyHistories {
     const pairs = new Float64Array(Width.subs * kept);
     for (let i = 0; i < kept; i++) this.#copy(i, pairs, Width.subs * i, Width.subs);
     const left = count - kept;
-    if (left > 0)
+    if (left > 0) {
       this.#move(kept, this.#width, (left + (left >= longCountMin ? 1 : 0)) * this.#width);
-    else this.#replaceRun(noRun);
+    } else {
+      this.#replaceRun(noRun);
+    }
     drop(pairs);
     return kept > count;
   }
@@ -219,7 +221,9 @@ export class KeyHistories {
     if (width === this.#width && count * width > loopPlacesMax) {
       const first = this.#from + from * width;
       page.set(this.#page.subarray(first, first + count * width), start);
-    } else for (let i = 0; i < count; i++) this.#copy(from + i, page, start + i * width, width);
+    } else {
+      for (let i = 0; i < count; i++) this.#copy(from + i, page, start + i * width, width);
+    }
     for (let i = 0; i < generationCount; i++) {
       const at = place + runPlaces - generationPlaces * (i + 1);
       const field = (offset: number): number => this.#generationField(firstGeneration + i, offset);

@@ -219,8 +219,9 @@ export class KeyTable {
     const bucket = this.#bucketOf(this.#word(slot, Word.hash));
     const next = this.#word(slot, Word.next);
     let before = this.#headOf(bucket);
-    if (before === slot) this.#setHead(bucket, next);
-    else {
+    if (before === slot) {
+      this.#setHead(bucket, next);
+    } else {
       while (this.#word(before, Word.next) !== slot) before = this.#word(before, Word.next);
       this.#setWord(before, Word.next, next);
     }
@@ -391,8 +392,9 @@ export class KeyTable {
   }
 
   #headOf(bucket: number): number {
-    if (bucket < this.#reservedBucketHeads.length)
+    if (bucket < this.#reservedBucketHeads.length) {
       return this.#reservedBucketHeads[bucket] ?? noKey;
+    }
     return this.#bucketHeads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
   }
 

@@ -74,8 +74,9 @@ export class NumberRuns {
     const size = this.#sizeClassOf(runPlaces);
     const last = addressAt(size, --size.runCount);
     if (last !== address) this.#move(last, address);
-    if (size.pageNumbers.length - size.runCount / size.runsPerPage > freePagesMax)
+    if (size.pageNumbers.length - size.runCount / size.runsPerPage > freePagesMax) {
       this.#releasePage(size.pageNumbers.pop() ?? 0);
+    }
   }
 
   /** The page that contains a run, starting at `placeOf`; valid until any run is freed. */
@@ -85,8 +86,9 @@ export class NumberRuns {
 
   #append(places: number): number {
     const size = this.#sizeClassOf(places);
-    if (size.runCount === size.pageNumbers.length * size.runsPerPage)
+    if (size.runCount === size.pageNumbers.length * size.runsPerPage) {
       size.pageNumbers.push(this.#addPage(places, size.runsPerPage));
+    }
     return addressAt(size, size.runCount++);
   }
 
@@ -96,8 +98,11 @@ export class NumberRuns {
     const from = 2 * placeOf(source, address);
     const to = 2 * placeOf(target, newAddress);
     const length = 2 * source.runPlaces;
-    if (length > loopPlacesMax) target.words.set(source.words.subarray(from, from + length), to);
-    else for (let i = 0; i < length; i++) target.words[to + i] = source.words[from + i] ?? 0;
+    if (length > loopPlacesMax) {
+      target.words.set(source.words.subarray(from, from + length), to);
+    } else {
+      for (let i = 0; i < length; i++) target.words[to + i] = source.words[from + i] ?? 0;
+    }
     this.#onMoved(target.words[to] ?? 0, newAddress);
   }
 

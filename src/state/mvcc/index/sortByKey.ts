@@ -29,8 +29,11 @@ interface Group {
 /** Sorts the slots of different keys, in place. */
 export function sortByKey(table: KeyTable, slots: Uint32Array, onProgress?: OnProgress): void {
   if (sortNearlySorted(table, slots)) return;
-  if (slots.length < groupMin) slots.sort((a, b) => table.compare(a, table.span(b), 0));
-  else for (const _ of new KeySort(table, slots.length).run(slots, onProgress));
+  if (slots.length < groupMin) {
+    slots.sort((a, b) => table.compare(a, table.span(b), 0));
+  } else {
+    for (const _ of new KeySort(table, slots.length).run(slots, onProgress));
+  }
 }
 
 /** The same with a pause after about `stepItems` keys were read. The table must not change meanwhile. */

@@ -154,7 +154,9 @@ export class SortedKeys {
    */
   visit(range: KeyBounds, visit: (slot: number) => boolean): void {
     this.#visitChunks(range, ({ slots }, from, to) => {
-      for (let i = from; i < to; i++) if (!visit(slots[i] ?? noKey)) return false;
+      for (let i = from; i < to; i++) {
+        if (!visit(slots[i] ?? noKey)) return false;
+      }
       return true;
     });
   }
@@ -190,7 +192,9 @@ export class SortedKeys {
     if (dead === count || to <= from) return 0;
     if (dead === 0 || to - from === count) return to - from - dead;
     let alive = 0;
-    for (let i = from; i < to; i++) if (this.#isAlive(slots[i] ?? noKey)) alive++;
+    for (let i = from; i < to; i++) {
+      if (this.#isAlive(slots[i] ?? noKey)) alive++;
+    }
     return alive;
   }
 
@@ -245,7 +249,11 @@ export class SortedKeys {
     const cut = appended ? position : chunk.count >>> 1;
     const right = chunk.slots.subarray(cut, chunk.count);
     let dead = 0;
-    if (chunk.dead > 0) for (const slot of right) if (!this.#isAlive(slot)) dead++;
+    if (chunk.dead > 0) {
+      for (const slot of right) {
+        if (!this.#isAlive(slot)) dead++;
+      }
+    }
     chunk.codes ??= codesOf(this.#table, chunk);
     this.#insertChunk(at + 1, right, dead).codes = chunk.codes?.slice().copyWithin(0, cut);
     chunk.count = cut;
@@ -287,8 +295,9 @@ export class SortedKeys {
   #endWithin(at: number, chunk: Chunk, to: ByteSpan | undefined): number {
     if (to === undefined) return chunk.count;
     // Compare with the next chunk first: usually the whole chunk is in the range.
-    if (at + 1 < this.#chunks.length && this.#firstKeys.compare(at + 1, to, 0) <= 0)
+    if (at + 1 < this.#chunks.length && this.#firstKeys.compare(at + 1, to, 0) <= 0) {
       return chunk.count;
+    }
     return this.#lowerBound(chunk, to);
   }
 

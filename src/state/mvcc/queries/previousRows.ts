@@ -38,8 +38,9 @@ export class PreviousRows {
   ): void {
     const main = state.index.main(slot);
     const sub = state.index.sub(slot);
-    if (this.#slots !== undefined) this.#slots.push(slot);
-    else if (
+    if (this.#slots !== undefined) {
+      this.#slots.push(slot);
+    } else if (
       this.#budget !== undefined &&
       (state.rows.mayWait(main, sub) || !this.#budget.takeKeys(1))
     ) {
@@ -88,8 +89,9 @@ class PreviousRowSteps implements RowSteps {
     this.#changes = changes;
     this.#earlierRows = earlierRows;
     this.#cursor = changes.state.rows.cursor((list) => {
-      for (let at = this.#next; at < changes.slots.length; at++)
+      for (let at = this.#next; at < changes.slots.length; at++) {
         if (!list(this.#versionAt(at))) return;
+      }
     });
   }
 

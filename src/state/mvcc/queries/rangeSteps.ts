@@ -209,11 +209,14 @@ export class RangeSteps {
   }
 
   #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
-    if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
-    else if (this.#endsWithRow) {
+    if (this.#topResults !== undefined) {
+      matches.push(this.#matchOf(version));
+    } else if (this.#endsWithRow) {
       this.#returnUnread(rows);
       this.#unread = { modified: version.modified, sub: version.sub };
-    } else rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+    } else {
+      rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+    }
   }
 
   #returnUnread(rows: Uint8Array[]): void {

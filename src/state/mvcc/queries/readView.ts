@@ -50,8 +50,9 @@ export class ReadView {
     this.#state.rows.attempt = responseBytes;
     const revision = query.revision <= 0 ? current : query.revision;
     if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
-    if (revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly)))
+    if (revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly))) {
       return this.#listNow(query, responseBytes);
+    }
     const steps = this.steps(query, revision);
     return { rows: steps.readAtOnce(responseBytes), more: steps.more, count: steps.count };
   }

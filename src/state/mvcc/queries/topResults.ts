@@ -55,8 +55,9 @@ export class TopResults {
   firstOf(matches: Match[]): readonly Match[] {
     const runs = this.#runs;
     // etcd's clients ask for the first or last key of a lock's queue.
-    if (this.#limit === 1 && matches.length > 0)
+    if (this.#limit === 1 && matches.length > 0) {
       return [matches.reduce((best, match) => (runs.compare(match, best) < 0 ? match : best))];
+    }
     return matches.sort((a, b) => runs.compare(a, b)).slice(0, this.#limit);
   }
 

@@ -130,6 +130,8 @@ export class UsageScan {
     if (isLive) {
       counts.liveBytes = bytes + valueBytes;
       counts.version = version;
-    } else counts.historyBytes += bytes + valueBytes;
+    } else {
+      counts.historyBytes += bytes + valueBytes;
+    }
   }
 }

@@ -46,8 +46,9 @@ export class DeadRows {
       page = { bits: new Int32Array(pageRevisions / 32), others: new Map() };
       this.#pages.set(number, page);
     }
-    if (sub === 0) page.bits[place >>> 5] = (page.bits[place >>> 5] ?? 0) | (1 << (place & 31));
-    else {
+    if (sub === 0) {
+      page.bits[place >>> 5] = (page.bits[place >>> 5] ?? 0) | (1 << (place & 31));
+    } else {
       const name = place * two32 + sub - (sub & 31);
       page.others.set(name, (page.others.get(name) ?? 0) | (1 << (sub & 31)));
     }
@@ -81,7 +82,9 @@ export class DeadRows {
       } else if (other !== undefined && Math.floor(other / two32) === place) {
         give(open.number * pageRevisions + place, takeSub(open, other));
         count++;
-      } else open.position = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
+      } else {
+        open.position = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
+      }
     }
     this.#count -= count;
     if (this.#count === 0) this.#close();

@@ -41,15 +41,17 @@ export class ReadAhead {
       this.#position = undefined;
       return false;
     }
-    if (this.#position === undefined || precedes(key, this.#position))
+    if (this.#position === undefined || precedes(key, this.#position)) {
       this.#runs = { ends: [], isComplete: false };
+    }
     const position = copyBytes(key);
     this.#position = position;
     const { ends, isComplete } = this.#runs;
     if (isComplete) return false;
     while (ends[0] !== undefined && !precedes(key, ends[0])) ends.shift();
-    if (this.#listeners === undefined && ends.length < runsMax)
+    if (this.#listeners === undefined && ends.length < runsMax) {
       this.#fetch(this.#cold, ends.at(-1) ?? position);
+    }
     if (ends.length >= runsMin) return false;
     this.#onWanted(this);
     return true;

@@ -139,12 +139,14 @@ export class RecentRows {
 
   #append(main: number, sub: number, slab: Slab | RowCopy, from: number, length: number): void {
     const row = this.#nextRow++;
-    if (sub === 0) this.#open(main, row);
-    else
+    if (sub === 0) {
+      this.#open(main, row);
+    } else {
       assert(
         main === this.#nextRevision - 1 && row === this.#rowOf(main, sub),
         "rows come in order",
       );
+    }
     if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
     const slot = row & (this.#slabs.length - 1);
     this.#slabs[slot] = slab;
@@ -247,8 +249,9 @@ export class RecentRows {
     if (
       main < this.#batchedUpToRevision ||
       (main === this.#batchedUpToRevision && sub < this.#batchedRowsOfPartialRevision)
-    )
+    ) {
       return false;
+    }
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
     this.#waitingRows--;
@@ -312,8 +315,9 @@ export class RecentRows {
     while (
       this.#firstRevision < this.#writtenUpToRevision &&
       (this.#isOverBudget || this.firstLazy < this.#writtenUpToRevision)
-    )
+    ) {
       this.#evict();
+    }
   }
 
   get #isOverBudget(): boolean {
@@ -381,8 +385,9 @@ export class RecentRows {
       if (!(slab instanceof RowCopy)) slab?.evictUpTo((this.#startOffsets[slot] ?? 0) + length);
       this.#slabs[slot] = noSlab;
     }
-    while (this.#runs[0]?.main === this.#firstRevision)
+    while (this.#runs[0]?.main === this.#firstRevision) {
       this.#retainedBytes -= this.#runs.shift()?.run.bytes ?? 0;
+    }
     while (this.#copies.first?.main === this.#firstRevision) this.#copies.shift();
     this.#firstRevision++;
   }

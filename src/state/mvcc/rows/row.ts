@@ -159,9 +159,13 @@ export class StoredHead implements RowHead {
       if (tag === RowTag.key) {
         this.key.from = at;
         this.key.to = at + number;
-      } else if (tag === RowTag.create) this.created = number;
-      else if (tag === RowTag.mod) this.main = number;
-      else if (tag === RowTag.version) this.version = number;
+      } else if (tag === RowTag.create) {
+        this.created = number;
+      } else if (tag === RowTag.mod) {
+        this.main = number;
+      } else if (tag === RowTag.version) {
+        this.version = number;
+      }
       if (hasLength(tag)) at += number;
     }
   }

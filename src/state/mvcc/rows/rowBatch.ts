@@ -66,8 +66,9 @@ export class RowBatch {
     for (; bucket < firsts.length; bucket++) {
       for (link = firsts[bucket] ?? 0; link > 0; link = nexts[link - 1] ?? 0) {
         for (; cursor.isStepOver; cursor.beginStep(bounds)) yield;
-        if (ahead !== undefined && link === firsts[bucket])
+        if (ahead !== undefined && link === firsts[bucket]) {
           while (rows.wantFrom(ahead, this.#get(link - 1, Field.main), 0)) yield;
+        }
         cursor.advance();
         cursor.count(this.#readSize(rows, link - 1));
       }

@@ -133,8 +133,9 @@ export class Rows {
     this.#wanted = [];
     this.#wantedRuns = [];
     const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
-    for (let i = 0; i < wanted.length; i += 2)
+    for (let i = 0; i < wanted.length; i += 2) {
       writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
+    }
     return { keys: new Uint8Array(keys.buffer, keys.byteOffset, keys.length), runs };
   }
 
@@ -232,7 +233,9 @@ export class Rows {
       this.#cache.rows[slot] = fits ? row : undefined;
       this.#cache.mainRevisions[slot] = main;
       this.#cache.subRevisions[slot] = sub;
-    } else if (row.length >= largeRowBytesMin) this.largeRows.add(main, sub, row);
+    } else if (row.length >= largeRowBytesMin) {
+      this.largeRows.add(main, sub, row);
+    }
     return row;
   }
 }

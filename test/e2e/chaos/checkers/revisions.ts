@@ -24,7 +24,9 @@ type State = ReadonlyMap<string, ObservedKeyValue>;
 /** @throws {Violation} */
 export function checkRevisions(calls: readonly Call[], space: KeySpace, history: History): void {
   const check = new RevisionChecker(calls, space, history);
-  for (const call of calls) if (call.state === "done") check.checkResponse(call);
+  for (const call of calls) {
+    if (call.state === "done") check.checkResponse(call);
+  }
   check.explainAll();
 }
 
@@ -41,8 +43,9 @@ class RevisionChecker {
     this.#calls = calls;
     this.#space = space;
     this.#history = history;
-    for (const call of calls)
+    for (const call of calls) {
       if ("value" in call.action) this.#byValue.set(call.action.value, call);
+    }
   }
 
   checkResponse(call: Call): void {
@@ -97,8 +100,9 @@ class RevisionChecker {
         (key) => !isSamePair(before.get(key), after.get(key)),
       );
       if (changed.length === 0) continue;
-      for (const key of changed)
+      for (const key of changed) {
         this.#checkGeneration(revision, key, before.get(key), after.get(key));
+      }
       this.#explain(revision, changed, after, deletes);
     }
   }

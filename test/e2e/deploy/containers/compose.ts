@@ -41,8 +41,9 @@ export async function checkPlainCompose(shell: Shell): Promise<void> {
   await step("compose.yml starts three healthy members, which keep their data", async () => {
     await shell.run("docker compose up --detach --wait; quorlet put greeting hello");
     await shell.run("docker compose down; docker compose up --detach --wait");
-    for (const port of [2379, 22379, 32379])
+    for (const port of [2379, 22379, 32379]) {
       assert.match(await shell.run(`quorlet --endpoints localhost:${port} get greeting`), /hello/);
+    }
   });
 }
 

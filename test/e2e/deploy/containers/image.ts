@@ -78,8 +78,9 @@ export async function checkImage({ dockerHost, image, previous }: Options): Prom
     const [, run = ""] = blockOf("guide/install.md", "docker run", replacements).split("\n");
     await shell.run(run);
     await until("healthy");
-    for (const port of [2379, 22379, 32379])
+    for (const port of [2379, 22379, 32379]) {
       await shell.run(`quorlet --endpoints 127.0.0.1:${port} put greeting hello`);
+    }
     assert.equal((await fetch("http://127.0.0.1:2379/ui/")).status, 200);
   });
 }

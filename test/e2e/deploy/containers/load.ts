@@ -59,8 +59,9 @@ export async function underLoad(
     const lines = loads.map((load) => load.line({ pattern: /^report (.*)/, timeoutMs }));
     const reports = (await Promise.all(lines)).map(([, json = ""]): LoadReport => JSON.parse(json));
     for (const report of reports) console.log(JSON.stringify(report));
-    for (const { client, writes, missedEvents } of reports)
+    for (const { client, writes, missedEvents } of reports) {
       assert.ok(writes > 0 && missedEvents === 0, `${client} has missed events`);
+    }
     return reports;
   } finally {
     await Promise.all(loads.map((load) => load.kill9()));

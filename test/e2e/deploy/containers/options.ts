@@ -65,7 +65,9 @@ export function readOptions(args: string[]): Options {
   const { "previous-image": previousImage, "previous-chart": chart } = values;
   const { "stop-node": stop, "start-node": start, "slowest-ms": slowestMs = "500" } = values;
   const hasTag = (name: string): boolean => /:[\w.-]+$/.test(name);
-  for (const name of only) if (!testNames.includes(name)) fail(`There is no test "${name}".`);
+  for (const name of only) {
+    if (!testNames.includes(name)) fail(`There is no test "${name}".`);
+  }
   if (!image || !hasTag(image)) fail("--image must name an image and its tag.");
   if (previousImage && !hasTag(previousImage)) fail("--previous-image must have a tag.");
   if (!dockerHost && !kubeContext) fail("--docker-host or --kube-context is required.");

@@ -50,8 +50,9 @@ export async function succeedsUnless(rejection: RegExp, call: Promise<unknown>):
     await call;
     return true;
   } catch (error) {
-    if (tooManyRequests.test(errorMessage(error)) || rejection.test(errorMessage(error)))
+    if (tooManyRequests.test(errorMessage(error)) || rejection.test(errorMessage(error))) {
       return false;
+    }
     throw error;
   }
 }

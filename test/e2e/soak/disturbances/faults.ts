@@ -32,8 +32,9 @@ export const faults: readonly Disturbance[] = [
         succeedsUnless(rejection, callOnce(loader, paths.put, putOf("/app/loaded", bytes)));
       // While a client is alone, only a lack of memory is a reason to reject it.
       const stored = await Promise.all(Array.from({ length: 2000 }, () => put(10_000, retryable)));
-      for (let i = 0; i < 300; i++)
+      for (let i = 0; i < 300; i++) {
         trial.repeat(400, () => sleep(i).then(() => put(20_000, overload)));
+      }
       await trial.check();
       assert.ok(
         trial.leader.memoryBytes < 2 ** 30 || !stored.includes(false),
@@ -96,8 +97,9 @@ export const faults: readonly Disturbance[] = [
             if (
               written < 400 &&
               (await succeedsUnless(overload, callOnce(caller, paths.put, request)))
-            )
+            ) {
               written++;
+            }
           });
         }
       }
@@ -110,8 +112,9 @@ export const faults: readonly Disturbance[] = [
     summary: "The limit of the leader's control group changes to 1 GiB while it runs.",
     async run(trial) {
       const { leader } = trial;
-      if (leader.group === undefined)
+      if (leader.group === undefined) {
         throw new Unavailable("changing the limit requires a control group");
+      }
       const { group, memoryBytes } = leader;
       const change = (bytes: number): void => {
         group.setMemory(bytes);
@@ -139,8 +142,9 @@ export const faults: readonly Disturbance[] = [
       // Each write waits for seconds behind those that are already in the log.
       trial.allowMoreTime("lock", "compact");
       const request = putOf("/batch/loaded", 10_000);
-      for (let i = 0; i < 200; i++)
+      for (let i = 0; i < 200; i++) {
         trial.repeat(200, () => succeedsUnless(overload, callOnce(greedy, paths.put, request)));
+      }
       trial.repeat(100, async () => {
         const startMs = performance.now();
         await callOnce(bystander, paths.put, putOf("/team/small", 1)).catch((error) => {

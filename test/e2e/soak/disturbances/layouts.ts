@@ -21,8 +21,9 @@ export const standardLayout: Layout = {
     const candidate = disks ?? new SlowDisks();
     if (disks === undefined && !candidate.supports(process.execPath, library)) return;
     disks = candidate;
-    for (const member of members)
+    for (const member of members) {
       member.environment = candidate.environment(member.ports.peer, library);
+    }
   },
 };
 
@@ -37,8 +38,9 @@ export function slowDisk(
   ms: number,
   pathPart = "",
 ): () => void {
-  if (disks === undefined)
+  if (disks === undefined) {
     throw new Unavailable("slowing a disk requires a C compiler (cc) and Linux 5.19");
+  }
   disks.setDelay(ports.peer, ms, pathPart);
   const heal = (): void => disks?.setDelay(ports.peer, 0);
   trial.atEnd(heal);
@@ -72,8 +74,9 @@ export const separateArbiterDisk: Layout = {
     mkdirSync(dataDir);
     if (
       spawnSync("mount", ["-t", "tmpfs", "-o", "size=300m,mode=700", "none", dataDir]).status !== 0
-    )
+    ) {
       throw new Unavailable("mounting a file system requires root");
+    }
     const unmount = (): void => void spawnSync("umount", ["--lazy", dataDir]);
     process.prependListener("exit", unmount);
     cleanup.defer(() => {

@@ -90,8 +90,9 @@ export const locks: readonly Disturbance[] = [
       trial.cleanup.defer(() => config.unset("user.batch.requests-per-second"));
       let isLimited = false;
       trial.repeat(10, async () => {
-        if (!(await succeedsUnless(retryable, range(caller, { key: Buffer.from(name) }))))
+        if (!(await succeedsUnless(retryable, range(caller, { key: Buffer.from(name) })))) {
           isLimited = true;
+        }
       });
       await trial.until("the user has not been limited", () => isLimited);
       await trial.check(async () => {
@@ -122,8 +123,9 @@ export const locks: readonly Disturbance[] = [
               overload,
               callMethod(near, "/v3electionpb.Election/Proclaim", proclamation),
             )
-          )
+          ) {
             count++;
+          }
         });
       }
       await trial.until("no proclamation has succeeded", () => count > 0);

@@ -20,8 +20,9 @@ const noSpace = /quota|space exceeded/;
 async function quotaThatFits(trial: Trial): Promise<void> {
   for (let keys: number = quota.keys, bytes = 500e6; keys > 1; keys >>= 1, bytes >>= 1) {
     let warnings: readonly string[] = [];
-    for (const prefix of quotaPrefixes)
+    for (const prefix of quotaPrefixes) {
       ({ warnings } = await trial.cluster.root.quotas.set(prefix, { keys, bytes }));
+    }
     if (!warnings.some((warning) => /memory/i.test(warning))) return;
   }
 }

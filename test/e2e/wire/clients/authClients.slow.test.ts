@@ -116,8 +116,9 @@ for (const { path, version } of findEtcdctls()) {
     assert.match(printed[2] ?? "", /permission denied/);
   });
 }
-if (findEtcdctls().length === 0)
+if (findEtcdctls().length === 0) {
   test("etcdctl authenticates as it does with etcd", { skip: noEtcdctlReason }, () => {});
+}
 
 test("the Go client authenticates as it does with etcd", { skip: noEtcd || noGo }, async () => {
   const command = await goClient(folder);

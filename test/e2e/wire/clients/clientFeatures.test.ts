@@ -55,7 +55,9 @@ for (const { name, skip, start } of servers) {
         ["a", "in/b"],
       );
       const events: string[] = [];
-      for await (const { pair } of watch) if (events.push(pair.keyText()) === 2) break;
+      for await (const { pair } of watch) {
+        if (events.push(pair.keyText()) === 2) break;
+      }
       assert.deepEqual(events, ["a", "in/b"]);
       const lock = await team.lock("job");
       assert.equal((await client.getAll({ prefix: "team/job/" })).count, 1);

@@ -72,8 +72,9 @@ for (const { name, skip, on } of ways) {
       const late = client.watch("a", { from: 1 });
       for (const events of [watch, late]) {
         const values: string[] = [];
-        for await (const { pair } of events)
+        for await (const { pair } of events) {
           if (values.push(pair.text()) && pair.text() === "2") break;
+        }
         assert.deepEqual(values.slice(-2), ["1", "2"]);
       }
       const outsider = clientOf({ user: "ann", password: "wrong" });
@@ -104,7 +105,9 @@ test("a client with a signed token follows every change of users and roles", asy
     await client.put("a", `${round}`);
   }
   const values: string[] = [];
-  for await (const { pair } of watch) if (values.push(pair.text()) === 5) break;
+  for await (const { pair } of watch) {
+    if (values.push(pair.text()) === 5) break;
+  }
   assert.deepEqual(values, ["0", "1", "2", "3", "4"]);
   assert.equal(lease.lost.aborted, false);
   client.close();

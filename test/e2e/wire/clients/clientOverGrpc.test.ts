@@ -117,7 +117,9 @@ test("a stalled reader applies backpressure to its stream without blocking other
   const value = new Uint8Array(50_000);
   for (let i = 0; i < 200; i++) await client.put(`slow/${i}`, value);
   let count = 0;
-  for await (const _ of lazy) if (++count === 200) break;
+  for await (const _ of lazy) {
+    if (++count === 200) break;
+  }
   assert.equal(count, 200);
   client.close();
 });

@@ -22,8 +22,9 @@ function recordPath(binary: EtcdctlBinary): string {
   return join(projectRoot, "test/e2e/wire/expected", `etcdctl-${binary.version}.txt`);
 }
 
-if (binaries.length === 0)
+if (binaries.length === 0) {
   test("etcdctl prints the same output as with etcd", { skip: noEtcdctlReason });
+}
 
 for (const binary of binaries) {
   const path = recordPath(binary);

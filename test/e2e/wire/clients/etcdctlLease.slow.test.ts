@@ -14,8 +14,9 @@ import { type RunningCluster, Server } from "../../../support/servers/server.ts"
 const binary = findEtcd();
 const clients = findEtcdctls();
 
-if (clients.length === 0)
+if (clients.length === 0) {
   test("etcdctl lease prints the same output as with etcd", { skip: noEtcdctlReason });
+}
 
 /** LEASE stands for the id of the one lease with keys, as etcdctl takes it. */
 const steps: readonly (readonly string[])[] = [

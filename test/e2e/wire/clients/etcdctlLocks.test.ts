@@ -17,8 +17,9 @@ const binary = findEtcd();
 const clients = findEtcdctls();
 const lineMsMax = 30_000;
 
-if (clients.length === 0)
+if (clients.length === 0) {
   test("etcdctl lock and elect work with Quorlet", { skip: noEtcdctlReason });
+}
 
 const packages = { Lock: "v3lockpb", Unlock: "v3lockpb", Campaign: "v3electionpb" } as const;
 const services = { ...packages, Lock: "Lock", Unlock: "Lock", Campaign: "Election" } as const;

@@ -129,8 +129,9 @@ async function writePast(endpoint: string): Promise<void> {
     ["foo2", "1"],
     ["bar", "1"],
     ["foo", "2"],
-  ] as const)
+  ] as const) {
     await client.put(key, value);
+  }
   await client.remove("foo");
   client.close();
 }

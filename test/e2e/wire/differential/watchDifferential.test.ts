@@ -109,7 +109,9 @@ test("random writes, compactions and watches produce the same streams as in etcd
       }
       assert.deepEqual([...(got?.[s]?.keys() ?? [])].sort(), [...watchers.keys()].sort());
     }
-    for (const side of sides) for (const stream of side.streams) checkMessages(stream.responses);
+    for (const side of sides) {
+      for (const stream of side.streams) checkMessages(stream.responses);
+    }
     t.diagnostic(`${actCount} acts, revision ${sides[0].revision}, ${events} lines compared`);
   } finally {
     for (const side of sides) side.close();
@@ -140,8 +142,9 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
   }
   for (let act = 0; act < actCount; act++) {
     const kind = random.integer(100);
-    if (kind < 55) await both("Put", putOf(act, keyOf(random.integer(1000))));
-    else if (kind < 65) {
+    if (kind < 55) {
+      await both("Put", putOf(act, keyOf(random.integer(1000))));
+    } else if (kind < 65) {
       const pick = random.integer(1000);
       await both("DeleteRange", { key: keyOf(pick), range_end: endOf(pick) });
     } else if (kind < 75) {
@@ -161,8 +164,9 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
       const [compactedIds] = live.splice(random.integer(live.length), 1);
       // What is on its way when it is cancelled may or may not arrive.
       await settle();
-      for (const side of sides)
+      for (const side of sides) {
         await cancelled(side.streams[compactedIds?.stream ?? 0], compactedIds?.id ?? 0);
+      }
     } else if (kind >= 96) {
       await settle();
       floor = Math.max(floor, sides[0].revision - random.integer(30));

@@ -194,8 +194,9 @@ test("with etcd's flags, a force beside a quorum warns, and the members that it 
   await cluster.run(2);
   flags.pop();
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
-  for (const at of [0, 1])
+  for (const at of [0, 1]) {
     assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
+  }
   await cluster.stop(2);
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 1, "get order", /paid/);

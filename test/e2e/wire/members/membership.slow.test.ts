@@ -230,7 +230,9 @@ function shape(json: string): string {
       for (const [key, inner] of Object.entries(value)) {
         walk(inner, Array.isArray(value) ? `${path}[]` : `${path}.${key}`);
       }
-    } else texts.add(`${path}: ${path.endsWith("ersion") ? value : typeof value}`);
+    } else {
+      texts.add(`${path}: ${path.endsWith("ersion") ? value : typeof value}`);
+    }
   };
   walk(JSON.parse(json), "");
   return [...texts].sort().join("\n");

@@ -200,8 +200,9 @@ onEachEngine(
             () => true,
             () => false,
           ))
-        )
+        ) {
           await sleep(50);
+        }
       }
       t.diagnostic(`written again after ${Math.round(performance.now() - sinceMs)} ms`);
       for (const client of clients) client.close();

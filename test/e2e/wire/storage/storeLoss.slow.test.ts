@@ -45,8 +45,9 @@ async function untilCompacted(
   const endMs = performance.now() + timeoutMs;
   for (let count = 60; ; count = Math.min(2 * count, 1_000)) {
     const id = await live(count);
-    if ((await logBase(dataDir, id)) > 0)
+    if ((await logBase(dataDir, id)) > 0) {
       return memberDirectory(stateDirectory(dataDir), MemberId(id));
+    }
     assert.ok(performance.now() < endMs, "the log is never cut");
   }
 }
@@ -64,8 +65,9 @@ const losses: Readonly<Record<string, (store: string) => void>> = {
     const file = join(store, "data.mdb");
     const bytes = readFileSync(file);
     // No value of 2,000 bytes fits into a page beside these; the names of tables stay.
-    for (let page = 2; page < bytes.length / 4096; page++)
+    for (let page = 2; page < bytes.length / 4096; page++) {
       bytes.fill(0x5a, page * 4096 + 2000, page * 4096 + 2100);
+    }
     writeFileSync(file, bytes);
   },
 };

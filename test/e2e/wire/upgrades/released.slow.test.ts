@@ -165,8 +165,9 @@ function testArchive(archive: string, position: number): void {
         const { endpoint } = await member.run([verb, ...common, ...flags]);
         const token = existsSync(login) ? await logIn(endpoint, textIn(login)) : undefined;
         if (token !== undefined) await checkPermissions(endpoint);
-        if (existsSync(`${name}.quota`))
+        if (existsSync(`${name}.quota`)) {
           await checkQuotas(endpoint, textIn(login), textIn(`${name}.quota`));
+        }
         const { kvs = [], header } = await range(
           endpoint,
           { key: "AA==", range_end: "AA==" },

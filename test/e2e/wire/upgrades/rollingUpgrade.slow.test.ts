@@ -58,8 +58,9 @@ async function newRestorer(
     ["lease", "grant", "600"],
     ["role", "add", "team"],
     ["snapshot", "save", file],
-  ])
+  ]) {
     await ownCtl({ tool: "quorlet", args: [...args, `--endpoints=${source.endpoint}`] });
+  }
   let count = 0;
   return (flags) => {
     const program = count++ % 2 === 0 ? quorlet.path : release;

@@ -34,11 +34,12 @@ const setUp = (callerOf: () => TokenLookup) => {
     return call;
   };
   const enable = (): void => {
-    for (const change of enablingAuth)
+    for (const change of enablingAuth) {
       assert.equal(
         member.auth.apply(change, () => {}),
         undefined,
       );
+    }
   };
   return { member, ask, enable };
 };

@@ -61,8 +61,9 @@ for (const [kind, options, rejected] of [
 
     await t.test("an empty new password disables password login", async () => {
       assert.equal(await auth(root, "UserChangePassword", { name: "ann" }), "ok");
-      for (const password of ["", "ann"])
+      for (const password of ["", "ann"]) {
         assert.match(await logIn("ann", password), /authentication failed/);
+      }
     });
 
     await t.test("hashedPassword sets the password if it is a bcrypt hash", async () => {

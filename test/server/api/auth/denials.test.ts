@@ -124,8 +124,9 @@ for (const [change, user, applied, missed] of [
     const { cluster, methods } = laggingFollower(applied, missed);
     const calls = requests.map((request) => new Caller(user).send(methods, request));
     cluster.tick(10);
-    for (const [i, { results }] of calls.entries())
+    for (const [i, { results }] of calls.entries()) {
       assert.deepEqual([...new Set(results)], ["ok"], JSON.stringify(requests[i]));
+    }
   });
 }
 
@@ -183,8 +184,9 @@ test("a request that is not allowed is denied exactly once", () => {
   const { cluster, methods } = laggingFollower(enable, addRoot("ann"));
   const calls = requests.map((request) => new Caller(undefined).send(methods, request));
   cluster.tick(10);
-  for (const [i, { results }] of calls.entries())
+  for (const [i, { results }] of calls.entries()) {
     assert.match(results.join(), /^[^,]*user name is empty$/, JSON.stringify(requests[i]));
+  }
 });
 
 test("without a quorum, a user gets an error to retry, and missing credentials are reported at once", () => {

@@ -57,8 +57,9 @@ test("a denied renewal ends its stream only after the responses to earlier renew
   attachForeignKey(server);
   const { id } = followerOf(server.cluster);
   const call = server.send("writer", `${service}/LeaseKeepAlive`, { ID: 404 }, id);
-  for (const lease of [ID, 404])
+  for (const lease of [ID, 404]) {
     sendToStream(call.stream, encode("etcdserverpb.LeaseKeepAliveRequest", { ID: lease }));
+  }
   server.cluster.settle();
   assert.equal(call.result, denied);
   assert.notEqual(call.received, "");
@@ -66,14 +67,16 @@ test("a denied renewal ends its stream only after the responses to earlier renew
 
 test("listing the keys of a large lease needs the permission for each of them", () => {
   const server = new SecuredServer();
-  for (let i = 0; i <= listedPerStepMax; i++)
+  for (let i = 0; i <= listedPerStepMax; i++) {
     server.send("root", "/etcdserverpb.KV/Put", { key: `p/${i}`, lease: ID });
+  }
   assertDeniedWithForeignKey(server, "LeaseTimeToLive", { ID, keys: true });
 });
 
 test("listing many leases needs the permission for all their keys", () => {
   const server = new SecuredServer();
-  for (let i = 0; i < listedPerStepMax; i++)
+  for (let i = 0; i < listedPerStepMax; i++) {
     server.send("root", `${service}/LeaseGrant`, { TTL: 60 });
+  }
   assertDeniedWithForeignKey(server, "LeaseLeases", {});
 });

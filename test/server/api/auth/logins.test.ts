@@ -207,8 +207,9 @@ for (const [kind, lifetimeMs] of [
     const ann = { ...logIn("ann"), certificate: "root" };
     assert.deepEqual([get(root, "other"), get(ann)], ["ok", "ok"]);
     assert.match(get(ann, "other"), /permission denied/);
-    for (const token of [`a${ann.token}`, `${ann.token}x`, `${"a".repeat(16)}.999`])
+    for (const token of [`a${ann.token}`, `${ann.token}x`, `${"a".repeat(16)}.999`]) {
       assert.match(get({ ...ann, token }), /invalid auth token/);
+    }
     assert.deepEqual([open(ann, keepAlive)(), open(root, snapshot)()], [served, served]);
     const stream = open(ann, keepAlive);
     clock.nowMs += lifetimeMs - 1;
@@ -223,8 +224,9 @@ for (const [kind, lifetimeMs] of [
       const { send, change, logIn, open } = start(kind);
       const ann = logIn("ann");
       const stream = open(ann, keepAlive);
-      for (const method of methods)
+      for (const method of methods) {
         change(method, { name: "ann", ...(method !== "UserDelete" && { password: "ann" }) });
+      }
       const rejected = kind === "jwt" ? /store is old/ : /invalid auth token/;
       assert.match(`${send(ann, "Auth/UserGet", { name: "ann" }).result}`, rejected);
       assert.match(stream(), /^cancel: /);

@@ -100,7 +100,9 @@ test("an observer does not follow a leader if a snapshot has just revoked its pe
   const tasks: (() => void)[] = [];
   t.mock.method(globalThis, "queueMicrotask", (task: () => void) => void tasks.push(task));
   cluster.onStep = () => {
-    if (internals.applier !== applier) for (const task of tasks.splice(0)) task();
+    if (internals.applier !== applier) {
+      for (const task of tasks.splice(0)) task();
+    }
   };
   const call = server.send("reader", "/v3electionpb.Election/Observe", { name: "p/new" }, id);
   cluster.tick(1);

@@ -123,8 +123,9 @@ test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
       assert.deepEqual(tokens.callerOf(token), root);
       const otherAlgorithm = external(claims, "none", options);
       const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
-      for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."])
+      for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."]) {
         assert.equal(tokens.callerOf(bad), undefined, `${namedCurve} ${bad}`);
+      }
     }
   }
 });
@@ -192,8 +193,9 @@ test("unusable JWT keys are rejected at startup, and a public key alone only ver
       { method: "ES256", privateKey: keyFor("ES256"), publicKey: keyFor("ES256") },
       /does not match/,
     ],
-  ] as const)
+  ] as const) {
     assert.throws(() => new JwtTokens({ ...options, ttlSec: 60 }), error);
+  }
   const tokens = new JwtTokens({ method: "RS256", publicKey: pem(rsa), ttlSec: 60 });
   assert.throws(() => issue(tokens), errAuthUnsigned);
   assert.deepEqual(tokens.callerOf(external(claims)), root);

@@ -379,8 +379,9 @@ test("a compaction responds immediately, or after old revisions are removed if i
     if (waits) member.state.revision = Revision(20);
     for (const done of member.compactions) done();
     assert.equal(call.responses.length, 1, reason);
-    if (outcome.kind === "rejected") assert.equal(call.responses[0], outcome.error, reason);
-    else {
+    if (outcome.kind === "rejected") {
+      assert.equal(call.responses[0], outcome.error, reason);
+    } else {
       const revision = waits ? "20" : "9";
       const want = { header: { ...header, revision, raft_term: "7" } };
       assert.deepEqual(responseOf(call, "CompactionResponse"), want, reason);

@@ -18,8 +18,9 @@ export class LockCluster extends LocalServer {
     this.#path = path;
     this.leader = this.cluster.leader().id;
     this.follower = this.cluster.ids.find((id) => id !== this.leader) ?? assert.fail();
-    for (const id of [1, 2, 3])
+    for (const id of [1, 2, 3]) {
       this.call("admin", "/etcdserverpb.Lease/LeaseGrant", message(100, id));
+    }
     this.cluster.tick(1);
   }
 

@@ -29,8 +29,9 @@ export class Disk implements ColdReads {
 
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void {
     this.fetches.push(() => {
-      for (let at = 0; at < keys.length; at += keyBytes)
+      for (let at = 0; at < keys.length; at += keyBytes) {
         this.#fetched.add(toLatin1(keys.subarray(at, at + keyBytes)));
+      }
       done();
     });
   }
@@ -81,8 +82,9 @@ export async function filledServer(disk: Disk, valueBytes = 0): Promise<LocalSer
 
     constructor(options: ConstructorParameters<typeof MemoryEngine>[0]) {
       super(options);
-      if (!hasEngine)
+      if (!hasEngine) {
         disk.scanFrom = (from, visit) => super.scan({ table: Table.key, from }, visit);
+      }
       hasEngine = true;
     }
 

@@ -30,8 +30,9 @@ async function filledServer(): Promise<LocalServer> {
   const readBounds = { ...defaultReadBounds, singleStepKeysMax: 10 };
   const memoryLimits = { keptResponseBytes: valueBytes };
   const server = new LocalServer({ thresholds: { readBounds, memoryLimits } });
-  for (let i = 0; i < keyCount; i++)
+  for (let i = 0; i < keyCount; i++) {
     server.call("a", `${kv}/Put`, message(`k${i}`, "v".repeat(valueBytes)));
+  }
   await server.settle(10);
   return server;
 }
@@ -57,8 +58,8 @@ function readerOf({ later }: CallState) {
 for (const [method, request] of [
   ["Range", message("k", "l")],
   ["DeleteRange", message("k", "l", 1)],
-] as const)
-  for (const hasBegun of [true, false])
+] as const) {
+  for (const hasBegun of [true, false]) {
     test(`a ${method} whose client ${hasBegun ? "pauses" : "reads nothing"} fails once it has delayed a compaction too long`, async () => {
       const server = await filledServer();
       const call = server.call("a", `${kv}/${method}`, request);
@@ -79,6 +80,8 @@ for (const [method, request] of [
       assert.deepEqual(reader.errors, [errTimeout]);
       assert.equal(reader.bytes > 0, hasBegun);
     });
+  }
+}
 
 /** A member whose compaction has long been waiting for the reader. */
 async function delayedCompaction() {
@@ -140,15 +143,16 @@ const needs: Readonly<Record<string, (server: LocalServer, t: TestContext) => un
   },
 };
 
-for (const [need, cause] of Object.entries(needs))
+for (const [need, cause] of Object.entries(needs)) {
   test(`${need} ends a response that delays a compaction`, async (t) => {
     const { server, store, ends } = await delayedCompaction();
     cause(server, t);
     await server.settle(10);
     assert.deepEqual([ends, store.compactionSettled], [[errTimeout], true]);
   });
+}
 
-for (const protocol of ["gRPC", "JSON"])
+for (const protocol of ["gRPC", "JSON"]) {
   test(`a streamed response over ${protocol} is counted with the status of its end`, async (t) => {
     const server = await filledServer();
     const stats = new GrpcStats();
@@ -182,6 +186,7 @@ for (const protocol of ["gRPC", "JSON"])
     const { handled } = stats.of(path);
     assert.deepEqual([handled[StatusCode.ok], handled[errTimeout.code]], [0, 1]);
   });
+}
 
 test("a read of few keys that turns out to be streamed starts again among the large reads", async (t) => {
   const server = await filledServer();
@@ -206,7 +211,7 @@ test("a read of few keys that turns out to be streamed starts again among the la
   assert.equal(compaction.result, "ok");
 });
 
-for (const isCancelled of [false, true])
+for (const isCancelled of [false, true]) {
   test(`the response to a write waits for memory until ${isCancelled ? "it is cancelled" : "there is some"}`, async () => {
     const server = await filledServer();
     const waiters: NonNullable<LocalServer["waiters"]> = [];
@@ -215,8 +220,9 @@ for (const isCancelled of [false, true])
     await server.settle();
     assert.deepEqual([call.result, waiters.length], ["waiting", 1]);
     server.waiters = undefined;
-    if (isCancelled) call.cancel();
-    else {
+    if (isCancelled) {
+      call.cancel();
+    } else {
       waiters[0]?.onCapacity();
       assert.ok(readerOf(call).later.length > keyCount * valueBytes);
       call.later?.close();
@@ -225,3 +231,4 @@ for (const isCancelled of [false, true])
     await server.settle(10);
     assert.equal(compaction.result, "ok");
   });
+}

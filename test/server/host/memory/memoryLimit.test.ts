@@ -37,24 +37,26 @@ const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-for (const [name, files] of Object.entries(groups))
+for (const [name, files] of Object.entries(groups)) {
   test(`the memory budget follows the limit of ${name}`, () => {
     const { bytes, source } = memoryBudgetOf(1, 0, systemWith(files));
     assert.deepEqual({ bytes, source }, { bytes: 300 * mib, source: "control group" });
   });
+}
 
 test("without a lower limit, the members of a process divide the machine's memory", () => {
   const unlimited = {
     "/proc/self/cgroup": "4:memory:/\n",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes": noLimitV1,
   };
-  for (const files of [{}, unlimited])
+  for (const files of [{}, unlimited]) {
     assert.deepEqual(memoryBudgetOf(4, 0, systemWith(files)), {
       bytes: 2048 * mib,
       source: "machine",
       members: 4,
       heapBytes: 2048 * mib,
     });
+  }
 });
 
 test("a configured memory budget replaces the limit of the control group", () => {

@@ -44,8 +44,10 @@ test("the first keys of chunks are found after they have moved", () => {
   const keyOf = (at: number, round: number) =>
     spanOf(bytes(`${1_000 + at}`.padEnd(4 + round, "x")));
   for (let at = 0; at < 500; at++) keys.insert(at, keyOf(at, 0));
-  for (let round = 1; round <= 100; round++)
+  for (let round = 1; round <= 100; round++) {
     for (let at = 0; at < 500; at += 2) keys.replace(at, keyOf(at, round));
-  for (let at = 0; at < 500; at++)
+  }
+  for (let at = 0; at < 500; at++) {
     assert.equal(keys.compare(at, keyOf(at, at % 2 ? 0 : 100), 0), 0);
+  }
 });

@@ -86,8 +86,9 @@ test("a lookup at a revision finds the version visible at that revision", () => 
     { at: 8, want: [8, 8, 0, 1], reason: "a new generation restarts the version" },
     { at: 9, want: [8, 8, 0, 1], reason: "nothing newer" },
   ];
-  for (const { at, want, reason } of rows)
+  for (const { at, want, reason } of rows) {
     assert.deepEqual(seen(index, at), want, `at ${at}: ${reason}`);
+  }
 });
 
 test("a revision with several changes to a key shows the last one", () => {
@@ -164,7 +165,9 @@ test("a random history compacted at any revision matches a list of all states", 
         if (main === 0 || !sameRevision) {
           main = main + 1;
           sub = 0;
-        } else sub++;
+        } else {
+          sub++;
+        }
         if (deletes && index.alive) index.tombstone(main, sub);
         else if (!deletes) index.put(main, sub);
         states[main] = seen(index, main);

@@ -37,10 +37,11 @@ test("each run keeps its numbers while other runs are allocated and freed", () =
   const owners: number[] = [];
   for (let step = 0; step < 20_000; step++) {
     const isGrowing = step % 4_000 < 2_000;
-    if (random.oneIn(4) !== isGrowing)
+    if (random.oneIn(4) !== isGrowing) {
       owners.push(marked.take((4 << random.integer(11)) + 2 * random.integer(2)));
-    else
+    } else {
       for (const owner of owners.splice(random.integer(owners.length + 1), 1)) marked.free(owner);
+    }
   }
 });
 
@@ -50,9 +51,13 @@ test("pages are released even if a run of each remains", () => {
   marked.free(marked.take(8));
   const onePage = runs.allocatedBytes;
   const owners = [marked.take(2 ** 18), ...Array.from({ length: 50_000 }, () => marked.take(8))];
-  for (const owner of owners) if (owner % 100 > 0) marked.free(owner);
+  for (const owner of owners) {
+    if (owner % 100 > 0) marked.free(owner);
+  }
   assert.equal(runs.usedBytes, 500 * 64);
   assert.ok(runs.allocatedBytes <= runs.usedBytes + 1.5 * onePage);
-  for (const owner of owners) if (owner % 100 === 0) marked.free(owner);
+  for (const owner of owners) {
+    if (owner % 100 === 0) marked.free(owner);
+  }
   assert.equal(runs.allocatedBytes, onePage);
 });

@@ -56,8 +56,9 @@ test("a scan counts the state at its start, despite writes and compactions betwe
       if (kind === "put") harness.put(key, value);
       if (kind === "both") harness.txn(`${key}=${value}`, `-${key}`);
       if (kind === "put" || kind === "both") changes.push({ key, value, revision });
-      if (kind === "both" || (kind === "delete" && harness.delete(key) > 0))
+      if (kind === "both" || (kind === "delete" && harness.delete(key) > 0)) {
         changes.push({ key, value: undefined, revision });
+      }
       if (kind === "compact") store.compact(Math.max(1, store.revision - value.length));
       if (kind === "sweep") store.sweep(1 + 5 * value.length);
       if (kind === "flush") harness.flush();

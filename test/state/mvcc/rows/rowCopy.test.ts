@@ -42,16 +42,20 @@ test(`lazy copies survive partial batches, compactions and crashes (seed ${seed}
     const choice = random.integer(20);
     const key = keys[random.integer(keys.length)] ?? "";
     const { revision } = eager.store;
-    if (choice < 2) run((harness) => harness.put(key, `${step}`.repeat(300)));
-    else if (choice < 3) run((harness) => harness.delete(key));
-    else if (choice < 7) run((harness) => copy(harness, choice < 5 ? keys : [key]));
-    else if (choice < 9) {
+    if (choice < 2) {
+      run((harness) => harness.put(key, `${step}`.repeat(300)));
+    } else if (choice < 3) {
+      run((harness) => harness.delete(key));
+    } else if (choice < 7) {
+      run((harness) => copy(harness, choice < 5 ? keys : [key]));
+    } else if (choice < 9) {
       run((harness) => {
         harness.applied++;
         harness.store.compact(revision - (step % 3));
       });
-    } else if (choice < 12) lazy.sweepAll();
-    else if (choice < 19) {
+    } else if (choice < 12) {
+      lazy.sweepAll();
+    } else if (choice < 19) {
       lazy.disk.complete();
       lazy.submit();
     } else if (random.oneIn(3)) {

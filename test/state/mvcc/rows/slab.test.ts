@@ -62,16 +62,19 @@ test(`rows stay intact for their batch, and for readers after their eviction, se
   const read: [main: number, row: Uint8Array][] = [];
   let batch: typeof read | undefined;
   const check = (rows: typeof read): void => {
-    for (const [main, row] of rows)
+    for (const [main, row] of rows) {
       assert.deepEqual(Buffer.from(rowValue(row)), valueAt(main), `row ${main}`);
+    }
   };
   for (let main = 2; main < scaled(5_000); main++) {
     put(recent, writer, main);
     const earlier = main - random.integer(Math.min(10, main - 1));
     const action = random.integer(60);
-    if (action === 0) read.push([main, rowAt(writer)]);
-    else if (action === 1) recent.drop(earlier, 0);
-    else if (action === 2) {
+    if (action === 0) {
+      read.push([main, rowAt(writer)]);
+    } else if (action === 1) {
+      recent.drop(earlier, 0);
+    } else if (action === 2) {
       const row = recent.get(earlier, 0);
       if (row !== undefined) read.push([earlier, row]);
     } else if (action === 3) {
