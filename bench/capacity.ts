@@ -49,8 +49,8 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
 }
 
 /**
- * Doubles the rate until it fails, then bisects. The failure that ends the doubling must occur twice,
- * because one pause at a low rate would otherwise limit the whole search.
+ * Doubles the rate until it fails, then bisects. The failure that ends the doubling must occur
+ * twice, because one pause at a low rate would otherwise limit the whole search.
  */
 export async function searchRate(
   first: number,

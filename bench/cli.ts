@@ -110,7 +110,9 @@ const pipelineEffects =
   "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max time-limit json verbose report out label";
 const bareApplyNotice =
   "Omits the store and responses; see `quorlet bench apply --store lmdb --wanted`.";
-/** A warm server can complete the default total in less than a second, which is too short to trust. */
+/**
+ * A warm server can complete the default total in less than a second, which is too short to trust.
+ */
 const warmRunMs = 3_000;
 
 /** @param args the arguments after `bench`. */
@@ -400,7 +402,10 @@ function adjustToComparison(command: Command): void {
   }
 }
 
-/** Keeps the time limit only if it applies. Further rounds would add to the writes to an existing cluster. */
+/**
+ * Keeps the time limit only if it applies. Further rounds would add to the writes to an existing
+ * cluster.
+ */
 function planAddedRounds(command: Command): void {
   const options = command.opts<BenchOptions>();
   const { lossMax, peer, timeLimit } = options;

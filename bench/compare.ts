@@ -8,9 +8,9 @@ import { differencesOf } from "./settings.ts";
 import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./sides.ts";
 
 /**
- * The results of two files as the sides of a comparison. The first file is the baseline, by which ratios
- * are divided. A file contributes its first server, with each value of its lists, but not its peers.
- * Servers with the same name are named after their files.
+ * The results of two files as the sides of a comparison. The first file is the baseline, by which
+ * ratios are divided. A file contributes its first server, with each value of its lists, but not
+ * its peers. Servers with the same name are named after their files.
  */
 export function sidesOfFiles(first: string, second: string, warn?: (text: string) => void): Side {
   const contents = [first, second].map((file) => readResults(file));

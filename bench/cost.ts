@@ -1,4 +1,5 @@
-// The cost rows: CPU, memory and disk writes of separate processes with TLS and authentication, at low load.
+// The cost rows: CPU, memory and disk writes of separate processes with TLS and authentication, at
+// low load.
 import { setTimeout as delay } from "node:timers/promises";
 import { usageBetween, usageOf } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";

@@ -73,7 +73,10 @@ function readSettings({ options, setup }: BenchResult): Variant {
 export const textOf = ({ values }: Point, names: readonly Setting[]): string =>
   variantText(Object.fromEntries(names.map((name) => [name, values[name]])));
 
-/** Undefined unless the results have one load, and a server with several values of a numeric setting. */
+/**
+ * Undefined unless the results have one load, and a server with several values of a numeric
+ * setting.
+ */
 export function curveOf(results: Side): Curve | undefined {
   if (results.some(({ section }) => section !== undefined)) return undefined;
 

@@ -1,5 +1,6 @@
-// Warns of the flags that a command accepts but does not act on. Their values are discarded, so that no
-// result records a setting that was not used. The flags that never act on a command are not in its help.
+// Warns of the flags that a command accepts but does not act on. Their values are discarded, so
+// that no result records a setting that was not used. The flags that never act on a command are not
+// in its help.
 import type { Command, Option } from "commander";
 import { type BenchOptions, only } from "./options.ts";
 import { wrap } from "./report/table.ts";
@@ -43,7 +44,9 @@ const sharedRules: readonly Rule<BenchOptions>[] = [
   ["limit", "without --prefix", ({ prefix, givenRange }) => !prefix && !givenRange],
 ];
 
-/** Declares the flags on which a command acts. It accepts the others of `among`, and warns of them. */
+/**
+ * Declares the flags on which a command acts. It accepts the others of `among`, and warns of them.
+ */
 export function actsOn(command: Command, names: string, among: readonly Option[]): void {
   const acting = names.split(" ");
   const others = among.map((flag) => flag.name()).filter((name) => !acting.includes(name));

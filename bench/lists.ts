@@ -72,7 +72,10 @@ export function withLists(
   return flags;
 }
 
-/** Replaces each list by its first value, and records the combinations as `variants` and `loadVariants`. */
+/**
+ * Replaces each list by its first value, and records the combinations as `variants` and
+ * `loadVariants`.
+ */
 export function takeLists(command: Command): void {
   const combinations: Record<"variants" | "loadVariants", readonly Variant[]> = {
     variants: [{}],
@@ -97,7 +100,10 @@ export function takeLists(command: Command): void {
   }
 }
 
-/** The options of each load, as if a command had been given only its values. They share the time limit. */
+/**
+ * The options of each load, as if a command had been given only its values. They share the time
+ * limit.
+ */
 export function eachLoad<Options extends Pick<BenchOptions, "loadVariants" | "timeLimit">>(
   options: Options,
 ): readonly Options[] {

@@ -128,7 +128,10 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   /** Extends the default duration on a slow cluster. */
   readonly totalMin?: number;
   readonly warmupTime?: number | undefined;
-  /** Warms up until the speed is steady. An explicit --total limits its writes to an existing cluster. */
+  /**
+   * Warms up until the speed is steady. An explicit --total limits its writes to an existing
+   * cluster.
+   */
   readonly autoWarmup?: { readonly givenTotal?: number };
   /** Operations per second; 0: closed loop. */
   readonly rate: number;
@@ -137,9 +140,14 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly targetLeader?: boolean;
   readonly goClient?: string;
   readonly rounds: number;
-  /** Milliseconds. Sets of `rounds` rounds are measured until --loss-max is decided or this time has passed. */
+  /**
+   * Milliseconds. Sets of `rounds` rounds are measured until --loss-max is decided or this time has
+   * passed.
+   */
   readonly timeLimit?: number | undefined;
-  /** Whether two builds run at the same time, so that changes of the machine's speed affect both. */
+  /**
+   * Whether two builds run at the same time, so that changes of the machine's speed affect both.
+   */
   readonly isSimultaneous?: true;
   /** Only if a setting of the load has several values. Each replaces those options. */
   readonly loadVariants?: readonly Variant[] | undefined;

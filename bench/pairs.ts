@@ -53,7 +53,10 @@ export const figures = {
       : server?.writtenBytes,
 };
 
-/** Rows that both sides have, in the order of the first; the n-th run of one meets the n-th of the other. */
+/**
+ * Rows that both sides have, in the order of the first; the n-th run of one meets the n-th of the
+ * other.
+ */
 export function comparisons(
   first: readonly BenchResult[],
   second: readonly BenchResult[],

@@ -83,7 +83,9 @@ export function plannedWrites(
   return { footprint: parts.reduce(plus), isOpenEnded };
 }
 
-/** The sum of several runs. They use the same keys, which are written again when their size changes. */
+/**
+ * The sum of several runs. They use the same keys, which are written again when their size changes.
+ */
 export function writesOfRuns(
   verb: LoadKind,
   runs: readonly BenchOptions[],

@@ -13,8 +13,8 @@ import { usesExisting } from "./targets/openTarget.ts";
 const typical = { startMs: 2_000, warmUpMs: 9_000, betweenRunsMs: 400, latencyMs: 1, perSec: 1e4 };
 
 /**
- * Each load gets new clusters and generators, so that it inherits no history, compiled code or memory.
- * On an existing cluster, the loads take turns instead.
+ * Each load gets new clusters and generators, so that it inherits no history, compiled code or
+ * memory. On an existing cluster, the loads take turns instead.
  */
 export async function measurePoints(
   verb: LoadKind,

@@ -1,4 +1,5 @@
-// The ratio of two sides' figures, with its 95% confidence interval. Tables, verdicts and exit codes all use it.
+// The ratio of two sides' figures, with its 95% confidence interval. Tables, verdicts and exit
+// codes all use it.
 
 export interface Spread {
   readonly median: number;
@@ -37,8 +38,9 @@ export function unpairedRatio(
 }
 
 /**
- * From the ratios of rounds in which the sides took turns, which cancels changes of the machine's speed.
- * The estimate is a trimmed geometric mean, so that one disturbed round only widens the interval.
+ * From the ratios of rounds in which the sides took turns, which cancels changes of the machine's
+ * speed. The estimate is a trimmed geometric mean, so that one disturbed round only widens the
+ * interval.
  *
  * @param groups the ratios that share an error, because the same processes served their rounds.
  */
@@ -54,7 +56,9 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   return ratioWithin(estimate, Math.max(ofGroups, ofRounds));
 }
 
-/** Whether the interval lies on one side of the limit, even if it is widened by the given factor. */
+/**
+ * Whether the interval lies on one side of the limit, even if it is widened by the given factor.
+ */
 export function decides({ estimate, interval }: Ratio, limit: number, widening = 1): boolean {
   if (interval === undefined) return false;
   return Math.abs(Math.log(estimate / limit)) > widening * Math.log(interval[1] / estimate);

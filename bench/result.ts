@@ -23,7 +23,10 @@ export interface BenchResult {
   readonly figures?: Readonly<Record<string, number>>;
   /** The names of the figures that a verdict compares. Lower is better. */
   readonly costs?: readonly string[];
-  /** The settings in which sides differ deliberately, and the part of the name that gives their values. */
+  /**
+   * The settings in which sides differ deliberately, and the part of the name that gives their
+   * values.
+   */
   readonly varied?: { readonly settings: readonly string[]; readonly text: string };
   readonly step?: CapacityStep;
   readonly command?: string;
@@ -147,7 +150,10 @@ export interface ServerFigures {
   readonly anonMiB?: number | undefined;
   /** To the members' block device by any process, for one operation. */
   readonly writtenBytes?: number | undefined;
-  /** Syncs of the log, operations in a raft entry, collector time, event loop: where servers count them. */
+  /**
+   * Syncs of the log, operations in a raft entry, collector time, event loop: where servers count
+   * them.
+   */
   readonly syncs?: number;
   readonly opsPerSync?: number;
   readonly opsPerEntry?: number;
@@ -176,7 +182,10 @@ interface LoadFigures {
 export const generatorBusyMax = 0.85;
 /** With fewer, the start and the end of a run distort its rate. */
 export const operationsPerClientMin = 20;
-/** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
+/**
+ * A capacity search ends when the lowest failed rate is within this factor of the highest passed
+ * one.
+ */
 export const capacityResolution = 1.05;
 /** The share of the offered rate that a capacity step must achieve. */
 export const achievedShareMin = 0.98;
@@ -237,6 +246,8 @@ export function usageResult(
 
 export type MemoryFigure = "anonMiB" | "rssMiB";
 
-/** The memory figure that all these results have. Files from before 0.9.0 lack the anonymous memory. */
+/**
+ * The memory figure that all these results have. Files from before 0.9.0 lack the anonymous memory.
+ */
 export const memoryFigureOf = (results: readonly BenchResult[]): MemoryFigure =>
   results.every(({ server }) => !server || server.anonMiB) ? "anonMiB" : "rssMiB";

@@ -13,7 +13,9 @@ type MeasureSet = (first: number, onResult: OnResult) => Promise<void>;
 export const roundsMax = 24;
 /** The interval of fewer sets is itself too uncertain for an early end. */
 const setsMin = 3;
-/** Each look at the interval is another chance of an error, so an early end requires a wider one. */
+/**
+ * Each look at the interval is another chance of an error, so an early end requires a wider one.
+ */
 const earlyWidening = 1.5;
 /** Of a run. */
 const cpuMsMin = 200;
@@ -23,7 +25,10 @@ const setTimeFactor = 1.1;
 /** The defaults for two clusters that run at once. Both are equally warm at any time. */
 export const simultaneousMs = { warmUp: 6_000, run: 2_000 };
 
-/** Fixed rates, limits on the speed, profiles, lists of clusters and limited hardware need the whole machine. */
+/**
+ * Fixed rates, limits on the speed, profiles, lists of clusters and limited hardware need the whole
+ * machine.
+ */
 export function canRunAtOnce(options: BenchOptions): boolean {
   const { peer = "", client, rate, loadVariants, p99, minRate, workload } = options;
   if (!isBuild(peer) || client === "go") return false;
@@ -35,7 +40,10 @@ export function canRunAtOnce(options: BenchOptions): boolean {
   return !hasFixedRate && !hasThreshold && !hasCondition;
 }
 
-/** In turns, an even number gives each side the same positions. If six exceed the time limit, a set has three. */
+/**
+ * In turns, an even number gives each side the same positions. If six exceed the time limit, a set
+ * has three.
+ */
 export function roundsPerSet(options: Partial<BenchOptions>, hasProcessPerRun = false): number {
   if (hasProcessPerRun) return options.isSimultaneous ? 1 : 2;
   const { duration = 0, timeLimit = 0, variants = [{}], loadVariants = [{}] } = options;

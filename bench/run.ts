@@ -108,7 +108,9 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   return plan.observation?.explain(noted, results) ?? noted;
 }
 
-/** Runs the load for as long as `event` takes, which can ask for the number of completed operations. */
+/**
+ * Runs the load for as long as `event` takes, which can ask for the number of completed operations.
+ */
 export async function runDuring<Outcome>(
   plan: RunPlan,
   event: (completed: () => number) => Promise<Outcome>,
@@ -142,7 +144,9 @@ export async function runDuring<Outcome>(
 const newProgress = (generators: number): Float64Array =>
   new Float64Array(new SharedArrayBuffer(8 * generators));
 
-/** One interval of the default warm-up. It ends at the total or the duration, whichever comes first. */
+/**
+ * One interval of the default warm-up. It ends at the total or the duration, whichever comes first.
+ */
 export async function runWarmUpInterval(plan: RunPlan): Promise<BenchResult> {
   const { total, duration: durationMs = Infinity, rate: ratePerSec } = plan.options;
   const access = await plan.target.access();

@@ -1,5 +1,5 @@
-// The targets and generator threads of one command. Several targets are measured alternately, so that
-// changes in the machine's speed affect all.
+// The targets and generator threads of one command. Several targets are measured alternately, so
+// that changes in the machine's speed affect all.
 import { setTimeout as delay } from "node:timers/promises";
 import { plus, times } from "../src/cli/commands/check/footprint.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
@@ -50,7 +50,10 @@ export class Session implements AsyncDisposable {
   #warmUps: ReadonlyMap<Target, WarmUp | undefined> | undefined;
   #repeatsLeft: number;
   readonly #firstRound: number;
-  /** Whether the targets start, warm up and run in reverse order, so that no side is always the first. */
+  /**
+   * Whether the targets start, warm up and run in reverse order, so that no side is always the
+   * first.
+   */
   readonly #isReversed: boolean;
   /** The writes of all runs, if several loads share the targets. */
   #plan: PlannedWrites | undefined;
@@ -205,7 +208,10 @@ export class Session implements AsyncDisposable {
     return this.#targets.filter((target) => !this.#failed.has(target));
   }
 
-  /** Checks the limits for the sum of the runs, and warms up with a load that their order does not select. */
+  /**
+   * Checks the limits for the sum of the runs, and warms up with a load that their order does not
+   * select.
+   */
   async #prepareLoads(verb: LoadKind, loads: readonly BenchOptions[]): Promise<void> {
     const runs = [...alternating(loads, loads[0]?.rounds ?? 0)].map(([, load]) => load);
     for (const target of this.#targets) {
@@ -253,7 +259,8 @@ export class Session implements AsyncDisposable {
       (all) => (this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all),
     );
     const writes = warmUpWrites(verb, options, { ...scope, free });
-    // A low rate would take minutes to warm up a server, but it protects the users of an existing one.
+    // A low rate would take minutes to warm up a server, but it protects the users of an existing
+    // one.
     const rate = usesExisting(options) ? options.rate : 0;
     const donePerOperation = verb.startsWith("watch") ? options.watchers : 1;
     let leftMs = warmUpMsMax * targets.length;

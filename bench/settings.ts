@@ -11,7 +11,10 @@ export interface Difference {
 
 type Recorded = Partial<BenchOptions> & { readonly batch?: number; readonly store?: string };
 
-/** A setting that one side did not record is not a difference, nor is one that the names of both give. */
+/**
+ * A setting that one side did not record is not a difference, nor is one that the names of both
+ * give.
+ */
 export function differencesOf(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
@@ -54,7 +57,10 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
   );
 }
 
-/** Releases before 0.10.0 measured these commands with another setup, and recorded no latency over time. */
+/**
+ * Releases before 0.10.0 measured these commands with another setup, and recorded no latency over
+ * time.
+ */
 function harnessOf({ verb, timeline }: BenchResult): string | undefined {
   if (verb !== "apply" && verb !== "pipeline") return undefined;
   if (timeline.latency !== undefined) return "a member's setup";

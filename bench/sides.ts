@@ -39,7 +39,9 @@ export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
 export const serverOf = ([run]: Side): string | undefined =>
   run?.varied ? run.name.slice(0, -` (${run.varied.text})`.length) : run?.name;
 
-/** Whether one side has all varied settings of the other, and more, such as its server's version. */
+/**
+ * Whether one side has all varied settings of the other, and more, such as its server's version.
+ */
 function variesOnOneSide(pair: Pair): boolean {
   const [ours = [], theirs = []] = pair.map(([run]) => run?.varied?.text.split(", "));
   return ours.every((one) => theirs.includes(one)) || theirs.every((one) => ours.includes(one));
@@ -88,8 +90,8 @@ const sharesRow = ([first, second]: Pair): boolean =>
   rowsOf(first).some(([run]) => second.some(({ row }) => row === run?.row));
 
 /**
- * Runs with the same name and row count as rounds of one side. Where their settings differ, this adds
- * the differences to their names.
+ * Runs with the same name and row count as rounds of one side. Where their settings differ, this
+ * adds the differences to their names.
  */
 export function separateBySettings(results: Side): Side {
   const labels = new Map(sidesOf(results).flatMap(labelsOf));

@@ -32,7 +32,9 @@ const atOnce: ColdStart = { when: "first calls", idleMs: 0, verbs: ["put", "rang
 const afterIdle: ColdStart = { ...atOnce, when: "first calls after 10 s", idleMs: 10_000 };
 
 const defaultDurationMs = 5_000;
-/** Typical durations of the work that has no fixed length, for the estimate of the remaining time. */
+/**
+ * Typical durations of the work that has no fixed length, for the estimate of the remaining time.
+ */
 const typicalMs = { clusterStart: 2_000, betweenRuns: 400, coldRun: 1_000, restartPerKey: 0.02 };
 /** In multiples of a run's duration. The first row also warms up the code that all rows share. */
 const warmUps = { full: { first: 1.6, later: 0.4 }, quick: { first: 4, later: 1.5 } };

@@ -10,7 +10,10 @@ import { counted } from "./targets/setup.ts";
 
 export type Limits = Thresholds & Pick<ScenarioOptions, "workload">;
 
-/** Limits apply to the first cluster of a comparison, with each value of a list. Errors count for all. */
+/**
+ * Limits apply to the first cluster of a comparison, with each value of a list. Errors count for
+ * all.
+ */
 export function violations(results: readonly BenchResult[], limits: Limits): readonly string[] {
   const { minRate = 0, lossMax = 0 } = limits;
   // A capacity search causes overload errors deliberately.

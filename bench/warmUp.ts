@@ -1,4 +1,5 @@
-// The default warm-up: the targets take turns under the load, a second each, until all have a steady speed.
+// The default warm-up: the targets take turns under the load, a second each, until all have a
+// steady speed.
 import type { BenchResult, WarmUp, WarmUpInterval } from "./result.ts";
 
 export interface WarmUpLimits {
@@ -19,7 +20,10 @@ export type RunInterval = (
 export const warmUpIntervalMs = 1_000;
 /** Of each target. */
 export const warmUpMsMax = 12_000;
-/** Single seconds of a warm server differ by 15% on a small virtual machine, so several are compared. */
+/**
+ * Single seconds of a warm server differ by 15% on a small virtual machine, so several are
+ * compared.
+ */
 const steadiness = { intervals: 3, factorMax: 1.1 };
 
 /** Every target runs the same number of intervals, even if it is steady earlier. */
@@ -56,7 +60,9 @@ function isSteady(speeds: readonly number[]): boolean {
   return factor <= steadiness.factorMax && factor >= 1 / steadiness.factorMax;
 }
 
-/** If a disk or a network limits the speed, only this shows that the servers are still compiling. */
+/**
+ * If a disk or a network limits the speed, only this shows that the servers are still compiling.
+ */
 const isCpuFalling = (intervals: readonly WarmUpInterval[]): boolean =>
   changeOf(intervals.flatMap(({ cpuUs }) => cpuUs ?? [])) < 1 / steadiness.factorMax;
 

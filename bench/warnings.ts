@@ -20,7 +20,9 @@ const waitingShareMax = 0.2;
 const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
 
-/** The warnings about CPU time that other work on the machine, or the hypervisor, took from the run. */
+/**
+ * The warnings about CPU time that other work on the machine, or the hypervisor, took from the run.
+ */
 export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
   const { foreignCores = 0, stealCores = 0, machine } = result;
   const warnings: string[] = [];
@@ -35,7 +37,10 @@ export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly 
 
 export const wasDisturbed = (result: BenchResult): boolean => disturbancesOf(result).length > 0;
 
-/** Warns before a long command whose runs would all be disturbed. @returns whether it has warned. */
+/**
+ * Warns before a long command whose runs would all be disturbed.
+ * @returns whether it has warned.
+ */
 export async function warnIfBusy(): Promise<boolean> {
   const cores = cpus().length;
   let busyCores = cores;

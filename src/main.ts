@@ -15,7 +15,8 @@ if (!(line && isKeyValueLine(line)) && ignoresHangup()) process.on("SIGHUP", () 
 
 async function main(): Promise<void> {
   if (line !== undefined) {
-    // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short commands.
+    // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short
+    // commands.
     if (isLongRunning(line)) disableFastApiCalls();
     const { runInProcess } = await import("./cli/process.ts");
     await runInProcess(line);
@@ -27,7 +28,10 @@ async function main(): Promise<void> {
   }
 }
 
-/** The installed command is CommonJS, which has no top-level await. This is Node's exit code for one that never settles. */
+/**
+ * The installed command is CommonJS, which has no top-level await. This is Node's exit code for one
+ * that never settles.
+ */
 function reportUnfinished(): void {
   process.exitCode ??= 13;
 }

@@ -1,4 +1,5 @@
-// The manual's links and source paths are valid, also in the npm package, and the index lists every page.
+// The manual's links and source paths are valid, also in the npm package, and the index lists every
+// page.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, sep } from "node:path";

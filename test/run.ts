@@ -45,7 +45,10 @@ Environment:
   ${expectedSkipsVariable}  if set, a skipped test fails the run, unless a line of
                           it is the test's file or begins its reason`;
 
-/** A process that runs longer is killed. It is needed for an endless loop, which blocks hangDetector.ts. */
+/**
+ * A process that runs longer is killed. It is needed for an endless loop, which blocks
+ * hangDetector.ts.
+ */
 const fileTimeoutMs = 480_000;
 const slowFileTimeoutMs = 900_000;
 const slowestShown = 10;
@@ -186,7 +189,8 @@ function setEnvironment({ costs, coverage, scale, seed, rewrite }: Options): voi
   process.env.QUORLET_TEST_SCALE = `${scale}`;
   if (seed !== undefined) process.env.QUORLET_SEED = seed;
   if (rewrite) process.env.QUORLET_REWRITE = "1";
-  // Hundreds of processes load the same modules, so they share the compiled code. Node 20 ignores this.
+  // Hundreds of processes load the same modules, so they share the compiled code. Node 20 ignores
+  // this.
   if (!coverage) process.env.NODE_COMPILE_CACHE ??= tempDir();
   // Tests use only their own certificates, and loading these doubles Node's startup time.
   delete process.env.NODE_EXTRA_CA_CERTS;

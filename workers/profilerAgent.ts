@@ -1,5 +1,5 @@
-// `quorlet bench --explain` loads this with `node --import` into the servers that it starts, which may be
-// of any release. It takes commands only from its parent process.
+// `quorlet bench --explain` loads this with `node --import` into the servers that it starts, which
+// may be of any release. It takes commands only from its parent process.
 import { isMainThread } from "node:worker_threads";
 import type { AgentReply, AgentRequest } from "../bench/explain/processProfiler.ts";
 import { MemberThreadProfiler, prepareForProfiling } from "../bench/explain/threadProfiler.ts";

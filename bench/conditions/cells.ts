@@ -89,7 +89,10 @@ function disagrees(cell: Cell, peer: Side): boolean {
   return standardErrorOf(logs) > standardErrorMax;
 }
 
-/** The steal time that a server has in all of its rounds is attributed to its own I/O, up to a limit. */
+/**
+ * The steal time that a server has in all of its rounds is attributed to its own I/O, up to a
+ * limit.
+ */
 function disturbedRounds({ runs }: Side): readonly number[] {
   const common = runs.length > 1 ? minOf(runs.map(({ stealCores = 0 }) => stealCores)) : 0;
   return runs.flatMap((run, round) => {
@@ -98,7 +101,9 @@ function disturbedRounds({ runs }: Side): readonly number[] {
   });
 }
 
-/** The first disturbed round, whatever its figures. One that failed or stalled is never replaced. */
+/**
+ * The first disturbed round, whatever its figures. One that failed or stalled is never replaced.
+ */
 export const roundToReplace = ({ sides }: Cell): number | undefined =>
   sides
     .flatMap(disturbedRounds)
@@ -135,7 +140,9 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
   return cells.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/** A loss counts only if every round has it, because one slow round among so many is to be expected. */
+/**
+ * A loss counts only if every round has it, because one slow round among so many is to be expected.
+ */
 export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
@@ -161,7 +168,9 @@ export const isInDoubt = (cell: Cell, tolerances: Tolerances): boolean =>
 export const failureOf = ({ error, runs }: Side): string | undefined =>
   error ?? runs.flatMap(({ errors }) => Object.keys(errors))[0];
 
-/** The reasons for exit code 1. A peer's failure is not one: it may be the defect that was fixed. */
+/**
+ * The reasons for exit code 1. A peer's failure is not one: it may be the defect that was fixed.
+ */
 export function violationsOf(cells: readonly Cell[], tolerances: Tolerances): readonly string[] {
   const found = worstFirst(cells).flatMap((cell) => {
     const [own] = cell.sides;

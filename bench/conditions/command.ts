@@ -1,4 +1,5 @@
-// `bench conditions`: ordinary loads on slow disks, distant members, and little CPU or memory, against peers.
+// `bench conditions`: ordinary loads on slow disks, distant members, and little CPU or memory,
+// against peers.
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Program, quorlet } from "../harness/programs.ts";

@@ -16,7 +16,9 @@ interface DiskLimits {
   readonly device: string;
   readonly readsPerSec?: number | undefined;
   readonly readBytesPerSec?: number | undefined;
-  /** Version 1 limits what a process's own syncs write, but not the kernel's background writeback. */
+  /**
+   * Version 1 limits what a process's own syncs write, but not the kernel's background writeback.
+   */
   readonly writeBytesPerSec?: number | undefined;
 }
 

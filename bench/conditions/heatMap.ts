@@ -1,4 +1,5 @@
-// The ratios of `bench conditions` as matrices of loads and conditions: speed and memory for each peer.
+// The ratios of `bench conditions` as matrices of loads and conditions: speed and memory for each
+// peer.
 import { digits, styledHtmlTable, type Table } from "../report/table.ts";
 import { type Cell, hasFailed, memoryRatioOf, ratioOf, type Side } from "./cells.ts";
 import { legendOf, ratioText } from "./table.ts";
@@ -85,7 +86,9 @@ export function heatMapsHtml(maps: readonly HeatMap[]): string {
   return `<div class="heat">${tables.join("\n")}</div>`;
 }
 
-/** Blue and orange differ in the common colour deficiencies. Losses are also bold and have a symbol. */
+/**
+ * Blue and orange differ in the common colour deficiencies. Losses are also bold and have a symbol.
+ */
 function styleOf(advantage = 1): string {
   if (!isWorse(advantage) && advantage <= evenFactorMax) return "";
   const strength = Math.min(1, Math.abs(Math.log(advantage)) / Math.log(fullColourFactor));

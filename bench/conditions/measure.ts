@@ -127,7 +127,9 @@ class Runner implements AsyncDisposable {
     this.#set = set;
   }
 
-  /** Does the slow steps for all servers first, so that none is idle for long between its rounds. */
+  /**
+   * Does the slow steps for all servers first, so that none is idle for long between its rounds.
+   */
   async prepare(cell: Cell, load: Load): Promise<void> {
     await this.#startClusters(cell);
     const options = this.#optionsOf(load);
@@ -143,8 +145,9 @@ class Runner implements AsyncDisposable {
   }
 
   /**
-   * Runs the load once on each server. Two servers swap places in each round. More keep their order,
-   * or the first and the last would wait long enough to collect garbage during the others' runs.
+   * Runs the load once on each server. Two servers swap places in each round. More keep their
+   * order, or the first and the last would wait long enough to collect garbage during the others'
+   * runs.
    */
   async round(cell: Cell, load: Load, round: number): Promise<void> {
     const swaps = this.#set === 0 && round % 2 === 1 && cell.sides.length === 2;
@@ -228,8 +231,8 @@ class Runner implements AsyncDisposable {
   }
 
   /**
-   * Starts and warms up the missing clusters. All finish each step before the next begins, because a cluster
-   * that is idle for long would collect its garbage and lose much of its optimised code.
+   * Starts and warms up the missing clusters. All finish each step before the next begins, because
+   * a cluster that is idle for long would collect its garbage and lose much of its optimised code.
    */
   async #startClusters(cell: Cell): Promise<void> {
     const running = new Set(this.#targets.keys());

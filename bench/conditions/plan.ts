@@ -96,7 +96,10 @@ export const conditions: readonly Condition[] = [
   },
 ];
 
-/** Many more values than a member can read between two evictions, and too large for Quorlet's row cache. */
+/**
+ * Many more values than a member can read between two evictions, and too large for Quorlet's row
+ * cache.
+ */
 const uncachedValues = { keySpace: 20_000, valSize: 4_096 };
 
 export const optionsOf = (load: Load, condition: Condition): Partial<BenchOptions> => ({

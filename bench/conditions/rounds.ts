@@ -46,7 +46,9 @@ export class Schedule {
     this.#deadlineMs += ms;
   }
 
-  /** Preparing clusters takes longer than the runs, especially with little CPU or an uncached store. */
+  /**
+   * Preparing clusters takes longer than the runs, especially with little CPU or an uncached store.
+   */
   #sharesOf({ options }: Condition, load: Load): number {
     const firstWarm = this.#loads.find(({ needsNewCluster }) => !needsNewCluster);
     return (
@@ -65,7 +67,10 @@ interface RoundPlan {
   measure(round: number): Promise<void>;
 }
 
-/** The planned rounds always run. Then a disturbed round is replaced, or a round is added if in doubt. */
+/**
+ * The planned rounds always run. Then a disturbed round is replaced, or a round is added if in
+ * doubt.
+ */
 export async function measureRounds(cell: Cell, plan: RoundPlan): Promise<void> {
   const { tolerances, deadlineMs, nowMs } = plan;
   let rounds = 0;

@@ -1,5 +1,5 @@
-// Runs the specialized commands. Each prepares a cluster, lets the load generator run during an event
-// such as a compaction, and reports the run with its own figures.
+// Runs the specialized commands. Each prepares a cluster, lets the load generator run during an
+// event such as a compaction, and reports the run with its own figures.
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Command, Option } from "commander";
@@ -29,7 +29,10 @@ interface Observed<Outcome> {
   readonly outcome: Outcome;
   /** The slowest operation of each generator. */
   readonly slowestMs: readonly number[];
-  /** The longest delays of the servers' event loops, and of the generators', which limit the accuracy. */
+  /**
+   * The longest delays of the servers' event loops, and of the generators', which limit the
+   * accuracy.
+   */
   readonly delays: Figures;
 }
 
@@ -63,7 +66,10 @@ export const experimentsOf =
     );
   };
 
-/** Small puts to one key. Each is sent when it is due, even if a member stalls for a thousand intervals. */
+/**
+ * Small puts to one key. Each is sent when it is due, even if a member stalls for a thousand
+ * intervals.
+ */
 export const periodicPuts = (endpoint: string, everyMs: number): Load => ({
   endpoints: [endpoint],
   rate: 1000 / everyMs,
@@ -140,7 +146,10 @@ export class Experiment implements AsyncDisposable {
     return (await this.during(target, load, () => delay(ms))).run;
   }
 
-  /** @param costs further figures, which are better if lower, and decide the verdict of a comparison. */
+  /**
+   * @param costs further figures, which are better if lower, and decide the verdict of a
+   *   comparison.
+   */
   report(row: string, run: BenchResult, figures: Figures, costs: Figures = {}): void {
     // The cleanup after an interrupt deletes keys, which would count as expired.
     interrupted.throwIfAborted();

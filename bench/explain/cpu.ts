@@ -106,8 +106,8 @@ function stacksOf(
 }
 
 /**
- * The function that a sample counts for. Time in Node or in native code counts for the innermost caller
- * outside of them, under a name such as "flush > writev".
+ * The function that a sample counts for. Time in Node or in native code counts for the innermost
+ * caller outside of them, under a name such as "flush > writev".
  */
 function ownerOf(frames: readonly Frame[]): Frame {
   // Observers decode a request a second time, which must not count for the request path's decoder.

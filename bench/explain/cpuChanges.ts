@@ -10,7 +10,9 @@ export interface CpuChange {
   /** Medians over the rounds, in microseconds per operation. */
   readonly firstUs: number;
   readonly secondUs: number;
-  /** Whether sampling, or the differences between the rounds of one side, could explain the change. */
+  /**
+   * Whether sampling, or the differences between the rounds of one side, could explain the change.
+   */
   readonly isNoise: boolean;
 }
 

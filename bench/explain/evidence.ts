@@ -14,7 +14,10 @@ export interface Evidence {
     readonly ms: number;
     readonly targetMs: number;
   }[];
-  /** Whether the rate was missed, and most operations waited for a client. The stages omit that wait. */
+  /**
+   * Whether the rate was missed, and most operations waited for a client. The stages omit that
+   * wait.
+   */
   readonly isAboveCapacity?: boolean;
   readonly hasStalled?: boolean;
   /** The part of the operations that failed. */
@@ -47,8 +50,8 @@ const busyDemandMin = 0.7;
 const turnsPerSyncMax = 3;
 
 /**
- * Whether the measured syncs show the speed of the disk. A busy thread notices their end late, and then
- * responds to the requests for its reports just as late.
+ * Whether the measured syncs show the speed of the disk. A busy thread notices their end late, and
+ * then responds to the requests for its reports just as late.
  */
 export function measuresDisk(member: MemberEvidence): boolean {
   const { syncMs = 0, responseMs = 0, clientRoundTripMs = 0 } = member;

@@ -1,4 +1,5 @@
-// What --explain adds to the result of a run. It is plain data, so that `bench draw` can read it from a file.
+// What --explain adds to the result of a run. It is plain data, so that `bench draw` can read it
+// from a file.
 import type { Activity, MemberStage } from "../../src/protocol/stages.ts";
 
 export interface Explanation {
@@ -60,7 +61,10 @@ export interface Band {
   readonly mainActivity?: MemberActivity;
 }
 
-/** `startMs` counts from the start of the run. The member is unknown for a compilation in a shared process. */
+/**
+ * `startMs` counts from the start of the run. The member is unknown for a compilation in a shared
+ * process.
+ */
 export interface MemberActivity extends Activity {
   readonly member?: string | undefined;
 }
@@ -75,11 +79,17 @@ export interface StageBreakdown {
   readonly commitMsMin?: number;
 }
 
-/** A share is a part of the run's duration, from 0 to 1. Figures that a member did not report are absent. */
+/**
+ * A share is a part of the run's duration, from 0 to 1. Figures that a member did not report are
+ * absent.
+ */
 export interface MemberEvidence {
   readonly name: string;
   readonly isLeader?: boolean | undefined;
-  /** The member's thread was outside the event loop's wait; on a processor; ready without a processor. */
+  /**
+   * The member's thread was outside the event loop's wait; on a processor; ready without a
+   * processor.
+   */
   readonly activeShare?: number | undefined;
   readonly cpuShare?: number | undefined;
   readonly runQueueShare?: number | undefined;

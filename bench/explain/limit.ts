@@ -1,5 +1,5 @@
-// Names what limited a run. It chooses the operations to explain: those of a member that is much slower than
-// the others, the slowest if only they missed a latency target, or else the median.
+// Names what limited a run. It chooses the operations to explain: those of a member that is much
+// slower than the others, the slowest if only they missed a latency target, or else the median.
 import { digits, integerText } from "../report/table.ts";
 import {
   differenceOf,
@@ -37,7 +37,8 @@ export function limitOf(evidence: Evidence): Limit {
     : [evidence, missed?.targetMs];
   const limit =
     disrupted(failure, disruptionOf(evidence) ?? (failure ? leaderChange : undefined)) ??
-    // A leader with a slow disk or network transfers the leadership, and still delays its own clients.
+    // A leader with a slow disk or network transfers the leadership, and still delays its own
+    // clients.
     ofOneMember(cause, targetMs) ??
     disrupted(undefined, leaderChange) ??
     ofCluster(cause, targetMs);
@@ -95,7 +96,8 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
   const slowest = most(members, latencyOf);
   if (slowest === undefined || members.length < 2) return undefined;
   const isSlower = differs(slowest, members, latencyOf);
-  // The medians need not differ: a slow leader delays all clients, and any member can cause the slowest 1%.
+  // The medians need not differ: a slow leader delays all clients, and any member can cause the
+  // slowest 1%.
   const others = members.filter((one) => targetMs > 0 || (one.isLeader && !isSlower));
   for (const member of new Set([slowest, ...others])) {
     const question = questionAbout(member, evidence, targetMs);
@@ -131,7 +133,8 @@ function questionAbout(member: MemberEvidence, evidence: Evidence, targetMs: num
 /**
  * Leaves out the figures that the other members share, which are no cause of this member's own.
  *
- * @param isSlower whether its requests are much slower. Only then do the figures of its thread count.
+ * @param isSlower whether its requests are much slower. Only then do the figures of its thread
+ *   count.
  */
 function ownFigures(
   member: MemberEvidence,

@@ -16,7 +16,9 @@ import type { MemberEvidence } from "./explanation.ts";
 const reportEveryMs = 200;
 /** A member that takes longer is left out, so that a hung one does not keep the result back. */
 const reportMsMax = 10_000;
-/** Further reports at the start, which measure the round trip and the offset of the member's clock. */
+/**
+ * Further reports at the start, which measure the round trip and the offset of the member's clock.
+ */
 const clockProbes = 4;
 /** Beyond this number, the shorter half is dropped. */
 const activitiesMax = 20_000;

@@ -28,10 +28,16 @@ import {
 } from "./stages.ts";
 import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
 
-/** Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom reached. */
+/**
+ * Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom
+ * reached.
+ */
 const initialSamplesPerMillion = 250_000;
 
-/** If compilations overlap more of the median operation, the run does not show the speed of warm members. */
+/**
+ * If compilations overlap more of the median operation, the run does not show the speed of warm
+ * members.
+ */
 const compilingShareMax = 0.25;
 const injectedSyncMsMin = 1;
 
@@ -56,8 +62,8 @@ export class Observation {
   }
 
   /**
-   * For the warm-up, without a profiler. V8 would otherwise discard the optimized request path when the
-   * first request is recorded, and compile it again during the measurement.
+   * For the warm-up, without a profiler. V8 would otherwise discard the optimized request path when
+   * the first request is recorded, and compile it again during the measurement.
    */
   forWarmUp(): Observation {
     const { profiler: _, ...target } = this.#target;

@@ -1,5 +1,5 @@
-// One rule for each cause of a limit. The rules are tried in order: a saturated resource lengthens every other
-// wait, so the rules for saturation come before those that look at where requests wait.
+// One rule for each cause of a limit. The rules are tried in order: a saturated resource lengthens
+// every other wait, so the rules for saturation come before those that look at where requests wait.
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { digits, integerText, percentText } from "../report/table.ts";
 import { achievedShareMin, generatorBusyMax } from "../result.ts";
@@ -39,7 +39,10 @@ const throttledShareMin = 0.25;
 const runQueueShareMin = 0.4;
 /** From this share in the run queue on, the measured syncs include much waiting for a core. */
 const contendedShareMin = 0.15;
-/** Shorter syncs and round trips are those of a local disk and network, which more clients can share. */
+/**
+ * Shorter syncs and round trips are those of a local disk and network, which more clients can
+ * share.
+ */
 const slowMsMin = 2;
 /** Waiting for a core does not make even the fastest commit of a run take this long. */
 export const certainlySlowMsMin = 5;
@@ -47,7 +50,9 @@ export const certainlySlowMsMin = 5;
 const waitsPerWriteMax = 5;
 /** One page for every tenth operation. */
 const fetchedBytesPerOperationMin = 400;
-/** If the slowest 1% take this many times the median, the clients spend much of their time in them. */
+/**
+ * If the slowest 1% take this many times the median, the clients spend much of their time in them.
+ */
 const stallFactorMin = 10;
 const rateShareMin = 0.95;
 /** The advice names a function that takes this share of the members' CPU time. */
@@ -123,12 +128,14 @@ const threadText = ({ cpuShare, runQueueShare = 0 }: Thread): string =>
 
 function busyThread(evidence: Evidence): Limit | undefined {
   const { generator } = evidence;
-  // Without /proc, the time outside the event loop's wait stands for CPU time, less that in the log.
+  // Without /proc, the time outside the event loop's wait stands for CPU time, less that in the
+  // log.
   const members = evidence.members.map((member) => ({
     ...member,
     cpuShare: member.cpuShare ?? Math.max(0, (member.activeShare ?? 0) - (member.logShare ?? 0)),
   }));
-  // All members apply the same entries. If they are about equally busy, the others wait for the leader.
+  // All members apply the same entries. If they are about equally busy, the others wait for the
+  // leader.
   const member = most(
     affected(members, isSaturated),
     ({ cpuShare, isLeader }) => cpuShare + (isLeader ? 0.1 : 0),
@@ -252,7 +259,8 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
   if (stages === undefined || band === undefined) return undefined;
   const { latencyMs, stagesMs } = band;
   const waits = ["write window", "batching", "forwarding", "log sync", "quorum"] as const;
-  // A member that blocks in a sync leaves further requests in its sockets, so they also wait outside.
+  // A member that blocks in a sync leaves further requests in its sockets, so they also wait
+  // outside.
   const waitShare = sumOfStages(stagesMs, waits) / latencyMs;
   // A commit needs a majority, so one slow disk of three does not delay it.
   const meanSyncMs = medianOf(members, (member) => member.syncMs);

@@ -1,10 +1,12 @@
-// Finds the source file of a position in a bundle. A checkout has source maps. The package has only the
-// small index that the build derives from each with `sourceIndexOf`.
+// Finds the source file of a position in a bundle. A checkout has source maps. The package has only
+// the small index that the build derives from each with `sourceIndexOf`.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { decode } from "@jridgewell/sourcemap-codec";
 
-/** Where the code of each source file starts, in ascending order. Lines and columns count from 0. */
+/**
+ * Where the code of each source file starts, in ascending order. Lines and columns count from 0.
+ */
 type SourceIndex = readonly (readonly [line: number, column: number, file: string])[];
 
 export const sourceIndexSuffix = ".sources.json";
@@ -26,7 +28,10 @@ export function sourceIndexOf(sourceMap: string): SourceIndex {
 export class SourceFiles {
   readonly #indexes = new Map<string, SourceIndex>();
 
-  /** @returns a path such as "state/mvcc/store.ts" or "node_modules/ws/lib/sender.js", or Node's own URL. */
+  /**
+   * @returns a path such as "state/mvcc/store.ts" or "node_modules/ws/lib/sender.js", or Node's own
+   *   URL.
+   */
   fileAt(url: string, line: number, column: number): string {
     if (url === "" || url.startsWith("node:")) return url;
     const path = url.startsWith("file:") ? fileURLToPath(url) : url;

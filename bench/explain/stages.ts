@@ -1,4 +1,5 @@
-// Divides the latency of sampled operations into stages, and finds the activities that coincided with them.
+// Divides the latency of sampled operations into stages, and finds the activities that coincided
+// with them.
 import { minOf } from "../../src/base/collections/extremes.ts";
 import type { Activity, StageSample } from "../../src/protocol/stages.ts";
 import type { SampledOperation } from "../load/operationSampler.ts";
@@ -33,8 +34,8 @@ export interface Surroundings {
 }
 
 /**
- * Joins each request with the member's sample of it. What the client measured beyond the member's time
- * is "client and network". A request without a sample remains unexplained.
+ * Joins each request with the member's sample of it. What the client measured beyond the member's
+ * time is "client and network". A request without a sample remains unexplained.
  */
 export function joinSamples(
   operations: readonly SampledOperation[],
@@ -56,8 +57,9 @@ export function joinSamples(
 }
 
 /**
- * Above the capacity, operations wait longer and longer for a free client. That wait follows from the
- * limit and would hide it, so the operations are then timed from their start, as in a closed loop.
+ * Above the capacity, operations wait longer and longer for a free client. That wait follows from
+ * the limit and would hide it, so the operations are then timed from their start, as in a closed
+ * loop.
  * @returns undefined unless most of them waited longer than they ran.
  */
 export function withoutBacklog(
@@ -104,7 +106,10 @@ export function breakDown(
   };
 }
 
-/** Sets a band's latency to what the client measured, if that is more. The difference is unexplained. */
+/**
+ * Sets a band's latency to what the client measured, if that is more. The difference is
+ * unexplained.
+ */
 export function withLatency(band: Band, latencyMs: number): Band {
   if (latencyMs <= band.latencyMs) return band;
   const unexplained = (band.stagesMs.unexplained ?? 0) + latencyMs - band.latencyMs;

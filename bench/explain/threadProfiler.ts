@@ -1,5 +1,5 @@
-// Runs V8's profiler in the member threads of this process. It works through an inspector session within
-// the process, so no port is opened, and the members need no code for it.
+// Runs V8's profiler in the member threads of this process. It works through an inspector session
+// within the process, so no port is opened, and the members need no code for it.
 import type { Profiler as V8Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
 import { setFlagsFromString } from "node:v8";
@@ -47,8 +47,8 @@ const compilationEvent =
 const memberTitle = /\b(m\d+)$/;
 
 /**
- * Call it before the threads start. Otherwise the time of a function that was inlined during the warm-up
- * may count for its caller.
+ * Call it before the threads start. Otherwise the time of a function that was inlined during the
+ * warm-up may count for its caller.
  */
 export const prepareForProfiling = (): void => setFlagsFromString("--detailed-line-info");
 

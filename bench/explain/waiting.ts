@@ -1,6 +1,6 @@
-// Divides the sampled time of a thread into CPU time and waiting. V8 samples elapsed time, also while the
-// thread is blocked or has no processor. The kernel's totals say how much of it was waiting, but not where,
-// so the division between the calls is an estimate within those totals.
+// Divides the sampled time of a thread into CPU time and waiting. V8 samples elapsed time, also
+// while the thread is blocked or has no processor. The kernel's totals say how much of it was
+// waiting, but not where, so the division between the calls is an estimate within those totals.
 import { groupsOf } from "../sides.ts";
 import type { KernelTimes } from "./threadProfiler.ts";
 
@@ -34,8 +34,8 @@ interface Part {
 }
 
 /**
- * @returns the CPU time of each stack. Together they have the thread's CPU time, and the system calls
- * have at most its system time.
+ * @returns the CPU time of each stack. Together they have the thread's CPU time, and the system
+ *   calls have at most its system time.
  */
 export function cpuTimesUs(
   stacks: readonly SampledStack[],
@@ -76,7 +76,9 @@ function scaleTo(parts: readonly Part[], totalUs: number): void {
   for (const part of parts) part.us *= factor;
 }
 
-/** Takes the excess from the functions with the most time, since waiting is what makes a call long. */
+/**
+ * Takes the excess from the functions with the most time, since waiting is what makes a call long.
+ */
 function shortenLongest(parts: readonly Part[], totalUsMax: number): void {
   const functions = groupsOf(parts, ({ name }) => name).toSorted((a, b) => sumUs(a) - sumUs(b));
   let leftUs = totalUsMax;

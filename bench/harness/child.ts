@@ -5,7 +5,10 @@ import { createInterface } from "node:readline";
 
 /** Lines kept for a failure message; older ones are dropped. */
 const keptLinesMax = 400;
-/** How long a process may take to exit after SIGTERM. A member that relays for its peers may need 30 s. */
+/**
+ * How long a process may take to exit after SIGTERM. A member that relays for its peers may need 30
+ * s.
+ */
 const stopTimeoutMs = 45_000;
 
 /** Changes to the inherited environment; undefined removes a variable. */

@@ -5,7 +5,10 @@ import { tempDir } from "./tempDir.ts";
 
 const built = new Map<string, string | undefined>();
 
-/** @returns the path of the result, built once for each name; undefined if this machine cannot build it. */
+/**
+ * @returns the path of the result, built once for each name; undefined if this machine cannot build
+ *   it.
+ */
 export function compileC(
   name: string,
   source: string,

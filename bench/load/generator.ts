@@ -1,5 +1,6 @@
-// One load generator. In a closed loop, each client starts an operation when its last one completes.
-// In an open loop, operations are due at a fixed rate, and latency counts from the due time.
+// One load generator. In a closed loop, each client starts an operation when its last one
+// completes. In an open loop, operations are due at a fixed rate, and latency counts from the due
+// time.
 import {
   type IntervalHistogram,
   monitorEventLoopDelay,

@@ -1,5 +1,5 @@
-// The generator's gRPC transport. It shares the CPU with the servers, so unlike the client library it
-// caches request headers, decodes response headers only after an error, and never retries.
+// The generator's gRPC transport. It shares the CPU with the servers, so unlike the client library
+// it caches request headers, decodes response headers only after an error, and never retries.
 import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
 import { parseEndpoint } from "../../src/cli/connection/endpoints.ts";
@@ -61,7 +61,10 @@ interface Stream {
   /** Undefined for a unary call. */
   readonly onData: ((chunk: Buffer) => void) | undefined;
   readonly onReply: OnReply;
-  /** Whether the first request ends the client's side. etcd does not respond to such a method before that. */
+  /**
+   * Whether the first request ends the client's side. etcd does not respond to such a method before
+   * that.
+   */
   hasOneRequest: boolean;
   /** The response to a unary call. A single part is not copied. */
   readonly parts: Buffer[];

@@ -1,5 +1,5 @@
-// Latencies as counts of buckets, 512 to each doubling: 0.1 % exact from a quarter microsecond to 17
-// minutes. Plain data, so that generators hand theirs over and results keep them.
+// Latencies as counts of buckets, 512 to each doubling: 0.1 % exact from a quarter microsecond to
+// 17 minutes. Plain data, so that generators hand theirs over and results keep them.
 
 export interface Latencies {
   readonly counts: Uint32Array;

@@ -44,7 +44,10 @@ export interface LoadTask {
   readonly generators: number;
   /** Completed operations by generator, in shared memory. */
   readonly progress: Float64Array;
-  /** For --explain: where to wait after the preparation, and the recording for which to mark requests. */
+  /**
+   * For --explain: where to wait after the preparation, and the recording for which to mark
+   * requests.
+   */
   readonly gate?: StartGate | undefined;
   readonly recording?: string | undefined;
   /** The run lasts until the gate ends it, even if all requests fail for a while. */

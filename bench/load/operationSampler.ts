@@ -1,15 +1,19 @@
-// For --explain: selects a uniform sample of a generator's operations, marks their requests, and times them.
+// For --explain: selects a uniform sample of a generator's operations, marks their requests, and
+// times them.
 import { monotonicMs } from "../explain/clock.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { paths } from "./requests.ts";
 
-/** Whenever the sample is about to outgrow this, half of it is dropped and the sampling rate is halved. */
+/**
+ * Whenever the sample is about to outgrow this, half of it is dropped and the sampling rate is
+ * halved.
+ */
 export const sampledOperationsMax = 2_500;
 /** An earlier rate says too little about the rest of a run. */
 const progressMin = 0.05;
 /**
- * V8 optimizes the members' code for marked requests only after each has received many thousands. A warm-up
- * therefore marks more than a measurement, which would otherwise pay for that compilation.
+ * V8 optimizes the members' code for marked requests only after each has received many thousands. A
+ * warm-up therefore marks more than a measurement, which would otherwise pay for that compilation.
  */
 export const warmUpMarks = { share: 0.25, operationsMax: 50_000 };
 
@@ -57,7 +61,9 @@ export class OperationSampler {
     return this.#kept;
   }
 
-  /** @returns the caller and the callback to run the operation with; undefined if it is not sampled. */
+  /**
+   * @returns the caller and the callback to run the operation with; undefined if it is not sampled.
+   */
   begin(
     caller: Caller,
     onReply: OnReply,

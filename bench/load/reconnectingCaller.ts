@@ -128,7 +128,9 @@ export class ReconnectingCaller implements Caller {
     });
   }
 
-  /** A connection sends only its own queue after a response, which may start a request on another. */
+  /**
+   * A connection sends only its own queue after a response, which may start a request on another.
+   */
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;

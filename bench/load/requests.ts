@@ -146,7 +146,9 @@ export async function inParallel(
   await Promise.all(Array.from({ length: width }, work));
 }
 
-/** Runs `task` for 0 to `count - 1` with the callers in turn, and at most `width` at a time on each. */
+/**
+ * Runs `task` for 0 to `count - 1` with the callers in turn, and at most `width` at a time on each.
+ */
 export const onCallers = (
   callers: readonly Caller[],
   count: number,

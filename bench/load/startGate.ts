@@ -2,7 +2,10 @@
 // and ends a run that lasts as long as an event.
 import { setTimeout as delay } from "node:timers/promises";
 
-/** In shared memory: the number of waiting generators, and 1 once they may start or 2 once they must end. */
+/**
+ * In shared memory: the number of waiting generators, and 1 once they may start or 2 once they must
+ * end.
+ */
 export type StartGate = Int32Array;
 
 export const newStartGate = (): StartGate => new Int32Array(new SharedArrayBuffer(8));

@@ -19,7 +19,10 @@ import { paths, wellFormed } from "./requests.ts";
 /** Plain data that all threads share. */
 export interface WriteMeter {
   readonly allowance: Allowance;
-  /** One bit for the hash of each existing key. The members' own numbers correct the rare collisions. */
+  /**
+   * One bit for the hash of each existing key. The members' own numbers correct the rare
+   * collisions.
+   */
   readonly knownKeys: Int32Array;
 }
 

@@ -1,5 +1,6 @@
-// The bytes written to a block device. Linux's count for a process is of no use: it adds a whole folio
-// of the page cache, up to 2 MiB, for each small write, although only the changed blocks are written.
+// The bytes written to a block device. Linux's count for a process is of no use: it adds a whole
+// folio of the page cache, up to 2 MiB, for each small write, although only the changed blocks are
+// written.
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 

@@ -68,7 +68,8 @@ export async function profiled<Result>(
 async function record(pids: readonly number[], file: string): Promise<() => Promise<unknown>> {
   const sampling = ["--event=cpu-clock", "--freq=999", `--pid=${pids}`];
   const args = ["record", "--no-buildid", "--no-buildid-cache", ...sampling, `--output=${file}`];
-  // perf records while its command runs. The command signals the start, and exits at the end of its input.
+  // perf records while its command runs. The command signals the start, and exits at the end of its
+  // input.
   const perf = spawn("perf", [...args, "--", "sh", "-c", "echo; cat"]);
   let output = "";
   perf.stderr.on("data", (chunk: Buffer) => {

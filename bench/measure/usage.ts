@@ -93,7 +93,8 @@ function statOf(pids: readonly number[]): ServerUsage {
   let rssMiB = 0;
   for (const pid of pids) {
     const stat = readText(`/proc/${pid}/stat`);
-    // The name in parentheses may hold spaces; user and system time are fields 14 and 15, RSS is 24.
+    // The name in parentheses may hold spaces; user and system time are fields 14 and 15, RSS is
+    // 24.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     userMs += Number(fields[11] ?? 0) * msPerTick;
     systemMs += Number(fields[12] ?? 0) * msPerTick;
@@ -128,10 +129,16 @@ function readText(path: string): string {
   }
 }
 
-/** Waiting clusters need this much in every run. More, such as for a garbage collection, is a disturbance. */
+/**
+ * Waiting clusters need this much in every run. More, such as for a garbage collection, is a
+ * disturbance.
+ */
 const heartbeatCoresMax = 0.1;
 
-/** The cores that the hypervisor took, and those that worked neither for this process nor for the run. */
+/**
+ * The cores that the hypervisor took, and those that worked neither for this process nor for the
+ * run.
+ */
 export function lostCores({ before, after }: UsageWindow, serverMs = 0) {
   // The sums fall when a process exits.
   const change = (of: (sample: UsageSample) => number) => Math.max(0, of(after) - of(before));

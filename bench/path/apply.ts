@@ -1,4 +1,5 @@
-// apply: commands into the state machine of one member and the store behind it, without network or log.
+// apply: commands into the state machine of one member and the store behind it, without network or
+// log.
 
 import { PerformanceObserver } from "node:perf_hooks";
 import { samplingIntervalUs } from "../explain/profiles.ts";

@@ -1,5 +1,5 @@
-// The state machine and the store of a member, opened and scheduled by the member's own code. Each turn
-// applies one entry, unless the store is so far behind that a member would pause.
+// The state machine and the store of a member, opened and scheduled by the member's own code. Each
+// turn applies one entry, unless the store is so far behind that a member would pause.
 
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
@@ -88,8 +88,8 @@ export class ApplyPath implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the store has all changes. A latency is that of an entry with its events. The timeline
-   * ends with the last entry.
+   * Resolves when the store has all changes. A latency is that of an entry with its events. The
+   * timeline ends with the last entry.
    */
   async run(entries: Entries, { total, durationMs }: RunLength): Promise<Measurement> {
     const { batch, store } = this.#options;

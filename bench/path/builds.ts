@@ -1,4 +1,5 @@
-// Runs `apply` and `pipeline` for each side of a comparison: this build, another one, and each value of a list.
+// Runs `apply` and `pipeline` for each side of a comparison: this build, another one, and each
+// value of a list.
 
 import { type Program, quorlet } from "../harness/programs.ts";
 import { eachLoad, variantText } from "../lists.ts";

@@ -1,5 +1,5 @@
-// Entries of puts, as they come out of the log. One buffer is used again with other keys, so that making
-// the entries takes almost no time or memory.
+// Entries of puts, as they come out of the log. One buffer is used again with other keys, so that
+// making the entries takes almost no time or memory.
 
 import { MemberId } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";

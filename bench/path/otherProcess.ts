@@ -1,5 +1,5 @@
-// Runs a benchmark command in a new process, which may be of another build. No run then inherits the
-// memory of an earlier one.
+// Runs a benchmark command in a new process, which may be of another build. No run then inherits
+// the memory of an earlier one.
 
 import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";

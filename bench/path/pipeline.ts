@@ -1,5 +1,5 @@
-// pipeline: the time from a proposal until it is durable on a majority and applied. The members are threads
-// without a client port, and the callers run in the leader's thread.
+// pipeline: the time from a proposal until it is durable on a majority and applied. The members are
+// threads without a client port, and the callers run in the leader's thread.
 
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";

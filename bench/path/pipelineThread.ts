@@ -1,5 +1,5 @@
-// One member of the pipeline benchmark in its thread: raft, log, state machine and store as a member has
-// them, and callers in the place of the listener.
+// One member of the pipeline benchmark in its thread: raft, log, state machine and store as a
+// member has them, and callers in the place of the listener.
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";

@@ -1,5 +1,6 @@
-// The entries that a workload's writes put into the log. No client waits for a response, so the revision
-// that a conditional transaction expects is counted here, and the benchmark checks the count.
+// The entries that a workload's writes put into the log. No client waits for a response, so the
+// revision that a conditional transaction expects is counted here, and the benchmark checks the
+// count.
 
 import { unreachable } from "../../src/base/assert.ts";
 import type { LeaseId } from "../../src/base/brand.ts";

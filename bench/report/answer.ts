@@ -16,7 +16,9 @@ export interface Answer {
   readonly warnings: readonly string[];
 }
 
-/** A terminal of 25 lines also shows the plan, the written files and an existing cluster's notices. */
+/**
+ * A terminal of 25 lines also shows the plan, the written files and an existing cluster's notices.
+ */
 const linesMax = 18;
 const warningLinesMin = 2;
 

@@ -160,7 +160,10 @@ function ratioCharts(results: Side): readonly Chart[] {
   });
 }
 
-/** The charts over time show one round of each side: its first that failed, or else that with the median rate. */
+/**
+ * The charts over time show one round of each side: its first that failed, or else that with the
+ * median rate.
+ */
 export function detailCharts(sides: readonly Side[]): readonly Chart[] {
   const typical = sides.map((runs) => {
     const median = runs.toSorted((a, b) => a.perSec - b.perSec)[runs.length >> 1];

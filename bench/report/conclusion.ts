@@ -1,4 +1,5 @@
-// The verdict with which a comparison ends: where the first side won, where it lost, and what is in doubt.
+// The verdict with which a comparison ends: where the first side won, where it lost, and what is in
+// doubt.
 import type { Ratio } from "../ratio.ts";
 import { digits, wrap } from "./table.ts";
 

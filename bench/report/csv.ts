@@ -50,7 +50,10 @@ export function csvOf(results: Side): string {
   return /\P{ASCII}/u.test(text) ? `\uFEFF${text}` : text;
 }
 
-/** Without the apostrophe, a spreadsheet would read `=1+1` as a formula, `1.10` as a number and `3-5` as a date. */
+/**
+ * Without the apostrophe, a spreadsheet would read `=1+1` as a formula, `1.10` as a number and
+ * `3-5` as a date.
+ */
 function cellOf(value: string | number | undefined): string {
   if (typeof value === "number") return `${Number(value.toFixed(4))}`;
   if (!value) return "";

@@ -20,7 +20,10 @@ const waitRowsMax = 5;
 const isExplained = (result: BenchResult): result is ExplainedResult =>
   result.explanation !== undefined;
 
-/** For each row and side, the run with the median throughput. Of a capacity search, the lowest rate that failed. */
+/**
+ * For each row and side, the run with the median throughput. Of a capacity search, the lowest rate
+ * that failed.
+ */
 export function typicalRuns(results: readonly BenchResult[]): readonly ExplainedResult[] {
   return rowsOf(results)
     .flatMap(sidesOf)

@@ -1,4 +1,5 @@
-// The medians of any number of sides, for the layers of a put and for clusters with different settings.
+// The medians of any number of sides, for the layers of a put and for clusters with different
+// settings.
 import { type Point, pointsOf } from "../curve.ts";
 import { spreadOf } from "../ratio.ts";
 import { memoryFigureOf } from "../result.ts";

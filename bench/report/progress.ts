@@ -6,7 +6,10 @@ import { wrap } from "./table.ts";
 /** A terminal has a live line. Other output gets a new line, and only during a long activity. */
 const intervalMs = { terminal: 500, other: 15_000 };
 const clearLine = "\r\x1b[K";
-/** The weight of the plan against the measured pace, so that one short step does not decide an estimate. */
+/**
+ * The weight of the plan against the measured pace, so that one short step does not decide an
+ * estimate.
+ */
 const planWeightMs = 20_000;
 
 /** What precedes the activity in the terminal's live line, of which the process has only one. */

@@ -1,4 +1,5 @@
-// The verdicts on the runs or the capacity searches of clusters, one for each pair that is compared.
+// The verdicts on the runs or the capacity searches of clusters, one for each pair that is
+// compared.
 import { failedCount } from "../failures.ts";
 import { comparisons, type RowComparison } from "../pairs.ts";
 import {

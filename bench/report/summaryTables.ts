@@ -31,7 +31,9 @@ export function summaryTables(results: readonly BenchResult[]): readonly Table[]
 
 const withRows = (tables: readonly Table[]) => tables.filter(({ rows }) => rows.length > 0);
 
-/** A capacity search overloads the cluster deliberately, so most failures of its steps are normal. */
+/**
+ * A capacity search overloads the cluster deliberately, so most failures of its steps are normal.
+ */
 const reportedRuns = (results: readonly BenchResult[]): readonly BenchResult[] =>
   results.filter(({ step, stopped }) => !step || step.outcome === "met" || stopped);
 

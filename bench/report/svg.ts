@@ -1,4 +1,5 @@
-// Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several in a row.
+// Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several
+// in a row.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
 import { groupsOf } from "../sides.ts";
 import { escapeHtml, wrap } from "./table.ts";

@@ -83,7 +83,10 @@ export function columns(rows: readonly (readonly string[])[], textColumns = 1): 
   });
 }
 
-/** Breaks text at spaces and commas, and removes control characters, which a server's error may contain. */
+/**
+ * Breaks text at spaces and commas, and removes control characters, which a server's error may
+ * contain.
+ */
 export function wrap(text: string, width = columnsMax): readonly string[] {
   const line = new RegExp(`\\S.{0,${width - 1}}(?= |$|(?<=,))|\\S{1,${width}}`, "gu");
   return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];

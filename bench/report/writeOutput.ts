@@ -9,7 +9,10 @@ export const outputTypes = ["jsonl", "md", "html", "svg", "csv"];
 export const writeOutput = (file: string, text: string): void =>
   namingFile("write", file, () => writeFileSync(file, text));
 
-/** Moves the files of a command's last measurement to a subdirectory, which `DIR/*.jsonl` does not match. */
+/**
+ * Moves the files of a command's last measurement to a subdirectory, which `DIR/*.jsonl` does not
+ * match.
+ */
 export function keepEarlierOutput(out: string, name: string): void {
   const typesAt = (stem: string) => outputTypes.filter((type) => existsSync(`${stem}.${type}`));
   const from = join(out, name);

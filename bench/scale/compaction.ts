@@ -1,4 +1,5 @@
-// scale-compaction, scale-emptied: puts during a large compaction, and the memory that remains after one.
+// scale-compaction, scale-emptied: puts during a large compaction, and the memory that remains
+// after one.
 import { setTimeout as delay } from "node:timers/promises";
 import { loadFigures, timed } from "../experiment/experiment.ts";
 import { revisionAfterPut } from "../interference/preparation.ts";

@@ -1,4 +1,5 @@
-// scale-keys, scale-history: CPU per request with many keys or revisions, relative to a small store.
+// scale-keys, scale-history: CPU per request with many keys or revisions, relative to a small
+// store.
 
 import { setTimeout as delay } from "node:timers/promises";
 import {

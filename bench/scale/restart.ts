@@ -79,7 +79,9 @@ async function measureRestarts(experiment: Experiment, program: Program, options
   }
 }
 
-/** Rows of the suite: one member starts after a crash and after a stop. Rates are keys per second. */
+/**
+ * Rows of the suite: one member starts after a crash and after a stop. Rates are keys per second.
+ */
 export async function* startResults(options: {
   readonly keys: number;
   readonly peer: string | undefined;

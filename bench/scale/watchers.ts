@@ -43,7 +43,10 @@ export const idleWatchers: Measure = async ({ experiment, target, callers }, opt
   }
 };
 
-/** Creates watchers on one stream for each of `callers`. @returns the number of their events so far. */
+/**
+ * Creates watchers on one stream for each of `callers`.
+ * @returns the number of their events so far.
+ */
 export async function watch(
   callers: readonly Caller[],
   count: number,

@@ -6,7 +6,10 @@ import { callMethod } from "../load/requests.ts";
 const service = "/etcdserverpb.Auth/";
 const readWrite = 2;
 
-/** @returns a user with an ordinary role, since root would bypass the permission checks. Root has the same password. */
+/**
+ * @returns a user with an ordinary role, since root would bypass the permission checks. Root has
+ *   the same password.
+ */
 export async function enableAuth(endpoint: string, access: Access): Promise<Credentials> {
   using connection = await GrpcConnection.open(endpoint, access);
   const user = "bench";

@@ -104,8 +104,9 @@ export async function resolveConnection(command: Command): Promise<void> {
 }
 
 /**
- * As in the CLI, --data-dir with the directory of a member from `init` or `join` selects that member.
- * If the command or another flag asks for a new cluster, the directory only selects the disk.
+ * As in the CLI, --data-dir with the directory of a member from `init` or `join` selects that
+ * member. If the command or another flag asks for a new cluster, the directory only selects the
+ * disk.
  */
 function takeMemberDirectory(command: Command): string | undefined {
   const { dataDir } = command.opts<{ dataDir?: string }>();

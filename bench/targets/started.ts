@@ -81,7 +81,10 @@ export async function startTarget(
   }
 }
 
-/** Connections are assigned in this order, so the election does not decide how many reach the leader. */
+/**
+ * Connections are assigned in this order, so the election does not decide how many reach the
+ * leader.
+ */
 export async function leaderFirst(
   endpoints: readonly string[],
   access: Access,

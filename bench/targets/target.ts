@@ -26,7 +26,9 @@ export interface Target extends AsyncDisposable, Label {
   readonly pids: readonly number[];
   /** The block device of the data, if the benchmark started the members; see measure/disk.ts. */
   readonly device?: string | undefined;
-  /** True if the servers are threads of this process. The generator's CPU time is then subtracted. */
+  /**
+   * True if the servers are threads of this process. The generator's CPU time is then subtracted.
+   */
   readonly sharesProcess?: boolean;
   /** Time and usage until all members were ready, if the benchmark started them. */
   readonly startup?: ServerUsage & { readonly ms: number };
@@ -65,7 +67,9 @@ export async function connectTo(target: Target, count: number): Promise<Connecti
   return Object.assign(all, { [Symbol.dispose]: close });
 }
 
-/** The same cluster through its leader alone, at its advertised URL if no endpoint is the leader. */
+/**
+ * The same cluster through its leader alone, at its advertised URL if no endpoint is the leader.
+ */
 export async function leaderOnly(target: Target): Promise<Target> {
   if (target.generator) throw new Error(`${target.name} does not support --target-leader`);
   const access = await target.access();

@@ -1,4 +1,5 @@
-// One generator's share of a key set, with the acknowledged state that responses are checked against.
+// One generator's share of a key set, with the acknowledged state that responses are checked
+// against.
 
 import { randomBytes } from "node:crypto";
 import type { LeaseId } from "../../src/base/brand.ts";

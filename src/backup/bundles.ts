@@ -33,7 +33,8 @@ async function readBundle({ destination, manifest }: Location, name: string): Pr
 
 /**
  * @returns the newest bundle of that period and of each later one, oldest first.
- * @throws {BackupError | DestinationError} if one is unusable, since an older one lacks revocations.
+ * @throws {BackupError | DestinationError} if one is unusable, since an older one lacks
+ *   revocations.
  */
 export async function readBundles(archive: Location, period: number): Promise<Uint8Array[]> {
   const bundles: Uint8Array[] = [];

@@ -28,9 +28,13 @@ export class ChangeBuffer {
   readonly #source: Pick<Source, "leaseTtl">;
   /** The end of the last segment that was taken. */
   #taken: Position;
-  /** Small until it is needed: V8 counts a large buffer in full, and collects all garbage for it. */
+  /**
+   * Small until it is needed: V8 counts a large buffer in full, and collects all garbage for it.
+   */
   #bytes: Buffer = Buffer.allocUnsafeSlow(initialCapacityBytes);
-  /** Holds the events that were taken last. Reusing it avoids page faults and garbage collections. */
+  /**
+   * Holds the events that were taken last. Reusing it avoids page faults and garbage collections.
+   */
   #previousBytes: Buffer = Buffer.alloc(0);
   #length = 0;
   /** The offset after each complete revision. */

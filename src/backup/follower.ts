@@ -1,8 +1,8 @@
 // Follows all changes of a cluster into a buffer, and notices when the history has a gap.
 //
-// The typed client's watch is not used, because it reconnects invisibly. A restored cluster can have
-// the same ID and reuse revisions, and a copy of a cluster even has the same history ID. Every new
-// stream therefore first repeats the last revisions, which must equal the recorded ones.
+// The typed client's watch is not used, because it reconnects invisibly. A restored cluster can
+// have the same ID and reuse revisions, and a copy of a cluster even has the same history ID. Every
+// new stream therefore first repeats the last revisions, which must equal the recorded ones.
 // Compacted revisions are not repeated. The last recorded revision must be repeated, or must still
 // have no events if it was bumped.
 
@@ -146,8 +146,9 @@ export class Follower {
   /** Whether a stream is open and is known to continue the recorded history. */
   #isVerified = false;
   /**
-   * Set if a message exceeded the server's limit or did not arrive in time, until the watch has caught
-   * up. etcd needs quadratic time to split a message with many small events, which can take minutes.
+   * Set if a message exceeded the server's limit or did not arrive in time, until the watch has
+   * caught up. etcd needs quadratic time to split a message with many small events, which can take
+   * minutes.
    */
   #wantsFragments = false;
   /** Earlier revisions are compacted, or too large to be repeated. */

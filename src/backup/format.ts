@@ -1,5 +1,5 @@
-// The names and records of a continuous backup. src/docs/internals/backup-format.md has an overview.
-// A manifest is the JSON of `Manifest`, without a body.
+// The names and records of a continuous backup. src/docs/internals/backup-format.md has an
+// overview. A manifest is the JSON of `Manifest`, without a body.
 import { createHash } from "node:crypto";
 
 /** Version 2 has the same layout. It marks manifests that a reader of version 1 would misuse. */
@@ -61,8 +61,8 @@ export interface Period {
    */
   readonly heldRevision?: number;
   /**
-   * This revision and the later ones are those of another cluster, whose process had taken over; 1 if
-   * all are. It is set by the writer that takes the destination back.
+   * This revision and the later ones are those of another cluster, whose process had taken over; 1
+   * if all are. It is set by the writer that takes the destination back.
    */
   readonly foreignRevision?: number;
   /** The writer of another cluster from which this period's writer took the destination back. */

@@ -140,7 +140,9 @@ export function resolveTarget(manifest: Manifest, target: RestoreTarget): Resolv
   throw new BackupError([errors.at(-1)?.message, ...steps].join("\n"));
 }
 
-/** @returns the end of the last period, if the time is after it but its writer may still confirm it. */
+/**
+ * @returns the end of the last period, if the time is after it but its writer may still confirm it.
+ */
 function unconfirmedAfter(manifest: Manifest, timeMs: number): number | undefined {
   const period = manifest.periods.at(-1);
   if (period === undefined) return undefined;

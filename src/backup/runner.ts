@@ -39,7 +39,9 @@ const repeatedFailureIntervalMs = 60_000;
 const reminderIntervalMs = 3_600_000;
 const loggedMessagesMax = 100;
 
-/** Times are milliseconds since the epoch. Revisions and times are 0 until a state is recoverable. */
+/**
+ * Times are milliseconds since the epoch. Revisions and times are 0 until a state is recoverable.
+ */
 export interface BackupStatus {
   /** `standby` while another process writes to the destination. */
   readonly state: "starting" | "active" | "standby";

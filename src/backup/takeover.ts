@@ -10,8 +10,8 @@
 //              idle interval; the manifest's age at the start is ignored, since it rests on wall clocks
 //
 // A process leaves `conflict` if the period comes to match its cluster. Each timeout includes a
-// random delay. Directly before a takeover, a process compares its cluster again and checks that the
-// manifest has not changed.
+// random delay. Directly before a takeover, a process compares its cluster again and checks that
+// the manifest has not changed.
 //
 // A displaced writer takes the destination back at once if the last period has its cluster ID but
 // another history, and its cluster still continues its own last manifest. `reclaimedFrom` keeps the
@@ -277,7 +277,8 @@ function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: nu
 
 /**
  * The earliest time at which the writer can have confirmed that its cluster has no later revision.
- * It can be long before the manifest, since a writer that loses its member stores its last response.
+ * It can be long before the manifest, since a writer that loses its member stores its last
+ * response.
  */
 function confirmationMs(state: TakeoverState): number {
   const backup = backupOf(state);

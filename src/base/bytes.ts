@@ -23,7 +23,9 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return Buffer.compare(a, b);
 }
 
-/** Whether `a` sorts before `b`. For short keys, this loop costs less than a call of the runtime. */
+/**
+ * Whether `a` sorts before `b`. For short keys, this loop costs less than a call of the runtime.
+ */
 export function precedes(a: Uint8Array, b: Uint8Array): boolean {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {

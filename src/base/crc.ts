@@ -41,7 +41,9 @@ export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, s
   return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0);
 }
 
-/** `crc32c` for bytes at the start of `memory`, which saves asking the runtime for it with each row. */
+/**
+ * `crc32c` for bytes at the start of `memory`, which saves asking the runtime for it with each row.
+ */
 export function crc32cWithin(
   bytes: Uint8Array,
   memory: ArrayBufferLike,

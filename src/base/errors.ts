@@ -159,7 +159,10 @@ export const errDefragmentFailed = (reason: string): EtcdError =>
   statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
 
 // Availability.
-/** UNAVAILABLE as in etcd 3.5, so that its clients try another member; FAILED_PRECONDITION since 3.6. */
+/**
+ * UNAVAILABLE as in etcd 3.5, so that its clients try another member; FAILED_PRECONDITION since
+ * 3.6.
+ */
 export const errLearnerRejects = statusError(
   unavailable,
   "etcdserver: rpc not supported for learner",
@@ -383,7 +386,10 @@ export const errResponseBacklog = statusError(
 export const errMalformed = (reason: string): EtcdError =>
   statusError(StatusCode.internal, `grpc: error unmarshalling request: ${reason}`);
 
-/** The lock and election services return the first three as UNKNOWN, so the code does not identify them. */
+/**
+ * The lock and election services return the first three as UNKNOWN, so the code does not identify
+ * them.
+ */
 const unknownOutcomeMessages = [
   errTimeout.message,
   errLeaderChanged.message,

@@ -1,6 +1,6 @@
 // The features that all members must support before a cluster may use them
-// (docs/internals/consensus.md#feature-levels). To add one, append a row with the next level, and call
-// `MemberService.useFeature` before proposing anything that an earlier release would misread.
+// (docs/internals/consensus.md#feature-levels). To add one, append a row with the next level, and
+// call `MemberService.useFeature` before proposing anything that an earlier release would misread.
 
 interface Feature {
   /** Stored and sent: never change or reuse one. A member supports all levels up to its highest. */

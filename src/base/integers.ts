@@ -1,5 +1,5 @@
-// Unsigned 32-bit integers in byte arrays. Buffer's methods validate their arguments and are missing in
-// browsers, and a DataView must be created first. The caller checks the bounds.
+// Unsigned 32-bit integers in byte arrays. Buffer's methods validate their arguments and are
+// missing in browsers, and a DataView must be created first. The caller checks the bounds.
 
 export function uint32BeAt(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);

@@ -21,7 +21,10 @@ export interface Attempt<To extends Output> {
   readonly delayMs: number;
 }
 
-/** The caller performs each attempt, blocking or not, and passes back the bytes written or throws the error. */
+/**
+ * The caller performs each attempt, blocking or not, and passes back the bytes written or throws
+ * the error.
+ */
 export type Attempts<To extends Output, Result> = Generator<Attempt<To>, Result, number>;
 
 /**

@@ -18,7 +18,10 @@ function nodeRequire(): ReturnType<typeof createRequire> {
   return requireFrom(import.meta.url);
 }
 
-/** Loads a dependency that is only an ES module. Yarn Plug'n'Play cannot `require` one that has dependencies. */
+/**
+ * Loads a dependency that is only an ES module. Yarn Plug'n'Play cannot `require` one that has
+ * dependencies.
+ */
 export function importPackage<Exports>(name: string): Promise<Exports> {
   // A script that runs from cached bytecode has no `import()`; see loader/cachedScript.ts.
   return Reflect.get(globalThis, "importForScript")?.(name) ?? import(name);

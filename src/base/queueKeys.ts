@@ -23,13 +23,15 @@ export function queueKey(name: Uint8Array, lease: LeaseId): Uint8Array {
 }
 
 /**
- * No key reaches this revision. The commands of a call are tagged with a compare that always holds: that
- * the key's mod revision differs from a number of at least this size. See server/api/locks/claim.ts.
+ * No key reaches this revision. The commands of a call are tagged with a compare that always holds:
+ * that the key's mod revision differs from a number of at least this size. See
+ * server/api/locks/claim.ts.
  */
 export const callTagMin = 2 ** 51;
 
 /**
- * A call's first attempts to write or delete its key require that the key is unchanged, so that they have
- * no effect if they arrive late. Further attempts must succeed although the key is written continuously.
+ * A call's first attempts to write or delete its key require that the key is unchanged, so that
+ * they have no effect if they arrive late. Further attempts must succeed although the key is
+ * written continuously.
  */
 export const exactAttemptsMax = 2;

@@ -46,5 +46,7 @@ export function messageBytesMax({ requestBytesMax }: RequestLimits): number {
   return requestBytesMax + envelopeBytes;
 }
 
-/** The least value of a limit that covers several messages, so that a few of the largest size fit. */
+/**
+ * The least value of a limit that covers several messages, so that a few of the largest size fit.
+ */
 export const largeMessagesBytes = (limits: RequestLimits): number => 4 * messageBytesMax(limits);

@@ -8,7 +8,9 @@ import { escapeLine } from "./text/controlCharacters.ts";
 
 const { uptime, versions } = process;
 
-/** In Node, `uptime` is monotonic and native, while `performance.now` makes four JavaScript calls. */
+/**
+ * In Node, `uptime` is monotonic and native, while `performance.now` makes four JavaScript calls.
+ */
 export const systemClock: Clock =
   versions.bun === undefined && versions.deno === undefined
     ? { nowMs: () => uptime() * 1_000 }
@@ -27,7 +29,9 @@ export function openFilesMax(): number {
   }
 }
 
-/** The resident memory of a process without its mapped files; 0 if the system does not report it. */
+/**
+ * The resident memory of a process without its mapped files; 0 if the system does not report it.
+ */
 export function anonymousBytes(pid: number | "self" = "self"): number {
   try {
     const [, kib = 0] =

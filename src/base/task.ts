@@ -17,7 +17,10 @@ export type Wait = undefined | number | (() => boolean);
 /** Continues in the next turn without requesting one. */
 export const nextEvent: Wait = Number.POSITIVE_INFINITY;
 
-/** Runs the first step of a task now. @returns a task for the rest, which begins with that step's wait. */
+/**
+ * Runs the first step of a task now.
+ * @returns a task for the rest, which begins with that step's wait.
+ */
 export function started<T>(task: Task<T>): Task<T> {
   const first = task.next();
   return (function* () {

@@ -10,8 +10,8 @@ export type Overrides<Settings> = {
 type Incomplete<Group> = { readonly [Name in keyof Group]?: Group[Name] | undefined };
 
 /**
- * @returns a value for each name in `defaults`. Other names in `overrides` are left out, so it may be a
- * larger options object.
+ * @returns a value for each name in `defaults`. Other names in `overrides` are left out, so it may
+ *   be a larger options object.
  */
 export function withDefaults<Settings extends object>(
   defaults: Settings,

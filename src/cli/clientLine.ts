@@ -20,8 +20,8 @@ export const toolAliases: ReadonlyMap<string, (typeof toolNames)[number]> = new 
 ]);
 
 /**
- * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as
- * well.
+ * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it
+ * as well.
  */
 const clientFlag =
   /^(-w.*|--(cacert|cert|command-timeout|credentials|dial-timeout|endpoints|hex|insecure-.*|keepalive-.*|key|password|user|write-out)(=.*)?)$/s;

@@ -25,7 +25,10 @@ export interface Call<Table extends FlagTable = FlagTable> {
   /** The arguments that are not flags, without the name of the command. */
   readonly words: readonly string[];
   readonly io: CommandIo;
-  /** Runs a program, in which `quorlet` does not mistake the host's member for this command's cluster. */
+  /**
+   * Runs a program, in which `quorlet` does not mistake the host's member for this command's
+   * cluster.
+   */
   readonly execute: CommandIo["execute"];
   /**
    * Reads the variables at the first call, so that errors in the command's own arguments are
@@ -83,7 +86,9 @@ export interface ClientRow extends CommandDescription {
 /** A command with the flag syntax of etcd's server. */
 export interface ServerRow extends CommandDescription {
   readonly syntax: "server";
-  /** A table in serve/flags.ts whose flags it also accepts. Client commands must not load that file. */
+  /**
+   * A table in serve/flags.ts whose flags it also accepts. Client commands must not load that file.
+   */
   readonly baseFlags?: "server" | "dev";
   readonly flags: ServerFlagTable;
 }

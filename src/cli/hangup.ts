@@ -13,8 +13,8 @@ export function ignoresHangup(): boolean {
 }
 
 /**
- * Says how to avoid SIGHUP before that signal ends the process, or reaches its later listeners. Does nothing if the
- * signal already has a listener.
+ * Says how to avoid SIGHUP before that signal ends the process, or reaches its later listeners.
+ * Does nothing if the signal already has a listener.
  */
 export function explainHangup(): void {
   // The signal does not end the first process of a container.
@@ -41,7 +41,10 @@ function isNull(descriptor: number): boolean {
   );
 }
 
-/** GNU nohup replaces a terminal's input with /dev/null, opened only for writing, also in a pipeline. */
+/**
+ * GNU nohup replaces a terminal's input with /dev/null, opened only for writing, also in a
+ * pipeline.
+ */
 function hasNohupInput(): boolean {
   if (!isNull(0)) return false;
   try {

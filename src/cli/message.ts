@@ -1,5 +1,5 @@
-// Untyped access to any message of the API, for JSON output and infrequent commands. It converts the
-// .proto definitions to descriptors for the codec in protocol/proto/schema.ts.
+// Untyped access to any message of the API, for JSON output and infrequent commands. It converts
+// the .proto definitions to descriptors for the codec in protocol/proto/schema.ts.
 import { unreachable } from "../base/assert.ts";
 import { isUint8Array } from "../base/builtins.ts";
 import { emptyBytes, utf8Bytes } from "../base/bytes.ts";

@@ -85,9 +85,9 @@ export class Client extends CoordinationClient implements Disposable {
   }
 
   /**
-   * Restores a range to an earlier revision or time: modified and deleted keys get their old values,
-   * and newer keys are deleted. Keys that are written concurrently are left unchanged, and so are
-   * keys with leases unless `includeLeased` is set.
+   * Restores a range to an earlier revision or time: modified and deleted keys get their old
+   * values, and newer keys are deleted. Keys that are written concurrently are left unchanged, and
+   * so are keys with leases unless `includeLeased` is set.
    *
    * A revert is not atomic. It first reads all changes, up to a limit of 1 GiB, and then writes up
    * to 100 keys per transaction. A timeout or abort does not roll back committed transactions.

@@ -1,4 +1,5 @@
-// Calls for the settings and quotas that a cluster replicates. etcd and releases before 0.7.0 lack them.
+// Calls for the settings and quotas that a cluster replicates. etcd and releases before 0.7.0 lack
+// them.
 import { base64Of, fromLatin1, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { requireSetting, type SettingName } from "../protocol/config/settings.ts";
 import { count, off, parseValue, size, type ValueType } from "../protocol/config/values.ts";
@@ -39,7 +40,10 @@ export type ConfigWarnings = {
   readonly warnings: readonly string[];
 };
 
-/** A limit is a number, or text such as "500MB". "off" removes it, and an omitted one stays as it is. */
+/**
+ * A limit is a number, or text such as "500MB". "off" removes it, and an omitted one stays as it
+ * is.
+ */
 export interface QuotaLimits {
   readonly bytes?: number | string;
   readonly keys?: number | string;
@@ -134,7 +138,9 @@ export class Config {
   }
 }
 
-/** Prefixes are relative to the client's namespace. With authentication, changes need the role root. */
+/**
+ * Prefixes are relative to the client's namespace. With authentication, changes need the role root.
+ */
 export class Quotas {
   readonly #send: Send<keyof typeof quotaPaths>;
   readonly #namespace: string;

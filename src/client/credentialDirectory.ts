@@ -3,7 +3,9 @@ import { FileError, namingFile } from "../base/fileError.ts";
 
 export const credentialNames = { ca: "ca.crt", key: "client.key", cert: "client.crt" } as const;
 
-/** The file `endpoints` as a list with commas. After manual editing, it may have one URL per line. */
+/**
+ * The file `endpoints` as a list with commas. After manual editing, it may have one URL per line.
+ */
 export const parseEndpoints = (text: string): string => text.match(/[^\s,]+/g)?.join() ?? "";
 
 /**

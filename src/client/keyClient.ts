@@ -282,9 +282,9 @@ export abstract class KeyClient {
   }
 
   /**
-   * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise it
-   * calls `run` again, so `run` should have no other effects. If `run` throws, nothing is written.
-   * `run` must await all work that writes. A late write causes a TypeError.
+   * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise
+   * it calls `run` again, so `run` should have no other effects. If `run` throws, nothing is
+   * written. `run` must await all work that writes. A late write causes a TypeError.
    * @returns the result of `run`.
    * @throws {CallError} with `maybeApplied` if the outcome of the commit is unknown.
    * @example
@@ -373,9 +373,9 @@ export abstract class KeyClient {
   }
 
   /**
-   * Returns the random ID of the cluster's data, which changes when the cluster is restored or starts
-   * empty. It is undefined for etcd, and until a member of release 0.5.0 has led the cluster. The
-   * read is linearizable.
+   * Returns the random ID of the cluster's data, which changes when the cluster is restored or
+   * starts empty. It is undefined for etcd, and until a member of release 0.5.0 has led the
+   * cluster. The read is linearizable.
    * @example
    * const historyId = await client.historyId();
    */

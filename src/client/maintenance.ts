@@ -45,8 +45,8 @@ export interface HashResult {
 const snapshotWindowBytes = 4 << 20;
 
 /**
- * Calls about one member (`defragment`, `hash`, `snapshot`) go to the member that the client is using. To
- * select a member, connect to its address alone.
+ * Calls about one member (`defragment`, `hash`, `snapshot`) go to the member that the client is
+ * using. To select a member, connect to its address alone.
  */
 export class Maintenance {
   readonly #channel: Channel;

@@ -1,5 +1,5 @@
-// The option names that client methods accept. Modules that import this one, such as locks and scans,
-// define their own tables.
+// The option names that client methods accept. Modules that import this one, such as locks and
+// scans, define their own tables.
 import { defaultBatchChannelLimits } from "./connection/batchChannel.ts";
 import type { CallOptions, ClientOptions } from "./connection/channel.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
@@ -78,7 +78,10 @@ export function rejectCondition(method: string, options: unknown): void {
 
 const selections = ["limit", ...Object.keys(filterOptions)];
 
-/** A deletion that ignored the limit or the filters of a read would delete more than that read shows. */
+/**
+ * A deletion that ignored the limit or the filters of a read would delete more than that read
+ * shows.
+ */
 export function checkDeleteOptions(
   method: string,
   range: KeyRange,

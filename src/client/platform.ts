@@ -2,8 +2,8 @@
 import { nextTick } from "../protocol/http2/nextTick.ts";
 import { timerMsMax } from "./numbers.ts";
 
-// Captured at load time, so that an application's fake timers neither stop the client nor expire its
-// connections and leases. Under jsdom, the global timers are not Node's.
+// Captured at load time, so that an application's fake timers neither stop the client nor expire
+// its connections and leases. Under jsdom, the global timers are not Node's.
 const { process: nodeProcess } = globalThis;
 const { setImmediate, setTimeout, clearTimeout } =
   nodeProcess?.getBuiltinModule?.("node:timers") ?? globalThis;

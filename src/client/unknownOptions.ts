@@ -102,7 +102,8 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
 const neutralValues: readonly unknown[] = ["key", "ascend", "none"];
 
 /**
- * Rejects options of other methods if ignoring them would read or write something else than intended.
+ * Rejects options of other methods if ignoring them would read or write something else than
+ * intended.
  * @throws {TypeError} if one of `names` is set.
  */
 export function rejectOptions(

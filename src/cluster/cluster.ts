@@ -216,8 +216,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Opens dedicated endpoints for one client, to inject faults between it and the cluster. A cluster
-   * can have 64 proxies, each with 256 connections per member.
+   * Opens dedicated endpoints for one client, to inject faults between it and the cluster. A
+   * cluster can have 64 proxies, each with 256 connections per member.
    * @throws {RangeError} if a member is down or paused, or a port is in use.
    * @example
    * await (await cluster.proxy()).isolate();

@@ -25,13 +25,13 @@ export interface ClusterOptions {
    */
   readonly members?: number;
   /**
-   * Makes the last of those members an arbiter: it votes and keeps all data, but leads only if no other
-   * member can. Clients do not use it, and `endpoints` omits it. Default false.
+   * Makes the last of those members an arbiter: it votes and keeps all data, but leads only if no
+   * other member can. Clients do not use it, and `endpoints` omits it. Default false.
    */
   readonly arbiter?: boolean;
   /**
-   * Connects the members by MessagePorts ("port"), or by WebSockets on free ports of 127.0.0.1 ("ws").
-   * Both have the same faults and use the same data. Default "port".
+   * Connects the members by MessagePorts ("port"), or by WebSockets on free ports of 127.0.0.1
+   * ("ws"). Both have the same faults and use the same data. Default "port".
    */
   readonly transport?: Transport;
   /** Data directory, created if missing. Without it, everything stays in memory. */
@@ -49,9 +49,15 @@ export interface ClusterOptions {
    * Default: the limit of the container or the machine.
    */
   readonly memoryBudgetBytes?: number;
-  /** Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the members' own. */
+  /**
+   * Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the
+   * members' own.
+   */
   readonly cors?: readonly string[];
-  /** Host names that HTTP requests without TLS may use, as in `["localhost", "127.0.0.1"]`. Default: all. */
+  /**
+   * Host names that HTTP requests without TLS may use, as in `["localhost", "127.0.0.1"]`. Default:
+   * all.
+   */
   readonly hostWhitelist?: readonly string[];
   /**
    * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
@@ -66,8 +72,8 @@ export interface ClusterOptions {
    */
   readonly timing?: MemberTiming;
   /**
-   * When to reject membership changes, and whether learners are promoted automatically. The defaults
-   * are etcd's: `{ strict: true, learnersMax: 1, promoteLearners: false }`.
+   * When to reject membership changes, and whether learners are promoted automatically. The
+   * defaults are etcd's: `{ strict: true, learnersMax: 1, promoteLearners: false }`.
    */
   readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded" | "requiresTls">>;
   /**
@@ -76,8 +82,8 @@ export interface ClusterOptions {
    */
   readonly leaseReads?: boolean;
   /**
-   * Keeps the threads of in-memory members after `close`, so that later clusters with this option start
-   * faster. Nothing of a member remains in them. Default false, but true in the test kit.
+   * Keeps the threads of in-memory members after `close`, so that later clusters with this option
+   * start faster. Nothing of a member remains in them. Default false, but true in the test kit.
    */
   readonly reuseThreads?: boolean;
   /** @deprecated Ignored. */
@@ -95,8 +101,8 @@ export interface ClusterOptions {
    */
   readonly quota?: QuotaSettings;
   /**
-   * Settings of the cluster, as in `quorlet config set`: `{ retention: "72h" }`. They are set at each start
-   * and stay in the data. The options `autoCompaction` and `quota` override them.
+   * Settings of the cluster, as in `quorlet config set`: `{ retention: "72h" }`. They are set at
+   * each start and stay in the data. The options `autoCompaction` and `quota` override them.
    */
   readonly config?: { readonly [Name in SettingName]?: string | number };
   /** Quotas by prefix, set in the same way: `{ "/team-a/": { bytes: "500MB", keys: 100_000 } }`. */

@@ -98,7 +98,8 @@ export async function openDataLocation(
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
   try {
     if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
-    // A directory with another name may also hold the user's files. The cluster works without this one.
+    // A directory with another name may also hold the user's files. The cluster works without this
+    // one.
     if (basename(dataDir) === ".quorlet") {
       await writeFile(join(dataDir, ".gitignore"), "*\n", { flag: "wx" }).catch(() => {});
     }
@@ -132,8 +133,9 @@ export async function chooseEngine(
   const state = await inspectDataDir(dataDir);
   const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
   let choice = await thread.chooseEngine({ wanted, found });
-  // node-lmdb registers itself only when the system loads its library, and Node forgets that when the last
-  // thread that uses it ends. If the system keeps the library in memory, no later thread could load it.
+  // node-lmdb registers itself only when the system loads its library, and Node forgets that when
+  // the last thread that uses it ends. If the system keeps the library in memory, no later thread
+  // could load it.
   if ("name" in choice && choice.name === "node-lmdb") {
     choice = engineChoiceOf({ wanted: choice.name, found });
   }

@@ -1,4 +1,5 @@
-// Clients within the process of the cluster: each has a port to every member, also to those that start later.
+// Clients within the process of the cluster: each has a port to every member, also to those that
+// start later.
 import { MessageChannel } from "node:worker_threads";
 import type { MemberId } from "../base/brand.ts";
 import { BatchChannel } from "../client/connection/batchChannel.ts";

@@ -44,8 +44,8 @@ export function seedMembers(
 }
 
 /**
- * The token of members that begin with a state. Members with different states thus get different ids,
- * and never form one cluster.
+ * The token of members that begin with a state. Members with different states thus get different
+ * ids, and never form one cluster.
  */
 export const tokenFor = (token: string, begunWith: string | undefined): string =>
   begunWith === undefined ? token : `${token}/${begunWith}`;

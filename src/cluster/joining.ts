@@ -107,8 +107,8 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
 }
 
 /**
- * Returns the first of the best responses, else the first of all: a member that lags may not know the
- * new one yet.
+ * Returns the first of the best responses, else the first of all: a member that lags may not know
+ * the new one yet.
  * @throws {StartError} with the error of each URL if none responds.
  */
 async function queryPeers(

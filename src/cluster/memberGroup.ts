@@ -131,7 +131,10 @@ export class MemberGroup {
     this.#started = true;
   }
 
-  /** Ends the first start. Reports the members that cannot serve, since the others do not wait for them. */
+  /**
+   * Ends the first start. Reports the members that cannot serve, since the others do not wait for
+   * them.
+   */
   markReady(): void {
     this.#ready = true;
     for (const supervisor of this.supervisors) {
@@ -148,7 +151,9 @@ export class MemberGroup {
     return `m${number}`;
   }
 
-  /** Starts the thread of a member that the cluster has added, and waits until it knows the leader. */
+  /**
+   * Starts the thread of a member that the cluster has added, and waits until it knows the leader.
+   */
   async add(seed: MemberSeed): Promise<Supervisor> {
     await this.#location?.addToMarker(seed);
     const supervisor = this.#newSupervisor(seed, 0);

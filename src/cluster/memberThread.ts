@@ -154,8 +154,8 @@ export class MemberThread {
 }
 
 /**
- * V8 sizes the young generation as if the thread had the container or the machine to itself. More than
- * 48 MiB saves no CPU, and makes full collections more frequent with large values.
+ * V8 sizes the young generation as if the thread had the container or the machine to itself. More
+ * than 48 MiB saves no CPU, and makes full collections more frequent with large values.
  */
 export function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
   return {

@@ -85,7 +85,9 @@ export class ServiceManager {
     this.#notify({ READY: 1, STATUS: status });
   }
 
-  /** Resolves when the message was sent, or after `finalMessageMsMax`, so that the process can end. */
+  /**
+   * Resolves when the message was sent, or after `finalMessageMsMax`, so that the process can end.
+   */
   async stopping(): Promise<void> {
     this.#endStart();
     this.#notify({ STOPPING: 1, STATUS: "stops" });

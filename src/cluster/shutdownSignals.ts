@@ -5,7 +5,9 @@ import { constants } from "node:os";
 import type { ServiceManager } from "./serviceManager.ts";
 
 const signals = ["SIGINT", "SIGTERM"] as const;
-/** Under npx, one Ctrl-C arrives twice. A signal that is repeated later ends the process at once. */
+/**
+ * Under npx, one Ctrl-C arrives twice. A signal that is repeated later ends the process at once.
+ */
 const duplicateSignalMs = 2_000;
 
 /**

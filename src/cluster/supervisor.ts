@@ -94,7 +94,9 @@ export class Supervisor {
   acceptsClients = false;
   /** False until the member also has the cluster's data. */
   servesClients = false;
-  /** With `usesLoopback`: the address of the thread, and the peers to which it has had a connection. */
+  /**
+   * With `usesLoopback`: the address of the thread, and the peers to which it has had a connection.
+   */
   peerAddress: LoopbackAddress | undefined;
   readonly connectedPeers = new Set<bigint>();
 

@@ -1,5 +1,6 @@
-// Keeps the threads of stopped members for later ones, which then need not load and compile their code.
-// server/host/reusableThread.ts is the other side, and decides whether a thread may be reused.
+// Keeps the threads of stopped members for later ones, which then need not load and compile their
+// code. server/host/reusableThread.ts is the other side, and decides whether a thread may be
+// reused.
 //
 // Piscina does not fit, because it hides which thread runs a task. A member needs its own thread's
 // `unref`, exit event and resource limits, and the thread must be able to refuse further tasks.
@@ -17,11 +18,16 @@ import { afterTurn, realTime } from "../client/platform.ts";
 import type { ToMember } from "../server/host/control.ts";
 import type { FromReusableThread, ToReusableThread } from "../server/host/reusableThread.ts";
 
-/** Enough for a cluster of five and one of three. Beyond it, the thread that has been idle longest ends. */
+/**
+ * Enough for a cluster of five and one of three. Beyond it, the thread that has been idle longest
+ * ends.
+ */
 export const idleThreadsMax = 8;
 const idleMsMax = 30_000;
 
-/** A thread keeps the asynchronous context of its creation, in which Jest stores the current test. */
+/**
+ * A thread keeps the asynchronous context of its creation, in which Jest stores the current test.
+ */
 const outsideTests = new AsyncResource("quorlet.threadPool");
 
 type ThreadOptions = Pick<
@@ -29,7 +35,10 @@ type ThreadOptions = Pick<
   "workerData" | "resourceLimits" | "execArgv" | "transferList"
 >;
 
-/** A thread for the life of one member. It has the methods and events of a `Worker` that ends with that member. */
+/**
+ * A thread for the life of one member. It has the methods and events of a `Worker` that ends with
+ * that member.
+ */
 export class PooledThread extends EventEmitter {
   readonly #pool: Pool;
   readonly #conditions: string;
@@ -116,8 +125,8 @@ type Pool = Map<Worker, IdleThread>;
 const evicted = "evicted";
 
 /**
- * Jest loads this module again for each test file. The copies share the pool through Node's own class,
- * so that the limit applies to all of them together.
+ * Jest loads this module again for each test file. The copies share the pool through Node's own
+ * class, so that the limit applies to all of them together.
  */
 function poolOf(file: URL): Pool {
   const name = Symbol.for(`idle threads of ${file.href}`);
@@ -128,8 +137,8 @@ function poolOf(file: URL): Pool {
 }
 
 /**
- * If no idle thread fits, the caller's new thread replaces one. Otherwise tests that each change the
- * environment would fill the pool with threads that nothing can use.
+ * If no idle thread fits, the caller's new thread replaces one. Otherwise tests that each change
+ * the environment would fill the pool with threads that nothing can use.
  */
 function take(pool: Pool, conditions: string): Worker | undefined {
   const fitting = [...pool].findLast(([, idle]) => idle.conditions === conditions);

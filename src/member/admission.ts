@@ -1,5 +1,6 @@
-// Decides whether the member accepts a proposal or a linearizable read. It rejects them at once when it
-// has stopped, has lost its quorum, is isolated by its history, or has a full or stalled disk.
+// Decides whether the member accepts a proposal or a linearizable read. It rejects them at once
+// when it has stopped, has lost its quorum, is isolated by its history, or has a full or stalled
+// disk.
 
 import { noMember } from "../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace, errStopped, errTimeout } from "../base/errors.ts";
@@ -39,7 +40,10 @@ export class Admission {
   #isStopped = false;
   /** Tick since which the leader's entries are dropped; undefined while they are accepted. */
   #droppingSinceTick: number | undefined;
-  /** At the last heartbeat. A member that needs a snapshot drops no entries, but the leader pauses too. */
+  /**
+   * At the last heartbeat. A member that needs a snapshot drops no entries, but the leader pauses
+   * too.
+   */
   #hadObstacle = false;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
@@ -69,7 +73,10 @@ export class Admission {
     return this.#isStopped;
   }
 
-  /** Whether the state may lack acknowledged writes, or belongs to another history than the cluster's. */
+  /**
+   * Whether the state may lack acknowledged writes, or belongs to another history than the
+   * cluster's.
+   */
   get isStateUnreliable(): boolean {
     return this.#context.raft.isRepairing || this.#parts.divergence.isIsolated;
   }

@@ -1,5 +1,5 @@
-// A stable handle to the state machine. Installing a snapshot replaces the state machine, so components
-// keep this handle and read `current` when they need it.
+// A stable handle to the state machine. Installing a snapshot replaces the state machine, so
+// components keep this handle and read `current` when they need it.
 
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
@@ -43,7 +43,10 @@ export class AppliedState {
     return store.backlogBytes > this.#options.limits.storeBacklogBytes;
   }
 
-  /** The bytes until the backlog is high, which it is from half of its limit on. Copies count in full. */
+  /**
+   * The bytes until the backlog is high, which it is from half of its limit on. Copies count in
+   * full.
+   */
   get lowBacklogBytes(): number {
     const { store, unflushedBytes } = this.current;
     if (store.hasWaitingCopies) return 0;

@@ -1,4 +1,5 @@
-// Automatic maintenance: history compaction, quota enforcement, and checks of the data and the clocks.
+// Automatic maintenance: history compaction, quota enforcement, and checks of the data and the
+// clocks.
 
 import { MemberId, noMember } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
@@ -96,7 +97,10 @@ export class AutoMaintenance {
     this.compactor?.tick();
   }
 
-  /** @returns whether a data check is in progress, a request or compaction waits, or one may be due soon. */
+  /**
+   * @returns whether a data check is in progress, a request or compaction waits, or one may be due
+   *   soon.
+   */
   tick(): boolean {
     this.checkRetention();
     this.memory.check();

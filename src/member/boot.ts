@@ -85,7 +85,9 @@ type StatePorts = Pick<
   "backend" | "clock" | "log" | "memory" | "onRowsRead" | "onState" | "random"
 >;
 
-/** Opens the state machine with its memory limits and counters. `quorlet bench apply` runs it alone. */
+/**
+ * Opens the state machine with its memory limits and counters. `quorlet bench apply` runs it alone.
+ */
 export function openState(
   settings: MemberContext["settings"],
   ports: StatePorts,

@@ -1,5 +1,6 @@
-// Detects wrong wall clocks: steps of this member's own, and timestamps of a leader that disagree with it
-// or with earlier ones. Only the times of revisions depend on them; timeouts use the monotonic clock.
+// Detects wrong wall clocks: steps of this member's own, and timestamps of a leader that disagree
+// with it or with earlier ones. Only the times of revisions depend on them; timeouts use the
+// monotonic clock.
 
 import { formatUtc } from "../base/time/pointInTime.ts";
 import {
@@ -30,7 +31,10 @@ export class ClockMonitor {
   /** What the wall clock has skipped since this member started, in ascending order. */
   #skipped: readonly Interval[] = [];
   #checkedTimestamp: AppliedTimestamp | undefined;
-  /** The steps of the wall clock, and the time from the last write to the start if that is implausible. */
+  /**
+   * The steps of the wall clock, and the time from the last write to the start if that is
+   * implausible.
+   */
   #doubtfulMs: number;
 
   constructor(context: Context) {
@@ -56,8 +60,8 @@ export class ClockMonitor {
   }
 
   /**
-   * The writes on one side of a forward step have wrong times, but the log does not show the step until
-   * the clock is set back. A skipped time is therefore rejected here.
+   * The writes on one side of a forward step have wrong times, but the log does not show the step
+   * until the clock is set back. A skipped time is therefore rejected here.
    */
   lookUpTime(timeMs: number, nowMs: number): TimeLookup {
     this.tick();

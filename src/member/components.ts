@@ -44,7 +44,9 @@ export interface Components extends MemberContext {
   readonly slowedClients: SlowedClients;
   /** Decides when the waiting commands are proposed. */
   readonly rounds: Rounds;
-  /** Background work on the store: writing, snapshots, downloads, compaction and defragmentation. */
+  /**
+   * Background work on the store: writing, snapshots, downloads, compaction and defragmentation.
+   */
   readonly store: StoreMaintenance;
   /** Collects Raft's messages into one frame per peer. */
   readonly outbox: Outbox;

@@ -55,7 +55,9 @@ export interface MemberIdentity {
   readonly isImported?: boolean;
   /** Whether its store is empty even after an ordinary restart. */
   readonly isInMemory?: boolean;
-  /** Continue without the other members, which are lost permanently (etcd's --force-new-cluster). */
+  /**
+   * Continue without the other members, which are lost permanently (etcd's --force-new-cluster).
+   */
   readonly forceAlone?: boolean;
   /** Whether the previous start had that option too. */
   readonly wasForced?: boolean;

@@ -1,4 +1,5 @@
-// The counters of a member. They are plain numbers, so that no operation allocates anything for them.
+// The counters of a member. They are plain numbers, so that no operation allocates anything for
+// them.
 
 import type { MemberId } from "../base/brand.ts";
 import { exponentialBounds, Histogram } from "../base/collections/histogram.ts";

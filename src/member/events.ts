@@ -30,8 +30,9 @@ export interface MemberTiming {
 export const defaultTiming: MemberTiming = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
 /**
- * Most repetitions of one request because a connection opened or closed, which happens up to three times
- * in an interruption. Later ones wait for a timer: the request itself may make a proxy close the connection.
+ * Most repetitions of one request because a connection opened or closed, which happens up to three
+ * times in an interruption. Later ones wait for a timer: the request itself may make a proxy close
+ * the connection.
  */
 export const linkRepeatsMax = 9;
 
@@ -47,8 +48,8 @@ export interface SlowMs {
 }
 
 /**
- * Longest wait of a client's request: 5 s and two election timeouts (src/docs/reference/semantics.md,
- * Timeouts).
+ * Longest wait of a client's request: 5 s and two election timeouts
+ * (src/docs/reference/semantics.md, Timeouts).
  */
 export function requestTicksMax(timing: MemberTiming): number {
   return Math.ceil(5_000 / timing.tickMs) + 2 * timing.electionTicks;

@@ -1,5 +1,5 @@
-// Decides when a member that has started holds the cluster's data, so that it may serve clients. The
-// decision follows from the stored state and log, and therefore holds across a restart.
+// Decides when a member that has started holds the cluster's data, so that it may serve clients.
+// The decision follows from the stored state and log, and therefore holds across a restart.
 
 import { isConverted } from "../state/apply/restoredState.ts";
 import type { MemberContext } from "./context.ts";
@@ -7,7 +7,9 @@ import type { DiskSpace } from "./store/diskSpace.ts";
 
 /** What a member waits for before it serves clients. */
 export type CatchUpStep =
-  /** It applies the committed entries of its own log, which may have to rebuild a discarded store. */
+  /**
+   * It applies the committed entries of its own log, which may have to rebuild a discarded store.
+   */
   | "replay"
   /** It was converted from etcd, whose remaining members may accept writes of which it knows nothing. */
   | "conversion"
@@ -90,8 +92,8 @@ export class InitialCatchUp {
   }
 
   /**
-   * A member publishes the ID of its log after its first start. That entry follows every write that was
-   * acknowledged before, whether the member was added or is an initial member that starts late.
+   * A member publishes the ID of its log after its first start. That entry follows every write that
+   * was acknowledged before, whether the member was added or is an initial member that starts late.
    */
   get #hasJoined(): boolean {
     const { identity, state } = this.#context;

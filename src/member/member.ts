@@ -1,6 +1,7 @@
-// The event loop of one Raft member. Its owner passes ticks and peer frames to `handle`, and clients
-// submit requests through `service`. Both only queue work and request a turn; `turn` then does all of
-// it at once. Nothing here waits: a disk write or a peer's reply completes in a later turn.
+// The event loop of one Raft member. Its owner passes ticks and peer frames to `handle`, and
+// clients submit requests through `service`. Both only queue work and request a turn; `turn` then
+// does all of it at once. Nothing here waits: a disk write or a peer's reply completes in a later
+// turn.
 //
 // A peer's reply that leaves Raft without work causes no turn.
 
@@ -19,7 +20,9 @@ import type { MemberService } from "./service.ts";
 import { Ticks } from "./ticks.ts";
 import { completeAll } from "./turn/pending.ts";
 
-/** Time for Raft and committed entries in one turn. The rest of a backlog waits for the next turn. */
+/**
+ * Time for Raft and committed entries in one turn. The rest of a backlog waits for the next turn.
+ */
 const raftBudgetMs = 20;
 /** Time for starting linearizable reads in one turn. */
 const readBudgetMs = 10;
@@ -106,8 +109,9 @@ export class Member {
   }
 
   /**
-   * Does the work that has been queued since the last turn, as one log entry, one quorum round and one
-   * frame to each peer. The numbered steps depend on their order. Steps that can have no work are skipped.
+   * Does the work that has been queued since the last turn, as one log entry, one quorum round and
+   * one frame to each peer. The numbered steps depend on their order. Steps that can have no work
+   * are skipped.
    */
   turn(): void {
     const { settings, ports, turns, raft, admission, scheduler, pump, store } = this.#components;
@@ -131,8 +135,8 @@ export class Member {
   }
 
   /**
-   * Transfers the leadership to another member before a stop. `done` is called at most once, within the
-   * call or later.
+   * Transfers the leadership to another member before a stop. `done` is called at most once, within
+   * the call or later.
    */
   handOver(done: () => void): void {
     this.#components.store.keepCurrent();
@@ -142,7 +146,8 @@ export class Member {
 
   #collectProposals(): void {
     const { leases, reads, membership } = this.#components;
-    // 2. Add the proposals and confirmation requests of all components, so that they share one round.
+    // 2. Add the proposals and confirmation requests of all components, so that they share one
+    //    round.
     leases.turn();
     reads.startRound();
     membership.turn();
@@ -230,7 +235,10 @@ export class Member {
     store.onApplied(entries);
   }
 
-  /** Applies a batch of commands, and responds to their clients if those are connected to this member. */
+  /**
+   * Applies a batch of commands, and responds to their clients if those are connected to this
+   * member.
+   */
   #applyBatch(entry: Entry): void {
     const { ports, state, pending } = this.#components;
     const isAwaited = pending.onCommitted(entry.data, entry.index);
@@ -255,7 +263,9 @@ export class Member {
     for (const requestId of readsLost) reads.onLost(requestId);
   }
 
-  /** Called when the log durably starts at a received snapshot. Nothing is applied until this ends. */
+  /**
+   * Called when the log durably starts at a received snapshot. Nothing is applied until this ends.
+   */
   #installSnapshot(): void {
     const { identity, ports, raft, state, pending, reads, store, pump } = this.#components;
     store.snapshots.commit((error, arrived) => {
@@ -291,8 +301,9 @@ export class Member {
   }
 
   /**
-   * Repeats the requests that may have been lost on the way to the leader, before newer ones can overtake
-   * them. A closed connection counts too, since the other one to the same peer then carries its frames.
+   * Repeats the requests that may have been lost on the way to the leader, before newer ones can
+   * overtake them. A closed connection counts too, since the other one to the same peer then
+   * carries its frames.
    */
   #repeatForwarded(peer: MemberId): void {
     const { ports, raft, pending, reads, leases } = this.#components;

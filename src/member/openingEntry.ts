@@ -1,5 +1,5 @@
-// The entry with which a leader starts a new history: it gives the cluster its history ID, and completes
-// a restore. Raft appends it before every proposal of the term.
+// The entry with which a leader starts a new history: it gives the cluster its history ID, and
+// completes a restore. Raft appends it before every proposal of the term.
 
 import type { Term } from "../base/brand.ts";
 import { isPlausibleTime } from "../base/time/plausibleTime.ts";

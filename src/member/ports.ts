@@ -14,14 +14,19 @@ export interface MemberPorts {
   readonly clock: Clock;
   /** Unix time, which can also move backwards. Without it, no times of revisions are recorded. */
   readonly wallClock?: Clock;
-  /** Reveals steps of the wall clock. Default: `clock`, which is unsuitable if tests can advance it. */
+  /**
+   * Reveals steps of the wall clock. Default: `clock`, which is unsuitable if tests can advance it.
+   */
   readonly steadyClock?: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly link: PeerLink;
   readonly raftLog: RaftLog;
   readonly backend: StoreBackend;
-  /** The accounts that the member shares with its listeners. Default: new ones for `settings.memory`. */
+  /**
+   * The accounts that the member shares with its listeners. Default: new ones for
+   * `settings.memory`.
+   */
   readonly memory?: MemoryAccounts;
   /** Without it, the log IDs of peers are kept in memory until they are committed. */
   readonly peerLogIds?: PeerLogIds;

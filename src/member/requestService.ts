@@ -107,8 +107,8 @@ export class RequestService implements MemberService {
     const { capacity } = this.#components.maintenance;
     const completion = kind === CommandKind.leaseGrant ? capacity.admitGrant(given) : given;
     if (completion === undefined) return;
-    // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication is
-    // disabled.
+    // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication
+    // is disabled.
     if (this.#commandWriter === undefined || !auth.isEnabled) {
       this.#proposeWithinQuota(kind, body, completion);
       return;

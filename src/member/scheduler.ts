@@ -1,6 +1,6 @@
-// Runs the member's background tasks. In each turn, every task that is ready takes one step and gets
-// an equal share of the remaining time budget. A step that asks for rows of a cold store is followed by
-// the next when they are fetched.
+// Runs the member's background tasks. In each turn, every task that is ready takes one step and
+// gets an equal share of the remaining time budget. A step that asks for rows of a cold store is
+// followed by the next when they are fetched.
 //
 // Downloads, snapshots and defragmentation share `backgroundBudgetMs`. Other steps have a fixed
 // number of rows.

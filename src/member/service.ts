@@ -45,11 +45,19 @@ export interface ReadCompletion extends Requester {
   onReady(): void;
   /** Set after `onReady` if it must be called again in a later turn to continue reading. */
   readonly hasMore?: boolean;
-  /** With `hasMore`: about how many keys the whole read visits, if that is known. It must not change. */
+  /**
+   * With `hasMore`: about how many keys the whole read visits, if that is known. It must not
+   * change.
+   */
   readonly keysToVisit?: number | undefined;
-  /** A scan holds little memory, so it runs beside the other long reads instead of delaying them. */
+  /**
+   * A scan holds little memory, so it runs beside the other long reads instead of delaying them.
+   */
   readonly isScan?: boolean;
-  /** The next part of a streamed response. It holds memory and a revision, so it does not wait for new reads. */
+  /**
+   * The next part of a streamed response. It holds memory and a revision, so it does not wait for
+   * new reads.
+   */
   readonly isPart?: boolean;
   /** It reads the compares or the response of a write, so it does not wait for the queued lists. */
   readonly isWrite?: boolean;
@@ -136,7 +144,10 @@ export interface StateReader {
 
 /** Sees the transactions of all members, and not only their changes. */
 export interface TxnObserver {
-  /** Called directly after a transaction that has changed keys. It may read the state, but not propose. */
+  /**
+   * Called directly after a transaction that has changed keys. It may read the state, but not
+   * propose.
+   */
   onTxn(request: TxnRequest, revision: number): void;
   /** Called when a snapshot has replaced the state, with the last revision before it. */
   onReplaced(lastRevision: number): void;
@@ -171,7 +182,10 @@ export interface ConfigView {
   /** See config.proto. */
   history(): Readonly<Record<"historyRevisions" | "historyMs" | "earlyCompactions", number>>;
   shortages(): Iterable<Shortage>;
-  /** Calls back, perhaps within the call, when the use of all quotas is current, or after two seconds. */
+  /**
+   * Calls back, perhaps within the call, when the use of all quotas is current, or after two
+   * seconds.
+   */
   whenCounted(done: () => void): void;
 }
 
@@ -226,9 +240,9 @@ export interface MemberService {
    */
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void;
   /**
-   * Makes a feature available, or rejects with the members that do not support it. Afterwards, earlier
-   * releases can no longer run in the cluster, so check the caller's permission and input first.
-   * May call back within the call.
+   * Makes a feature available, or rejects with the members that do not support it. Afterwards,
+   * earlier releases can no longer run in the cluster, so check the caller's permission and input
+   * first. May call back within the call.
    */
   useFeature(feature: FeatureName, completion: Completion<void>): void;
   /** Confirms a read with the quorum round of this turn. */

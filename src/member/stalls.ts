@@ -1,5 +1,5 @@
-// Detects that a member's disk hangs or that its writes do not commit. Time is counted in ticks, so a
-// paused or overloaded process does not blame its disk.
+// Detects that a member's disk hangs or that its writes do not commit. Time is counted in ticks, so
+// a paused or overloaded process does not blame its disk.
 //
 // A member whose log hangs while a quorum is faster rejects requests and new entries after two
 // election timeouts. If no quorum is faster, as when shared storage pauses, it does so only after

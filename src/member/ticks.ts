@@ -1,8 +1,8 @@
-// Advances the timeouts of a member. Raft counts every tick. The other components get a tick only while
-// they may have a timeout running, so that an idle member does almost no work.
-// They get the first tick after each call of `ports.requestTurn`, and otherwise one per election
-// timeout, but at least one per second. The timeouts of proposals and of the disk get every tick
-// while a write is unfinished.
+// Advances the timeouts of a member. Raft counts every tick. The other components get a tick only
+// while they may have a timeout running, so that an idle member does almost no work. They get the
+// first tick after each call of `ports.requestTurn`, and otherwise one per election timeout, but at
+// least one per second. The timeouts of proposals and of the disk get every tick while a write is
+// unfinished.
 
 import type { Components } from "./components.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
@@ -81,7 +81,8 @@ export class Ticks {
   }
 
   /**
-   * Advances the components that the next tick would skip. The simulator calls it while no turn is due.
+   * Advances the components that the next tick would skip. The simulator calls it while no turn is
+   * due.
    * @returns the names of those that have a timeout running, which is a defect.
    */
   tickSkipped(): readonly string[] {
@@ -135,8 +136,8 @@ export class Ticks {
     const hasFilled = admission.diskSpace.tick() === "full";
     const { isFull } = admission.diskSpace;
     this.#fullLeaderTicks = isFull && raft.role === "leader" ? this.#fullLeaderTicks + 1 : 0;
-    // A member can also win an election with a full disk. It first waits for the reports of the others,
-    // so that leadership does not rotate when all disks are full.
+    // A member can also win an election with a full disk. It first waits for the reports of the
+    // others, so that leadership does not rotate when all disks are full.
     const isDue = hasFilled || this.#fullLeaderTicks % (2 * settings.timing.electionTicks) === 0;
     if (this.#fullLeaderTicks > 0 && isDue) membership.transfers.handOverFromFullDisk();
     return isFull;

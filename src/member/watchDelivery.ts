@@ -1,5 +1,6 @@
-// Runs the watch hub within the member's turns: it sends new events, lets lagging watchers catch up in
-// the background, and rechecks permissions before any event that follows a change of users or roles.
+// Runs the watch hub within the member's turns: it sends new events, lets lagging watchers catch up
+// in the background, and rechecks permissions before any event that follows a change of users or
+// roles.
 
 import { messageBytesMax } from "../base/requestLimits.ts";
 import type { Task } from "../base/task.ts";

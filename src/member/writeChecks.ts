@@ -1,4 +1,5 @@
-// The checks of a client's write. They run when it arrives, and again when it leaves the write queue.
+// The checks of a client's write. They run when it arrives, and again when it leaves the write
+// queue.
 import { errNoSpace } from "../base/errors.ts";
 import { hasOnlyNestedPuts, wouldTakeSpace } from "../state/apply/alarms.ts";
 import type { CommandKind } from "../state/apply/command.ts";
@@ -14,7 +15,8 @@ interface WriteCheckParts {
 }
 
 /**
- * @param hasWaited whether a part of its timeout has passed. Raising the alarm can take a whole one.
+ * @param hasWaited whether a part of its timeout has passed. Raising the alarm can take a whole
+ *   one.
  * @returns whether the write is rejected, within the call or when the NOSPACE alarm is active.
  */
 export function rejectsWrite(

@@ -61,7 +61,9 @@ export interface MemberReport {
   readonly conflict?: readonly ServingHistory[];
 }
 
-/** Each pair of members appears once. The subject is the member that differs from the most others. */
+/**
+ * Each pair of members appears once. The subject is the member that differs from the most others.
+ */
 export function differenceSentences(members: readonly MemberReport[]): readonly string[] {
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name || id;
   const isIsolated = (id: string): boolean =>

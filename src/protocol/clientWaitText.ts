@@ -1,4 +1,5 @@
-// What a member waits for before it serves clients. Its health checks state it, and `doctor` reads them.
+// What a member waits for before it serves clients. Its health checks state it, and `doctor` reads
+// them.
 
 const start = "serving no clients until ";
 

@@ -13,8 +13,8 @@ export const credentialsPath = (method: CredentialsMethod): string =>
   `/quorlet.Credentials/${method}`;
 
 /**
- * `proof` is the signature of these bytes by the key of the connection's certificate, in base64. The
- * clients of a proxy therefore cannot obtain a certificate through the proxy's own.
+ * `proof` is the signature of these bytes by the key of the connection's certificate, in base64.
+ * The clients of a proxy therefore cannot obtain a certificate through the proxy's own.
  */
 export const provenBytes = (publicKey: string): Uint8Array =>
   new TextEncoder().encode(`quorlet credentials\n${publicKey}`);

@@ -1,5 +1,6 @@
-// The actions that the dashboard and `quorlet fault` request from the process that runs all members,
-// with their parameters. The names are part of the wire format. `cluster/faults/actions.ts` executes them.
+// The actions that the dashboard and `quorlet fault` request from the process that runs all
+// members, with their parameters. The names are part of the wire format.
+// `cluster/faults/actions.ts` executes them.
 
 const member = { member: "text" } as const;
 /** For `flap` and `slowLink`, an empty `peer` selects all other members. */

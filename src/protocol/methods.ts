@@ -5,12 +5,15 @@ export interface MethodProperties {
   /**
    * Who may call the method while authentication is enabled.
    * - `public`: everyone, even with an expired token.
-   * - `user`, `root`: every identified caller, or those with the role root. Checked before the handler runs.
-   * - `handler`: the handler or the state machine decides, by the request's keys or after a quorum round.
+   * - `user`, `root`: every identified caller, or those with the role root. Checked before the
+   *   handler runs.
+   * - `handler`: the handler or the state machine decides, by the request's keys or after a quorum
+   *   round.
    */
   readonly access: "public" | "user" | "root" | "handler";
   /**
-   * - `probe`: reports on the member that was asked, and reveals no keys. It is neither logged nor retried.
+   * - `probe`: reports on the member that was asked, and reveals no keys. It is neither logged nor
+   *   retried.
    * - `read`: changes nothing, so clients retry it. The access log includes it on request.
    * - `writeKeys`: may change the keys that the request names.
    * - `write`: changes anything else.
@@ -24,7 +27,10 @@ export interface MethodProperties {
   readonly duration?: "unbounded" | "untilCanceled";
   /** A write that clients may retry. */
   readonly isIdempotent?: true;
-  /** Whether it can remove keys. A lock is not granted before such a request of its connection has ended. */
+  /**
+   * Whether it can remove keys. A lock is not granted before such a request of its connection has
+   * ended.
+   */
   readonly removesKeys?: true;
   /** A write that is too frequent for the access log. */
   readonly isUnlogged?: true;

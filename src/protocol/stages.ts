@@ -1,19 +1,25 @@
-// Inspect.Stages: where a member's requests spend their time. It is a stream of JSON messages. The first
-// request starts a recording, and each request is answered with what was recorded since the previous one.
-// All times are milliseconds; those that name a moment are of the member's monotonic clock.
+// Inspect.Stages: where a member's requests spend their time. It is a stream of JSON messages. The
+// first request starts a recording, and each request is answered with what was recorded since the
+// previous one. All times are milliseconds; those that name a moment are of the member's monotonic
+// clock.
 //
 // The load generator marks a sample of its requests with a header, so that it can subtract the
 // member's time from its own for each of them.
 
 export const stagesPath = "/quorlet.Inspect/Stages";
 
-/** A client asks for the stages of a request with this header, whose value is `RECORDING.NUMBER`. */
+/**
+ * A client asks for the stages of a request with this header, whose value is `RECORDING.NUMBER`.
+ */
 export const markHeader = "quorlet-mark";
 
 export interface StagesRequest {
   /** Chosen by the client. Only the value in the first request counts. */
   readonly recording: string;
-  /** Of the requests without a mark, how many in a million are recorded, for clients that cannot set headers. */
+  /**
+   * Of the requests without a mark, how many in a million are recorded, for clients that cannot set
+   * headers.
+   */
   readonly samplesPerMillion: number;
 }
 
@@ -56,7 +62,9 @@ export interface ThreadTotals {
   readonly majorFaults?: number;
   /** By all threads of the process, without what the page cache had. */
   readonly diskReadBytes?: number;
-  /** Scheduling periods of the process's control group, and those in which it reached its CPU limit. */
+  /**
+   * Scheduling periods of the process's control group, and those in which it reached its CPU limit.
+   */
   readonly periods?: number;
   readonly throttledPeriods?: number;
 }
@@ -72,7 +80,10 @@ export interface StagesReport {
   readonly thread: ThreadTotals;
   /** Totals of the log: its syncs, and the time in them and in writes. */
   readonly log: { readonly syncs: number; readonly syncMs: number; readonly writeMs: number };
-  /** The latest round trip to the nearest voters that form a majority with this member, if it is measured. */
+  /**
+   * The latest round trip to the nearest voters that form a majority with this member, if it is
+   * measured.
+   */
   readonly roundTripMs?: number;
   /** Missing before 0.7.0. */
   readonly peers?: readonly PeerReport[];

@@ -1,5 +1,6 @@
-// Spaces out a leader's attempts to send entries or a snapshot to a peer that takes none, for example
-// because its disk is full. Time is counted in timed heartbeats, which continue during a pause.
+// Spaces out a leader's attempts to send entries or a snapshot to a peer that takes none, for
+// example because its disk is full. Time is counted in timed heartbeats, which continue during a
+// pause.
 
 /** Lost messages are ordinary, so this many attempts cause no pause. */
 const freeAttempts = 2;
@@ -10,7 +11,10 @@ const shortPauseHeartbeats = 5;
 /** The longest pause after the largest attempts. */
 const longPauseHeartbeats = 300;
 
-/** Even a snapshot that is rejected at once pins a store and creates another, so it counts as this much more. */
+/**
+ * Even a snapshot that is rejected at once pins a store and creates another, so it counts as this
+ * much more.
+ */
 export const snapshotCostBytes = 1 << 20;
 
 export class Backoff {
@@ -41,7 +45,9 @@ export class Backoff {
     this.#heartbeatsSinceAttempt++;
   }
 
-  /** A commit needs the peer. One of release 0.7.0 or earlier does not report that it has recovered. */
+  /**
+   * A commit needs the peer. One of release 0.7.0 or earlier does not report that it has recovered.
+   */
   onNeeded(): void {
     if (this.#heartbeatsSinceAttempt >= shortPauseHeartbeats) this.#heartbeatsLeft = 0;
   }

@@ -1,4 +1,5 @@
-// Configuration of a raft node. All limits of this module are defined here. Those in bytes may be getters.
+// Configuration of a raft node. All limits of this module are defined here. Those in bytes may be
+// getters.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import type { Clock } from "../base/ports.ts";
@@ -41,7 +42,9 @@ export interface RaftConfig {
   readonly wallClock?: Clock | undefined;
   /** The data of the barrier with which a leader begins its term (termMark.ts). Default: none. */
   readonly termMark?: () => Uint8Array;
-  /** The data of an entry that a new leader appends before it serves any proposal or read, if any. */
+  /**
+   * The data of an entry that a new leader appends before it serves any proposal or read, if any.
+   */
   readonly openingEntry?: (term: Term) => Uint8Array | undefined;
 }
 

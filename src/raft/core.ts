@@ -42,8 +42,8 @@ export interface LeaderState {
   /** Newest read round that each member acknowledged. */
   readonly ackedReadRounds: Map<MemberId, number>;
   /**
-   * The barrier of this term, or the opening entry after it. Until it is committed, `commit` may lag
-   * behind the cluster's.
+   * The barrier of this term, or the opening entry after it. Until it is committed, `commit` may
+   * lag behind the cluster's.
    */
   readonly barrierIndex: LogIndex;
   /** Index that must be committed before the next change of membership. */

@@ -1,6 +1,6 @@
-// Quorum-first replication: while rounds follow each other quickly, a leader sends at once only what
-// a commit or a peer's clients are waiting for. Deferring a message cannot affect safety, since the
-// network could delay it too.
+// Quorum-first replication: while rounds follow each other quickly, a leader sends at once only
+// what a commit or a peer's clients are waiting for. Deferring a message cannot affect safety,
+// since the network could delay it too.
 //
 // Deferred messages are sent when the series of writes ends, when a commit is late, with every
 // heartbeat, at `deferredBytesMax`, and as soon as a command other than a put, a deletion or a

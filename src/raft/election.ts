@@ -31,7 +31,9 @@ export function onPeerExited(core: Core, peer: MemberId): void {
   campaignIfDue(core);
 }
 
-/** A candidate that noticed the loss first gets its response now, and need not repeat its request. */
+/**
+ * A candidate that noticed the loss first gets its response now, and need not repeat its request.
+ */
 function beginFailover(core: Core): void {
   scheduleByRank(core);
   const request = core.deferredPreVote;

@@ -10,9 +10,9 @@
 // - Of two simultaneous pre-candidates, the one with the older log withdraws. With equal logs, the
 //   one with the higher ID does.
 //
-// An arbiter lets the others make a second attempt before it campaigns. The exception is a pre-vote that
-// it had to reject, since its own log may then be the only one that can win: it takes the last place in
-// the order, unless it can grant another pre-vote before.
+// An arbiter lets the others make a second attempt before it campaigns. The exception is a pre-vote
+// that it had to reject, since its own log may then be the only one that can win: it takes the last
+// place in the order, unless it can grant another pre-vote before.
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core } from "./core.ts";
 import type { VoteMessage } from "./message.ts";
@@ -37,7 +37,10 @@ export function hasLeaderTimedOut({ config, leader, electionElapsed }: Core): bo
   return config.preVote && leader !== noMember && electionElapsed === config.electionTicksMin;
 }
 
-/** Replaces the random election timeout: the remaining voters campaign in order of their IDs, arbiters last. */
+/**
+ * Replaces the random election timeout: the remaining voters campaign in order of their IDs,
+ * arbiters last.
+ */
 export function scheduleByRank(core: Core): void {
   const others = core.membership.voters.filter((id) => id !== core.leader && id !== core.id);
   const placeOf = (id: MemberId): bigint => (core.isArbiter(id) ? id + 2n ** 64n : id);
@@ -47,7 +50,9 @@ export function scheduleByRank(core: Core): void {
   core.hasRejectedPreVote = false;
 }
 
-/** Whether this member is an arbiter that must still wait, although its election timeout has passed. */
+/**
+ * Whether this member is an arbiter that must still wait, although its election timeout has passed.
+ */
 export function waitsAsArbiter(core: Core): boolean {
   const { config, failover, hasRejectedPreVote, electionElapsed, electionTicks } = core;
   if (!config.isArbiter || (failover === "waiting" && hasRejectedPreVote)) return false;

@@ -162,7 +162,9 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
 /** Commits do not count on a peer that has been silent or stuck for longer. */
 const lateHeartbeatsMax = 3;
 
-/** Whether uncommitted entries wait for this voter, because those that make progress are no quorum. */
+/**
+ * Whether uncommitted entries wait for this voter, because those that make progress are no quorum.
+ */
 function isNeeded(core: Core, { peers }: LeaderState, peer: Progress): boolean {
   if (core.log.commit === core.log.last || !isVoter(core.membership, peer.id)) return false;
   const ticksMax = lateHeartbeatsMax * core.config.heartbeatTicks;
@@ -178,8 +180,8 @@ const isRecent = (core: Core, tick: number): boolean =>
   core.now - tick < 2 * core.config.electionTicksMin;
 
 /**
- * Whether a commit could count on this peer. In an idle cluster no peer lacks entries, so the leader
- * learns of a full or stalled disk only from the peer's report.
+ * Whether a commit could count on this peer. In an idle cluster no peer lacks entries, so the
+ * leader learns of a full or stalled disk only from the peer's report.
  */
 export const acceptsEntries = (core: Core, peer: Progress): boolean =>
   isRecent(core, peer.lastContactTick) &&

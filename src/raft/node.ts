@@ -240,7 +240,9 @@ export class RaftNode {
     return leadership !== undefined && beginTransfer(this.#core, leadership, to);
   }
 
-  /** Steps down and asks `to`, by default the voter with the longest log, to campaign immediately. */
+  /**
+   * Steps down and asks `to`, by default the voter with the longest log, to campaign immediately.
+   */
   resign(to?: MemberId): void {
     const core = this.#core;
     if (core.leadership) resign(core, core.leadership, to);
@@ -278,7 +280,10 @@ export class RaftNode {
     noteClients(this.#core, peer);
   }
 
-  /** `peer` is an arbiter: it campaigns last, and gets no transfer. It repeats this in every election timeout. */
+  /**
+   * `peer` is an arbiter: it campaigns last, and gets no transfer. It repeats this in every
+   * election timeout.
+   */
   reportArbiter(peer: MemberId): void {
     this.#core.arbiterReports.set(peer, this.#core.now);
   }
@@ -315,7 +320,9 @@ export class RaftNode {
     else if (sentBytes !== undefined) progress?.backoff.onAttempt(sentBytes + snapshotCostBytes);
   }
 
-  /** Informs the leader that this follower takes entries again, after a time in which it did not. */
+  /**
+   * Informs the leader that this follower takes entries again, after a time in which it did not.
+   */
   requestEntries(): void {
     const core = this.#core;
     if (core.role === "follower" && core.leader !== noMember) requestEntries(core, core.leader);

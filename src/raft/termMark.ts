@@ -10,7 +10,10 @@ import { type Entry, EntryKind } from "./types.ts";
 
 const markBytes = 6;
 export const noMark = 0;
-/** Of the term in which a restored log begins, which had no leader. The low 24 bits of a drawn mark are never zero. */
+/**
+ * Of the term in which a restored log begins, which had no leader. The low 24 bits of a drawn mark
+ * are never zero.
+ */
 export const restoredMark = 2 ** 24;
 
 export function drawTermMark(random: Random): Uint8Array {

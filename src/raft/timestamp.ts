@@ -1,6 +1,6 @@
-// Timestamps in the log. Before a leader appends its first proposal in a second of its wall clock, it
-// appends a barrier with the time. The proposals up to the next barrier belong to the same second.
-// Releases without timestamps ignore the data of a barrier.
+// Timestamps in the log. Before a leader appends its first proposal in a second of its wall clock,
+// it appends a barrier with the time. The proposals up to the next barrier belong to the same
+// second. Releases without timestamps ignore the data of a barrier.
 //
 //   data: | milliseconds since the Unix epoch, f64 BE |
 //

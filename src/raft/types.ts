@@ -6,8 +6,8 @@ export const EntryKind = {
   /** Opaque bytes for the state machine (a batch of commands). */
   normal: 0,
   /**
-   * Empty entry with which a new leader commits earlier entries (thesis 6.4). Later barriers of a term
-   * carry a timestamp; see timestamp.ts.
+   * Empty entry with which a new leader commits earlier entries (thesis 6.4). Later barriers of a
+   * term carry a timestamp; see timestamp.ts.
    */
   barrier: 1,
   /** A change of membership, encoded by raft/membership.ts. */

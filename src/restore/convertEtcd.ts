@@ -1,7 +1,7 @@
-// Converts the data directory of a stopped etcd member in place. The member continues etcd's Raft log:
-// committed entries go into its store, and the others into its log, with their indexes and terms.
-// An ordinary election therefore finds a member that has every acknowledged write, whenever each one was
-// stopped. src/docs/internals/consensus.md has the reasoning.
+// Converts the data directory of a stopped etcd member in place. The member continues etcd's Raft
+// log: committed entries go into its store, and the others into its log, with their indexes and
+// terms. An ordinary election therefore finds a member that has every acknowledged write, whenever
+// each one was stopped. src/docs/internals/consensus.md has the reasoning.
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { LogIndex, MemberId, noMember, Term } from "../base/brand.ts";
@@ -28,8 +28,8 @@ import { restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 /**
- * Added to etcd's term. If an operator returns some members to etcd, its next leaders use other terms
- * than Quorlet's did, so the comparison of histories finds the difference.
+ * Added to etcd's term. If an operator returns some members to etcd, its next leaders use other
+ * terms than Quorlet's did, so the comparison of histories finds the difference.
  */
 const termGap = 1_000_000;
 
@@ -60,7 +60,10 @@ export function convertEtcd(conversion: Conversion): Promise<void> {
   });
 }
 
-/** An etcd that was killed may not have installed the last database that it received from its leader. */
+/**
+ * An etcd that was killed may not have installed the last database that it received from its
+ * leader.
+ */
 function latestDatabase(dataDir: string): string {
   const file = etcdDatabaseIn(dataDir);
   const index = snapshotsIn(path.dirname(file)).at(-1)?.index ?? 0;
@@ -138,8 +141,8 @@ function onUncertain(request: string): never {
 }
 
 /**
- * Releases of etcd differ in the permissions that they require for transactions and for revoking a lease
- * without keys. Another member's database may therefore contain the effect of such a request.
+ * Releases of etcd differ in the permissions that they require for transactions and for revoking a
+ * lease without keys. Another member's database may therefore contain the effect of such a request.
  */
 function onDenied(entry: Entry, error: EtcdError): void {
   forEachCommand(entry.data, (_kind, from) => {

@@ -1,5 +1,6 @@
-// Turns a request in the log of an etcd (etcdserverpb.InternalRaftRequest) into the command with the
-// same effect. The request has a header with its caller, and one field with the client's message.
+// Turns a request in the log of an etcd (etcdserverpb.InternalRaftRequest) into the command with
+// the same effect. The request has a header with its caller, and one field with the client's
+// message.
 import { createHash } from "node:crypto";
 import { encodeBase64, hashSync } from "bcryptjs";
 import { LogIndex, MemberId, Term } from "../base/brand.ts";

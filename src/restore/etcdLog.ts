@@ -1,6 +1,6 @@
-// The entries in the Raft log of an etcd. etcd acknowledges a write when it is in the log, and writes its
-// database up to 100 ms later. It does not sync its commit index, so the last acknowledged writes may lie
-// beyond that index.
+// The entries in the Raft log of an etcd. etcd acknowledges a write when it is in the log, and
+// writes its database up to 100 ms later. It does not sync its commit index, so the last
+// acknowledged writes may lie beyond that index.
 //
 //   <sequence>-<first index>.wal    in hexadecimal; see etcdRecords.ts
 //   entry:     type 1, term 2, index 3, data 4
@@ -19,7 +19,10 @@ const normalEntry = 0;
 export interface EtcdEntry {
   readonly index: number;
   readonly term: number;
-  /** An etcdserverpb.InternalRaftRequest. Empty for a change of members, and for a leader's first entry. */
+  /**
+   * An etcdserverpb.InternalRaftRequest. Empty for a change of members, and for a leader's first
+   * entry.
+   */
   readonly request: Uint8Array;
   /** A raftpb.ConfChange. */
   readonly memberChange?: Uint8Array | undefined;

@@ -1,7 +1,7 @@
 // The members of an etcd cluster, according to the data directory of one of them.
 //
-// They follow from Raft's last snapshot and the entries after it. The database is unreliable: etcd 3.5.1 to
-// 3.5.19 never update a member's row, and many releases keep the rows of removed members.
+// They follow from Raft's last snapshot and the entries after it. The database is unreliable: etcd
+// 3.5.1 to 3.5.19 never update a member's row, and many releases keep the rows of removed members.
 //
 //   <term>-<index>.snap:  checksum 1, data 2 { v2 store 1, metadata 2 { voters and learners 1, index 2, term 3 } }
 //   change:               type 2, member ID 3, the member as JSON 4

@@ -102,7 +102,10 @@ function isTorn(bytes: Buffer, from: number, to: number): boolean {
   return false;
 }
 
-/** A damaged length may reach into the zeros at the end. The record then is whole at an earlier byte. */
+/**
+ * A damaged length may reach into the zeros at the end. The record then is whole at an earlier
+ * byte.
+ */
 function isLengthPlausible(bytes: Buffer, from: number, to: number): boolean {
   const sectorEnd = from - (from % sectorBytes) + sectorBytes;
   const reader = new Reader(bytes.subarray(from, Math.min(to, sectorEnd)));

@@ -20,7 +20,8 @@ const firstSnapshotName = /^0{15}1-[0-9a-f]{16}\.snap$/;
 const confChangeEntry = 1;
 
 /**
- * Keeps the member and cluster IDs that the restore chose. It also finishes any interrupted conversion.
+ * Keeps the member and cluster IDs that the restore chose. It also finishes any interrupted
+ * conversion.
  *
  * @returns false, without changing anything, for any other directory.
  * @throws {StartError}
@@ -52,7 +53,10 @@ export async function importEtcdutlOutput(options: InPlaceOptions): Promise<bool
   return true;
 }
 
-/** A restore writes a snapshot and one entry for each member, all in term 1. Leaders have later terms. */
+/**
+ * A restore writes a snapshot and one entry for each member, all in term 1. Leaders have later
+ * terms.
+ */
 async function restoredIdentity(member: string): Promise<Identity | undefined> {
   const log = path.join(member, "wal", firstLogName);
   if (!existsSync(log) || !existsSync(path.join(member, "snap", "db"))) return undefined;

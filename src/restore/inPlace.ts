@@ -87,7 +87,9 @@ async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise
   await syncDirectoryAsync(dataDir);
 }
 
-/** Frees the name of an earlier original, so that the way back to etcd always uses the same name. */
+/**
+ * Frees the name of an earlier original, so that the way back to etcd always uses the same name.
+ */
 async function moveAside(original: string): Promise<void> {
   if (!existsSync(original)) return;
   let number = 2;

@@ -1,5 +1,5 @@
-// Protects a file that a new snapshot is about to replace. A scheduled `snapshot save` of an emptied or
-// wrong cluster would otherwise overwrite the only copy of the data.
+// Protects a file that a new snapshot is about to replace. A scheduled `snapshot save` of an
+// emptied or wrong cluster would otherwise overwrite the only copy of the data.
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { fixedBump } from "../state/apply/restoredState.ts";
@@ -13,7 +13,8 @@ export interface KeptFile {
 }
 
 /**
- * Renames the file at `path`, unless it is empty or `nextPath` is a later snapshot of the same history.
+ * Renames the file at `path`, unless it is empty or `nextPath` is a later snapshot of the same
+ * history.
  *
  * @throws {Error} of the system.
  */

@@ -1,5 +1,5 @@
-// Compares a restored store with the quota that its member will have. The same rows can need more space
-// than in etcd, because a large value has whole pages to itself.
+// Compares a restored store with the quota that its member will have. The same rows can need more
+// space than in etcd, because a large value has whole pages to itself.
 import { settingTable } from "../protocol/config/settings.ts";
 import type { ConfigRow } from "../state/config/configRows.ts";
 

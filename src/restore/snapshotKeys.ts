@@ -20,7 +20,9 @@ export interface SnapshotChange {
   readonly revision: number;
 }
 
-/** False if the file cannot be read. Does not read from a pipe, which would consume its contents. */
+/**
+ * False if the file cannot be read. Does not read from a pipe, which would consume its contents.
+ */
 export function isSnapshot(path: string): boolean {
   try {
     return statSync(path).isFile() && startsLikeBoltFile(headOf(path));

@@ -43,7 +43,10 @@ export function outcomeCheckOf({ alarms, auth }: Applier, { data }: Entry): Outc
   return check;
 }
 
-/** etcd replaces only the first permission that begins at the key. Quorlet replaces all of that range. */
+/**
+ * etcd replaces only the first permission that begins at the key. Quorlet replaces all of that
+ * range.
+ */
 function keepsOldPermission(auth: Applier["auth"], { role, permission }: GrantRequest): boolean {
   if (permission === undefined) return false;
   const { permissions = [] } = auth.roles.get(role) ?? {};

@@ -26,7 +26,9 @@ type BundleOrigin =
   | { readonly dataDir: string }
   | { readonly address: string; readonly secretFile: string };
 
-/** The result keeps the revocations of the stored bundle, because the member may have missed some. */
+/**
+ * The result keeps the revocations of the stored bundle, because the member may have missed some.
+ */
 export function bundleSource(origin: BundleOrigin): BundleSource {
   const read = readerOf(origin);
   return async (stored) => {
@@ -59,8 +61,8 @@ export async function exportBundle(local: LocalMember): Promise<Json> {
 }
 
 /**
- * `install` writes the latest CAs of a cluster and all of its revocations, including those in `pki` itself.
- * Repeating it repairs an interruption.
+ * `install` writes the latest CAs of a cluster and all of its revocations, including those in `pki`
+ * itself. Repeating it repairs an interruption.
  *
  * @param stored oldest first. The first one selects the cluster; those of others are ignored.
  */

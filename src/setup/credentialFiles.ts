@@ -1,9 +1,9 @@
 // The directory of a client's credentials.
 //
-// Two files cannot be replaced in one step, so a renewal turns them into links through `.current`, as
-// Kubernetes does for a Secret, and then replaces only that link. At every moment, the certificate and
-// the key therefore match. Afterwards they become independent files again, because `kubectl cp` skips
-// symbolic links and delivers hard links as empty files.
+// Two files cannot be replaced in one step, so a renewal turns them into links through `.current`,
+// as Kubernetes does for a Secret, and then replaces only that link. At every moment, the
+// certificate and the key therefore match. Afterwards they become independent files again, because
+// `kubectl cp` skips symbolic links and delivers hard links as empty files.
 
 import { randomBytes } from "node:crypto";
 import { existsSync, ftruncateSync, lstatSync, statSync, writeFileSync } from "node:fs";
@@ -177,7 +177,9 @@ export class CredentialFiles {
     }
   }
 
-  /** Keeps an ACL that cannot be copied, but not in one step. Without credentials, it only checks. */
+  /**
+   * Keeps an ACL that cannot be copied, but not in one step. Without credentials, it only checks.
+   */
   async #overwrite(credentials: Credentials | undefined): Promise<void> {
     const handles = new Map<keyof Credentials, fs.FileHandle>();
     try {

@@ -20,8 +20,8 @@ const listenMs = 2_000;
 const certificateValidMs = 3_600_000;
 
 /**
- * Members of the cluster from which the backup was taken are ignored: they are not evidence that this
- * command has run before.
+ * Members of the cluster from which the backup was taken are ignored: they are not evidence that
+ * this command has run before.
  *
  * @throws {StartError} if a member of a cluster that was recovered from this backup calls.
  */

@@ -96,7 +96,10 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
   throw new StartError(`cannot join within --join-timeout: ${reason}`);
 }
 
-/** A URL of --server is tried as a peer port and as a tunnel. If one leads to a member, only its error counts. */
+/**
+ * A URL of --server is tried as a peer port and as a tunnel. If one leads to a member, only its
+ * error counts.
+ */
 function relevant(urls: readonly string[], errors: readonly unknown[]): readonly unknown[] {
   const servers = urls.map((url) => url.replace(tunnelPrefix, ""));
   const members = servers.filter((_, at) => isFinal(errors[at]));

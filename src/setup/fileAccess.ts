@@ -16,7 +16,9 @@ export class AclError extends StartError {}
 export const mayHaveAcl = ({ mode }: Stats): boolean =>
   process.platform !== "linux" || (mode & 0o070) !== 0;
 
-/** @throws {StartError | AclError} unless exactly those who can read `reference` can read `file`. */
+/**
+ * @throws {StartError | AclError} unless exactly those who can read `reference` can read `file`.
+ */
 export async function copyAccess(reference: string, file: fs.FileHandle): Promise<void> {
   const wanted = await fs.stat(reference);
   // Only root may give a file away, but others may still choose its group.

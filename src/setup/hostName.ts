@@ -33,7 +33,9 @@ export function parseHost(text: string): string | undefined {
 export const httpsUrl = (host: string, port: number): string =>
   `https://${addressText({ host, port })}`;
 
-/** All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local. */
+/**
+ * All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local.
+ */
 export function listenHost(host: string): string {
   if (/^localhost\.?$/.test(host)) return "localhost";
   if (isIn(loopback, host)) return host;

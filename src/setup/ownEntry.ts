@@ -17,7 +17,9 @@ const probeMsMax = 2_000;
 /** Time for another new member with the same name to leave. */
 const duplicateMsMax = 5_000;
 
-/** @throws {StartError} if the directory is a copy of a member that still runs at its old address. */
+/**
+ * @throws {StartError} if the directory is a copy of a member that still runs at its old address.
+ */
 export async function checkStoppedAt(local: LocalMember, urls: readonly string[]): Promise<void> {
   const found = await inspectDataDir(local.dataDir);
   const id = found.kind === "ours" ? found.marker.members[0]?.id.toString(16) : undefined;

@@ -1,7 +1,8 @@
 // Makes a snapshot from the files of a member that is not running, and changes none of them.
 //
-// The store lags behind the log. Its rows are therefore copied to a temporary store, to which the rest of
-// the log is applied in batches, so that the memory does not depend on the size of the values.
+// The store lags behind the log. Its rows are therefore copied to a temporary store, to which the
+// rest of the log is applied in batches, so that the memory does not depend on the size of the
+// values.
 import fs from "node:fs";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -40,7 +41,10 @@ export interface SnapshotRequest {
   readonly walDir: string | undefined;
   /** An empty directory for the temporary store. The caller removes it. */
   readonly scratch: string;
-  /** Receives the next part of the file, which has no checksum. The bytes are valid until it resolves. */
+  /**
+   * Receives the next part of the file, which has no checksum. The bytes are valid until it
+   * resolves.
+   */
   readonly write: (bytes: Uint8Array) => Promise<void>;
   /** Called regularly with the bytes of the current step. It may throw to cancel. */
   readonly onProgress: OnProgress;
@@ -63,11 +67,12 @@ interface Source {
 }
 
 /**
- * Entries after the stored commit index are included, because a write is acknowledged before that index
- * is stored. Holds no lock, so that it never delays the start of the member.
+ * Entries after the stored commit index are included, because a write is acknowledged before that
+ * index is stored. Holds no lock, so that it never delays the start of the member.
  *
  * @throws {DataDirError} inUse if a member has used the files meanwhile.
- * @throws {LogFault | EngineFault | IncompleteError | RestoreMismatchError} if the files are not usable.
+ * @throws {LogFault | EngineFault | IncompleteError | RestoreMismatchError} if the files are not
+ *   usable.
  */
 export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<SnapshotContents> {
   const sources = await sourcesOf(request);
@@ -116,7 +121,9 @@ function fileVersions(sources: readonly Source[]): string {
   return versions.sort().join("\n");
 }
 
-/** Of all logs of a cluster, the most up-to-date one has every committed entry (Raft thesis 3.6.1). */
+/**
+ * Of all logs of a cluster, the most up-to-date one has every committed entry (Raft thesis 3.6.1).
+ */
 function newestOf(sources: readonly Source[]): Source {
   const endOf = ({ logDirectory, owner }: Source): SnapshotContents["lastEntry"] => {
     const log = openReadOnlyLog(logDirectory, owner);

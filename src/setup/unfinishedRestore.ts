@@ -9,8 +9,8 @@ import { markerName, readMarker } from "../storage/directory/markerFile.ts";
 import { syncDirectoryAsync } from "../storage/syncDirectory.ts";
 
 /**
- * The marker in the staging directory names the member that was being built. Its ID is random and it
- * has never run, so files with that ID can be removed. The log of any other member is kept. The
+ * The marker in the staging directory names the member that was being built. Its ID is random and
+ * it has never run, so files with that ID can be removed. The log of any other member is kept. The
  * marker is removed last, so an interrupted call can be repeated too.
  */
 export async function discardUnfinishedRestore(

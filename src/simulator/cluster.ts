@@ -1,4 +1,5 @@
-// A whole cluster in one thread and in virtual time: members, network, disks, clients, faults, checkers.
+// A whole cluster in one thread and in virtual time: members, network, disks, clients, faults,
+// checkers.
 
 import { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";

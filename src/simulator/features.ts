@@ -65,11 +65,15 @@ const choices = {
   readReplica: [4, 6],
   /** The ID of an arbiter, unless that member has a priority. */
   arbiter: [0, 1, 3],
-  /** The most by which a wall clock is ahead. It is set anew at each start, and every few seconds. */
+  /**
+   * The most by which a wall clock is ahead. It is set anew at each start, and every few seconds.
+   */
   clockSkewMs: [900, 5_000],
   /** One such setting in so many puts the clock a year ahead. */
   clockYearAhead: [3, 10],
-  /** The members start from a restore, and their first leader raises the revision by up to so much. */
+  /**
+   * The members start from a restore, and their first leader raises the revision by up to so much.
+   */
   restoreBump: [0, 0, 20],
   /** Mean time between changes of settings and quotas. The storage quota is then a setting too. */
   configUs: [150_000, 800_000],
@@ -85,7 +89,10 @@ const choices = {
   stalledClients: [1, 1, 2],
   /** There, many keys are deleted. 1: by a range; 2: by the expiry of their lease. */
   largeDeletion: [1, 2],
-  /** Last, machines return to images of their disks (1) or memory (2), or start from different files (3). */
+  /**
+   * Last, machines return to images of their disks (1) or memory (2), or start from different files
+   * (3).
+   */
   restores: [1, 1, 1, 2, 2, 2, 3],
 } as const;
 
@@ -130,19 +137,24 @@ export function quotaOf(
 export const backlogShare = 1 / 128;
 /** A few copies exceed it. */
 const copiesBacklogBytes = 8 << 10;
-/** With less, the claim of a lock would not count as a small write, as it does with any supported budget. */
+/**
+ * With less, the claim of a lock would not count as a small write, as it does with any supported
+ * budget.
+ */
 const slowBacklogBytesMin = 39 << 10;
 
 const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
 
-/** The memory for the events of one revision. A seed without a budget counts as having the smallest. */
+/**
+ * The memory for the events of one revision. A seed without a budget counts as having the smallest.
+ */
 export const revisionBytesOf = ({ memoryBytes }: Features): number =>
   limitsOf(memoryBytes || 256 << 10).bufferedResponseBytes;
 
 /**
- * Like the quota, the limits of the index and the backlog are raised when the faults end. The backlog of
- * a slow store then has its usual share. Other stores would reach that only because the writer collects
- * more for one batch than these budgets have.
+ * Like the quota, the limits of the index and the backlog are raised when the faults end. The
+ * backlog of a slow store then has its usual share. Other stores would reach that only because the
+ * writer collects more for one batch than these budgets have.
  */
 export function memoryOf(
   features: Features,

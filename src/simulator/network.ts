@@ -114,7 +114,10 @@ export class Network {
     this.#link(from, to).isPartitioned = true;
   }
 
-  /** The frames in flight are lost, and later ones too until `reopen`, unless another connection remains. */
+  /**
+   * The frames in flight are lost, and later ones too until `reopen`, unless another connection
+   * remains.
+   */
   close(from: MemberId, to: MemberId, { isLast }: { readonly isLast: boolean }): void {
     const link = this.#link(from, to);
     link.connection++;

@@ -93,7 +93,10 @@ export interface FaultConfig {
   readonly downUsMax: number;
   readonly pauseUsMax: number;
   readonly partitionUsMax: number;
-  /** One election in so many is followed at once by a partition that separates the new leader from others. */
+  /**
+   * One election in so many is followed at once by a partition that separates the new leader from
+   * others.
+   */
   readonly partitionAtElection: number;
   /** Shares of each kind. */
   readonly weights: Readonly<Record<FaultKind, number>>;

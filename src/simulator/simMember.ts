@@ -217,7 +217,10 @@ export class SimMember implements EventOwner {
     return wallMs;
   }
 
-  /** Reports automatic compactions to the checkers, counts the transfers of an arbiter, and fails on false alarms. */
+  /**
+   * Reports automatic compactions to the checkers, counts the transfers of an arbiter, and fails on
+   * false alarms.
+   */
   #log(): Log {
     const { checkers } = this.#parts;
     return {
@@ -255,7 +258,10 @@ export class SimMember implements EventOwner {
     };
   }
 
-  /** Assigned, not spread: so that all members have one shape, and the code that reads them one path. */
+  /**
+   * Assigned, not spread: so that all members have one shape, and the code that reads them one
+   * path.
+   */
   #identity(): MemberIdentity {
     const { id } = this;
     const attributes = { logId: Number(id), name: `m${id}`, clientUrls: [] };
@@ -513,7 +519,10 @@ export class SimMember implements EventOwner {
     this.#parts.checkers.onState(this.id, applier);
   }
 
-  /** A component that starts a timeout must request a turn, and return true from `tick` until it ends. */
+  /**
+   * A component that starts a timeout must request a turn, and return true from `tick` until it
+   * ends.
+   */
   #checkSkippedTicks(): void {
     if (this.#incarnation === undefined || this.#incarnation.turnDue) return;
     const names = this.#incarnation.member.internals.ticks.tickSkipped();

@@ -68,7 +68,8 @@ export interface ColdReads {
   /** Bytes that were read to bring the whole store into memory. */
   readonly preloadedBytes?: number;
   /**
-   * Brings rows into memory without blocking. `done` is called in a later turn, also after a failure.
+   * Brings rows into memory without blocking. `done` is called in a later turn, also after a
+   * failure.
    * @param keys consecutive keys of `keyBytes` each.
    */
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void;
@@ -99,10 +100,10 @@ export interface Engine {
    */
   scan(range: ScanRange, visit: (key: Uint8Array, value: Uint8Array) => boolean): void;
   /**
-   * Starts to write; only one batch may be in progress. `done` is called in a later turn. Without an
-   * error, the batch is durable and visible to `get` and `scan`; a power cut may undo the last
-   * batches, but only whole ones. After an error the member must stop,
-   * unless the disk was full: then nothing was written, and the batch may be submitted again.
+   * Starts to write; only one batch may be in progress. `done` is called in a later turn. Without
+   * an error, the batch is durable and visible to `get` and `scan`; a power cut may undo the last
+   * batches, but only whole ones. After an error the member must stop, unless the disk was full:
+   * then nothing was written, and the batch may be submitted again.
    * @throws {AssertionFailure} while another batch is in progress.
    */
   submit(batch: EngineBatch, done: (error: Error | undefined) => void): void;

@@ -3,7 +3,10 @@ import fs from "node:fs";
 import path from "node:path";
 import { errorCode } from "../base/builtins.ts";
 
-/** Gives a file, or a directory with its content, to the owner of `like`. Only root can and need do so. */
+/**
+ * Gives a file, or a directory with its content, to the owner of `like`. Only root can and need do
+ * so.
+ */
 export function inheritOwner({
   file,
   reference,

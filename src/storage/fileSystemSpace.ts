@@ -1,5 +1,5 @@
-// Converts the result of statfs to bytes. It counts in fragments (`frsize`). `bsize` is the preferred
-// size of a transfer, which is 256 times as large on the mounts of Docker Desktop.
+// Converts the result of statfs to bytes. It counts in fragments (`frsize`). `bsize` is the
+// preferred size of a transfer, which is 256 times as large on the mounts of Docker Desktop.
 import { spawnSync } from "node:child_process";
 import type { StatsFs } from "node:fs";
 

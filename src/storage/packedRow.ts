@@ -3,8 +3,8 @@
 //   from                      keyFrom   valueFrom   to
 //   | space for the row's head | key     | value     |
 //
-// The engine fills in the head, and need not copy the row. The views of key and value are created on
-// demand, because everything that lives until the commit burdens the garbage collector.
+// The engine fills in the head, and need not copy the row. The views of key and value are created
+// on demand, because everything that lives until the commit burdens the garbage collector.
 import type { Table, TableRow } from "./engine.ts";
 import { rowHeadBytes } from "./tables.ts";
 

@@ -23,7 +23,8 @@ export interface StoreBackend {
    */
   begin(): IncomingStore;
   /**
-   * Waits for work in progress, then releases everything. An incoming store stays for the next start.
+   * Waits for work in progress, then releases everything. An incoming store stays for the next
+   * start.
    */
   close(): Promise<void>;
 }

@@ -7,8 +7,8 @@
 //    6 key, once more
 //      value
 //
-// The key is repeated for two reasons: a row that ends up under another key is found out, and a scan
-// reads one buffer per row instead of three.
+// The key is repeated for two reasons: a row that ends up under another key is found out, and a
+// scan reads one buffer per row instead of three.
 import type { Table } from "./engine.ts";
 
 /**

@@ -15,7 +15,10 @@ AbortSignal.timeout = () => new AbortController().signal;
 
 const start: SteppedBackup["start"] = (...settings) => new SteppedBackup().start(...settings);
 
-/** Revision 2 is in a snapshot, 3 and 4 are in segments 1 and 2, 4 is in a snapshot, and 5 and 6 follow. */
+/**
+ * Revision 2 is in a snapshot, 3 and 4 are in segments 1 and 2, 4 is in a snapshot, and 5 and 6
+ * follow.
+ */
 async function twoSnapshots(): Promise<SteppedBackup> {
   const backup = await start();
   await backup.record("b=1 c=1", "a b=2");

@@ -155,7 +155,10 @@ export class SteppedBackup {
     return verifyBackup(archive ?? (await openArchive(this.destination)), quiet);
   }
 
-  /** Also checks the checksum, and that the file has the rows of `expected` up to the restored revision. */
+  /**
+   * Also checks the checksum, and that the file has the rows of `expected` up to the restored
+   * revision.
+   */
   async restore(target: RestoreTarget = {}, expected = this.cluster, archive?: Archive) {
     const opened = archive ?? (await openArchive(this.destination));
     const file = await openScratchFile(scratchDirectory);

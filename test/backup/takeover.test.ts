@@ -8,7 +8,9 @@ import { type Action, initialState, next, type Observation } from "../../src/bac
 const restored = new HistoryGap("restored");
 const compacted = new HistoryGap("compacted", { mayBeReset: false });
 
-/** The backup, its writer and the cluster. The flush interval is 5 s, and the idle interval 60 s. */
+/**
+ * The backup, its writer and the cluster. The flush interval is 5 s, and the idle interval 60 s.
+ */
 const usual = {
   isEmpty: false,
   manifestNumber: 1,

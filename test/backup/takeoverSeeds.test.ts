@@ -1,5 +1,5 @@
-// Several backup processes share a destination in virtual time, while they are suspended, killed and
-// disconnected. The takeover and the manifests are the real code; a period has only its end.
+// Several backup processes share a destination in virtual time, while they are suspended, killed
+// and disconnected. The takeover and the manifests are the real code; a period has only its end.
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// The verdict of a comparison, grouped warnings, progress, and the figures of memory and disk writes.
+// The verdict of a comparison, grouped warnings, progress, and the figures of memory and disk
+// writes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";

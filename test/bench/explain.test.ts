@@ -1,4 +1,5 @@
-// The analysis of --explain, on given evidence. `npm run test:causes` plants the causes in real clusters.
+// The analysis of --explain, on given evidence. `npm run test:causes` plants the causes in real
+// clusters.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// `bench --explain` with real members. It asserts what is reported, and nothing that depends on speed.
+// `bench --explain` with real members. It asserts what is reported, and nothing that depends on
+// speed.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";

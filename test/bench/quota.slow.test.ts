@@ -19,7 +19,9 @@ after(() => {
 });
 const where = `--endpoints=${server.endpoint}`;
 
-/** Runs a command, and counts the writes that the cluster applied, including one for the cleanup. */
+/**
+ * Runs a command, and counts the writes that the cluster applied, including one for the cleanup.
+ */
 async function bench(
   line: string,
 ): Promise<{ status: number | null; stderr: string; writes: number }> {

@@ -1,4 +1,5 @@
-// The reported figures of runs whose rate is known, and the commands that the apply benchmark generates.
+// The reported figures of runs whose rate is known, and the commands that the apply benchmark
+// generates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newLatencies, recordMs } from "../../bench/load/histogram.ts";

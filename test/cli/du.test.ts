@@ -1,4 +1,5 @@
-// The command du and client.usage against Quorlet, etcd and snapshots, and doctor's advice on space.
+// The command du and client.usage against Quorlet, etcd and snapshots, and doctor's advice on
+// space.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test } from "node:test";

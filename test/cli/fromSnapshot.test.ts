@@ -13,7 +13,9 @@ import { ownCtl } from "./testEnvironment.ts";
 const folder = tempDir();
 const quorlet = (...args: string[]) => ownCtl({ tool: "quorlet", args });
 
-/** Writes keys that are replaced, deleted, recreated, leased, binary, empty and larger than a page. */
+/**
+ * Writes keys that are replaced, deleted, recreated, leased, binary, empty and larger than a page.
+ */
 async function fill(client: Client): Promise<void> {
   await Promise.all(Array.from({ length: 1_500 }, (_, i) => client.put(`k/${i % 900}`, `${i}`)));
   await client.delete({ prefix: "k/1" });

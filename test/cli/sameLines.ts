@@ -1,4 +1,5 @@
-// Runs the same command lines with etcdctl and with Quorlet, each on its own cluster with the same history.
+// Runs the same command lines with etcdctl and with Quorlet, each on its own cluster with the same
+// history.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { ExitCode } from "../../src/cli/failure.ts";
@@ -18,9 +19,14 @@ export interface Line {
   /** A space-separated string, or an array. */
   readonly args: string | readonly string[];
   readonly input?: string;
-  /** Both tools must fail. Otherwise they must succeed, since equal errors can hide a wrong line. */
+  /**
+   * Both tools must fail. Otherwise they must succeed, since equal errors can hide a wrong line.
+   */
   readonly fails?: boolean;
-  /** Texts that etcd's tool takes from its library: only the exit code and the first line of stderr are compared. */
+  /**
+   * Texts that etcd's tool takes from its library: only the exit code and the first line of stderr
+   * are compared.
+   */
   readonly usage?: boolean;
   /** Both tools use the same cluster, so that ids match. Only for read-only commands. */
   readonly sameCluster?: boolean;
@@ -28,7 +34,10 @@ export interface Line {
   readonly sorted?: boolean;
 }
 
-/** Those that both print alike; protobuf has ids, so only responses of the same cluster can be compared. */
+/**
+ * Those that both print alike; protobuf has ids, so only responses of the same cluster can be
+ * compared.
+ */
 export const forms = ["simple", "json", "fields", "table"];
 
 const cheapHashes = "--bcrypt-cost=4";

@@ -79,7 +79,10 @@ function loginTimeout(args: readonly string[]): Readonly<Record<string, string>>
   return hasFlag("--user") && !hasFlag("--dial-timeout") ? { ETCDCTL_DIAL_TIMEOUT: "60s" } : {};
 }
 
-/** Runs a command that was printed for the user, with the words that a shell reads. @returns its output. */
+/**
+ * Runs a command that was printed for the user, with the words that a shell reads.
+ * @returns its output.
+ */
 export async function runPrinted(line: string | undefined): Promise<string> {
   assert.ok(line, "no command was printed");
   const words = execFileSync("sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" });

@@ -18,7 +18,10 @@ before(async () => {
 });
 after(() => cluster.close());
 
-/** A client behind a proxy that ends a stream at a message above the limit, and keys for it to delete. */
+/**
+ * A client behind a proxy that ends a stream at a message above the limit, and keys for it to
+ * delete.
+ */
 async function limitedClient(t: TestContext, bytesMax: number, error: EtcdError): Promise<Client> {
   const real = openChannel(cluster.endpoints, {}, "test");
   const channel = withChannelMethods(real, {

@@ -1,4 +1,5 @@
-// Invalid numbers are rejected by argument name before anything is sent; unusual but valid ones work.
+// Invalid numbers are rejected by argument name before anything is sent; unusual but valid ones
+// work.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../../src/client/client.ts";

@@ -1,4 +1,5 @@
-// The typed client's leases during crashes. Tests without faults are in test/client/concurrency/leases.slow.test.ts.
+// The typed client's leases during crashes. Tests without faults are in
+// test/client/concurrency/leases.slow.test.ts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Client } from "../../src/client/client.ts";

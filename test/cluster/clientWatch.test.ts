@@ -1,4 +1,5 @@
-// Watches of the typed client while members die and readers are slow. The rest is in test/client/watch/watches.test.ts.
+// Watches of the typed client while members die and readers are slow. The rest is in
+// test/client/watch/watches.test.ts.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -32,7 +33,10 @@ async function take(watch: Watch, count: number): Promise<readonly WatchEvent[]>
   return events;
 }
 
-/** Puts until stopped, and retries a put whose response is lost. @returns the acknowledged values. */
+/**
+ * Puts until stopped, and retries a put whose response is lost.
+ * @returns the acknowledged values.
+ */
 function putSteadily(key: string): { stop(): Promise<number>; readonly done: () => number } {
   let stopped = false;
   let count = 0;

@@ -1,5 +1,5 @@
-// Startup continues and reports progress for as long as it advances, and names what it waited for when
-// it stalls. The test controls the clock.
+// Startup continues and reports progress for as long as it advances, and names what it waited for
+// when it stalls. The test controls the clock.
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

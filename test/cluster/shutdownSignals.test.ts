@@ -1,4 +1,5 @@
-// A server handles shutdown signals from the start, including as PID 1, which has no default handlers.
+// A server handles shutdown signals from the start, including as PID 1, which has no default
+// handlers.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";

@@ -1,4 +1,5 @@
-// The store engine of a data directory: the configured one, or else the one that the directory records.
+// The store engine of a data directory: the configured one, or else the one that the directory
+// records.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -17,7 +18,10 @@ import { stableTiming as timing } from "../support/timing.ts";
 
 const folder = tempDir();
 
-/** Runs a cluster once and puts its name. Returns what it read, and the directory's state during and after the run. */
+/**
+ * Runs a cluster once and puts its name. Returns what it read, and the directory's state during and
+ * after the run.
+ */
 async function live(
   dataDir: string,
   name: string,

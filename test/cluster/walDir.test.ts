@@ -1,4 +1,5 @@
-// A whole cluster with its logs on another disk: a folder for each member, found again without being named.
+// A whole cluster with its logs on another disk: a folder for each member, found again without
+// being named.
 
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";

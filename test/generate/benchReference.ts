@@ -1,4 +1,5 @@
-// Generates the manual's list of benchmark commands and flags from the definitions that `--help` also uses.
+// Generates the manual's list of benchmark commands and flags from the definitions that `--help`
+// also uses.
 import type { Command, Option } from "commander";
 import { benchCommand } from "../../bench/cli.ts";
 import { blocks, code, codeList, groupsOf, plain, table } from "./markdown.ts";

@@ -1,5 +1,6 @@
-// From src/protocol/proto/definitions/*.proto to the descriptors that the server carries: FileDescriptorProto, as reflection
-// hands them out and as the JSON gateway reads them. The definitions themselves are not loaded at run time.
+// From src/protocol/proto/definitions/*.proto to the descriptors that the server carries:
+// FileDescriptorProto, as reflection hands them out and as the JSON gateway reads them. The
+// definitions themselves are not loaded at run time.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import protobuf from "protobufjs";

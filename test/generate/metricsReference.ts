@@ -12,7 +12,10 @@ requires \`--metrics extensive\`, and the \`process_\` and \`os_\` metrics requi
 \`quorlet_event_loop_delay_seconds\` starts with the first scrape, which reports zero, and stops five minutes after the last one.
 `;
 
-/** Metrics that etcd does not keep stable, and the standard ones of other libraries, are only listed. */
+/**
+ * Metrics that etcd does not keep stable, and the standard ones of other libraries, are only
+ * listed.
+ */
 const listedNames =
   /^(etcd_debugging|etcd_network_snapshot|etcd_snap|grpc|go|os|process|promhttp)_/;
 

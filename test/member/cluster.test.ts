@@ -1,4 +1,5 @@
-// Three members in one thread: puts through any of them, reads, a lost leader, a crash, equal states.
+// Three members in one thread: puts through any of them, reads, a lost leader, a crash, equal
+// states.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { errStopped } from "../../src/base/errors.ts";

@@ -21,7 +21,9 @@ const nowMs = Date.UTC(2027, 0);
 const statuses = (cluster: LocalCluster) =>
   cluster.ids.map((id) => cluster.member(id).service.status());
 
-/** Three members whose clocks differ by a minute, each restored from a file with the given revision. */
+/**
+ * Three members whose clocks differ by a minute, each restored from a file with the given revision.
+ */
 function restored(
   fileRevisions: readonly number[],
   timeMs: number,

@@ -1,4 +1,5 @@
-// The order of the first election after a leader is lost, and the limits of evidence that it exited.
+// The order of the first election after a leader is lost, and the limits of evidence that it
+// exited.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// Each rule of the papers, by section. "Paper" is the Raft paper (extended), "thesis" Ongaro's of 2014.
+// Each rule of the papers, by section. "Paper" is the Raft paper (extended), "thesis" Ongaro's of
+// 2014.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, noMember, Term } from "../../src/base/brand.ts";

@@ -75,7 +75,10 @@ interface Run {
   readonly log: (line: string) => void;
 }
 
-/** Each host is stopped, and later started as Quorlet. Sometimes all remaining ones are killed at once. */
+/**
+ * Each host is stopped, and later started as Quorlet. Sometimes all remaining ones are killed at
+ * once.
+ */
 async function convertAll(cluster: MixedCluster, { load, random, log }: Run): Promise<void> {
   await load.progress(60);
   for (;;) {

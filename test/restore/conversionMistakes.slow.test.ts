@@ -1,4 +1,5 @@
-// What a conversion in place does if its steps are interrupted, reversed, or mixed with other changes.
+// What a conversion in place does if its steps are interrupted, reversed, or mixed with other
+// changes.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import fsPromises from "node:fs/promises";

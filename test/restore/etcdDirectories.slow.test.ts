@@ -1,4 +1,5 @@
-// What a conversion reads from the directories of single etcd members, and when it must reject them.
+// What a conversion reads from the directories of single etcd members, and when it must reject
+// them.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { join } from "node:path";

@@ -16,7 +16,10 @@ const json = (peerURLs?: readonly string[]): Buffer => Buffer.from(JSON.stringif
 const described = (id: number, url = `${id}`): MemberAttributes =>
   etcdMemberOf(MemberId(BigInt(id)), json([url]));
 
-/** The snapshot has the voters 1 and 2. The database lists these members, each with its ID as its URL. */
+/**
+ * The snapshot has the voters 1 and 2. The database lists these members, each with its ID as its
+ * URL.
+ */
 function membersWith(
   stored: readonly number[],
   members: readonly MemberAttributes[] = [],

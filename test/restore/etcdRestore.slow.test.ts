@@ -1,4 +1,5 @@
-// Three members that began with the snapshot of a real etcd, beside an etcd that began with it as well.
+// Three members that began with the snapshot of a real etcd, beside an etcd that began with it as
+// well.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

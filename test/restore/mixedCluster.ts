@@ -62,7 +62,10 @@ interface Layout {
   readonly etcd: string;
   readonly voters: number;
   readonly hasLearner?: boolean;
-  /** Adds one voter at a time, as kubeadm does, so that each host's flags list only the earlier ones. */
+  /**
+   * Adds one voter at a time, as kubeadm does, so that each host's flags list only the earlier
+   * ones.
+   */
   readonly isGrown?: boolean;
   readonly flags?: (host: Host) => readonly string[];
 }
@@ -100,7 +103,10 @@ export class MixedCluster implements AsyncDisposable {
     return running.length > this.voters.length / 2;
   }
 
-  /** Adds a learner, and promotes it unless it is to stay one. It runs the program of the last voter. */
+  /**
+   * Adds a learner, and promotes it unless it is to stay one. It runs the program of the last
+   * voter.
+   */
   async add(layout: Layout, { isLearner }: { readonly isLearner: boolean }): Promise<Host> {
     const via = this.voters.findLast(({ isRunning }) => isRunning);
     assert.ok(via);

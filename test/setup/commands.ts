@@ -84,7 +84,10 @@ export const joinCluster = (): Promise<void> => setUp("join", [token]);
 export const restoreSnapshot = (): Promise<void> =>
   quorlet("snapshot", "restore", snapshotFile, `--data-dir=${local.dataDir}`);
 
-/** The server's file operations, until it would open the log. @returns undefined for etcd's flags. */
+/**
+ * The server's file operations, until it would open the log.
+ * @returns undefined for etcd's flags.
+ */
 export async function serve(): Promise<SecuredMember | undefined> {
   const { dataDir } = local;
   if (!(await isSecured(dataDir))) return undefined;

@@ -1,4 +1,5 @@
-// snapshot save --data-dir for a member that runs, was killed or has lost a file, and for a local cluster.
+// snapshot save --data-dir for a member that runs, was killed or has lost a file, and for a local
+// cluster.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync } from "node:fs";

@@ -69,7 +69,9 @@ export const originLosingEngine: Doubles = {
     }),
 };
 
-/** Proposes some commands twice, as a batch would be that is proposed again under a new sequence. */
+/**
+ * Proposes some commands twice, as a batch would be that is proposed again under a new sequence.
+ */
 export function duplicatingMember(): Doubles {
   let calls = 0;
   const ignored = { onOutcome: () => {}, onRejected: () => {} };

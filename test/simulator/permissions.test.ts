@@ -1,4 +1,5 @@
-// The permission checker compares a watch event with the permissions of its position within an entry.
+// The permission checker compares a watch event with the permissions of its position within an
+// entry.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
@@ -8,7 +9,10 @@ import { authVersionOf, PermissionChecker } from "../../src/simulator/checkers/p
 import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
 import { AuthAction, encodeAuthChange } from "../../src/state/auth/changes.ts";
 
-/** Checks an event for a user without permissions, sent during the entry that enables authentication. */
+/**
+ * Checks an event for a user without permissions, sent during the entry that enables
+ * authentication.
+ */
 function checkEvent({ isEnabled }: { readonly isEnabled: boolean }): void {
   const batch = new BatchBuilder();
   for (const [action, name, role] of [

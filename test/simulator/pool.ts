@@ -12,8 +12,8 @@ import { projectRoot } from "../support/paths.ts";
 const nurseryMegabytes = 96;
 /**
  * Each thread compiles for itself and often runs for seconds only. It uses the baseline compiler at
- * once, and the optimizing compiler later than usual and not in the background, where that would slow
- * the other seeds.
+ * once, and the optimizing compiler later than usual and not in the background, where that would
+ * slow the other seeds.
  */
 const compilerFlags = [
   "--always-sparkplug",
@@ -22,8 +22,8 @@ const compilerFlags = [
   ...(process.versions.v8.startsWith("11.") ? ["--interrupt-budget=100000"] : []),
 ];
 /**
- * Most of the heap is compiled code, which full collections would mark again and again. They would also
- * discard the code and the hidden classes of features that the last few seeds did not use.
+ * Most of the heap is compiled code, which full collections would mark again and again. They would
+ * also discard the code and the hidden classes of features that the last few seeds did not use.
  */
 const collectorFlags = [
   "--heap-growing-percent=300",

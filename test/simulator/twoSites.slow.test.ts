@@ -49,7 +49,10 @@ class TwoSites {
     return this.arbiter.member?.service.term ?? 0;
   }
 
-  /** Writes through a member at a steady rate. @returns when each successful write began and ended. */
+  /**
+   * Writes through a member at a steady rate.
+   * @returns when each successful write began and ended.
+   */
   write(at: readonly SimMember[], forMs: number, eachGap = (): void => {}): [number, number][] {
     const { queue, workload } = this.cluster;
     const startUs = queue.nowUs;
@@ -66,7 +69,9 @@ class TwoSites {
     return writes;
   }
 
-  /** @returns the time until writes succeed at the other site, and until that site has the leader. */
+  /**
+   * @returns the time until writes succeed at the other site, and until that site has the leader.
+   */
   lose(site: 0 | 1): { writesMs: number; leaderMs: number; hasArbiterLed: boolean } {
     const survivors = this.sites[site === 0 ? 1 : 0];
     for (const member of this.sites[site]) this.cluster.faults.partial.partition(member);

@@ -78,7 +78,8 @@ for (const layout of ["flat", "nested"] as const) {
     await boot.markStarted();
     await claimed.boot(id, { logDirectory: join(root, "disk2/wal") });
     assert.deepEqual(unsynced(), []);
-    // Without the note that names its owner, a segment that returns would be taken for a foreign log.
+    // Without the note that names its owner, a segment that returns would be taken for a foreign
+    // log.
     assert.doesNotMatch(unsynced({ removals: true }).join(), /segment/);
   });
 }

@@ -1,4 +1,5 @@
-// Each operation on a log survives a power cut once it has returned, and none loses data if it fails.
+// Each operation on a log survives a power cut once it has returned, and none loses data if it
+// fails.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, Term } from "../../src/base/brand.ts";

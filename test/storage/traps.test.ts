@@ -86,8 +86,9 @@ test("trap: a lost write in the middle is not mistaken for a torn tail", () => {
   assert.equal(log.initialState().repair?.index, 9);
 });
 
-// Entries of 416 bytes of data fill a sector up to its end behind the head of their batch, and of 480
-// bytes a whole one: the record that strays covers another one exactly, and every checksum passes.
+// Entries of 416 bytes of data fill a sector up to its end behind the head of their batch, and of
+// 480 bytes a whole one: the record that strays covers another one exactly, and every checksum
+// passes.
 function logOfSectors(): { disk: FaultyDisk; places: Map<number, number> } {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));

@@ -1,5 +1,6 @@
 // A workload for `client.transaction`: clients move money between accounts, and open and close
-// accounts. Each transaction adds an entry to a ledger, from which the audit recomputes the balances.
+// accounts. Each transaction adds an entry to a ledger, from which the audit recomputes the
+// balances.
 import assert from "node:assert/strict";
 import { CallError, type Client, json, type Transaction } from "../../src/quorlet.ts";
 import { turnsUntil } from "./turns.ts";

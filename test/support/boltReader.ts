@@ -1,5 +1,5 @@
-// Reads a bbolt file as bbolt does, and is stricter: every page is reached once, and keys are where the
-// branches say. Shares nothing with what writes such files.
+// Reads a bbolt file as bbolt does, and is stricter: every page is reached once, and keys are where
+// the branches say. Shares nothing with what writes such files.
 import assert from "node:assert/strict";
 import { crc32c } from "@node-rs/crc32";
 
@@ -51,7 +51,10 @@ export function readBolt(file: Buffer): BoltFile {
   return { buckets, levels };
 }
 
-/** As etcdutl's snapshot status counts: the CRC of names, keys and values, and how many rows there are. */
+/**
+ * As etcdutl's snapshot status counts: the CRC of names, keys and values, and how many rows there
+ * are.
+ */
 export function statusOf({ buckets }: BoltFile): { hash: number; totalKey: number } {
   let hash = 0;
   let totalKey = 0;

@@ -25,7 +25,9 @@ export interface Issued {
 interface IssueOptions {
   /** The signer; by default, the folder's CA. */
   readonly by?: Issued;
-  /** An openssl line. By default, the certificate is valid for 127.0.0.1, localhost and its name. */
+  /**
+   * An openssl line. By default, the certificate is valid for 127.0.0.1, localhost and its name.
+   */
   readonly extensions?: string;
   readonly serial?: number;
 }

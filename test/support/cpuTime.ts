@@ -1,4 +1,5 @@
-// Time that does not pass while others have the processor: for what grows with the square and must not.
+// Time that does not pass while others have the processor: for what grows with the square and must
+// not.
 
 /** @returns CPU time of the quickest of three runs, in ms. */
 export function cpuMsOf(run: () => void): number {

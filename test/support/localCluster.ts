@@ -47,7 +47,9 @@ export class LocalCluster {
   readonly cut = new Set<MemberId>();
   /** Members that report their routes as relayed. */
   readonly relayed = new Set<MemberId>();
-  /** Members that publish nothing and speak version 2 of the peer protocol, from their next start. */
+  /**
+   * Members that publish nothing and speak version 2 of the peer protocol, from their next start.
+   */
   readonly outdated = new Set<MemberId>();
   /** Members that stand still; what they are sent waits for them. */
   readonly paused = new Set<MemberId>();

@@ -12,7 +12,9 @@ import {
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { openRaftLog } from "../../src/storage/wal/raftLog.ts";
 
-/** @returns the last entry that the log no longer holds; 0 while it reaches back to the beginning. */
+/**
+ * @returns the last entry that the log no longer holds; 0 while it reaches back to the beginning.
+ */
 export async function logBase(dataDir: string, id: bigint): Promise<number> {
   const state = await inspectDataDir(dataDir);
   assert.ok(state.kind === "ours", `${dataDir} holds no member`);

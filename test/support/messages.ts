@@ -1,5 +1,5 @@
-// The wire messages as tests build and read them: protobufjs over src/protocol/proto/definitions/*.proto, independent of
-// the server's own codecs.
+// The wire messages as tests build and read them: protobufjs over
+// src/protocol/proto/definitions/*.proto, independent of the server's own codecs.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import protobuf, { type Type } from "protobufjs";

@@ -24,8 +24,8 @@ export async function noLoopbackReason(): Promise<string | false> {
 }
 
 /**
- * For a file with a process of its own, whose setup has the need too. Given a reason, it reports one
- * skipped test and ends the process.
+ * For a file with a process of its own, whose setup has the need too. Given a reason, it reports
+ * one skipped test and ends the process.
  */
 export async function skipFileFor(reason: string | false): Promise<void> {
   if (reason === false) return;

@@ -6,7 +6,10 @@ import { fileURLToPath } from "node:url";
 /** The folder that holds package.json. */
 export const projectRoot: string = findRoot(dirname(fileURLToPath(import.meta.url)));
 
-/** Compiled entry of the server; there after `npm run build`. Coverage is measured on the separate modules. */
+/**
+ * Compiled entry of the server; there after `npm run build`. Coverage is measured on the separate
+ * modules.
+ */
 export const serverEntry: string = join(
   projectRoot,
   process.env.NODE_V8_COVERAGE ? ".build/src/main.js" : ".build/bundle/main.js",

@@ -11,8 +11,8 @@ import { projectRoot } from "./paths.ts";
 const run = promisify(execFile);
 
 /**
- * The build is kept in `.build/releases`. It uses the current dependencies and skips the type check.
- * `pino` is a development dependency only because earlier releases need it.
+ * The build is kept in `.build/releases`. It uses the current dependencies and skips the type
+ * check. `pino` is a development dependency only because earlier releases need it.
  * @returns the entry file; undefined if the checkout lacks the commit.
  */
 export async function buildRelease(commit: string): Promise<string | undefined> {

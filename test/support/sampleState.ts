@@ -1,5 +1,5 @@
-// A state with something of everything, and all that can be asked about it: for comparing a cluster with one
-// that began with its snapshot.
+// A state with something of everything, and all that can be asked about it: for comparing a cluster
+// with one that began with its snapshot.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { GatewayClient } from "./clients/gatewayClient.ts";

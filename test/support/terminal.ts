@@ -23,7 +23,9 @@ export class Terminal implements Disposable {
   #read = 0;
   #wake: () => void = () => {};
 
-  /** @param command each word as it is; at its end the terminal shows "ended: " and the exit code. */
+  /**
+   * @param command each word as it is; at its end the terminal shows "ended: " and the exit code.
+   */
   constructor(command: readonly string[]) {
     const line = command.map(quoted).join(" ");
     const script = `${line}; echo "ended: $?"; sleep 600`;

@@ -1,9 +1,11 @@
-// Golden transcripts: commands, a line of dashes, their output, and a blank line. QUORLET_REWRITE=1 writes
-// the actual output back; review every change.
+// Golden transcripts: commands, a line of dashes, their output, and a blank line. QUORLET_REWRITE=1
+// writes the actual output back; review every change.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** Returns the output of one block's commands, one line each. It may be called many times, in order. */
+/**
+ * Returns the output of one block's commands, one line each. It may be called many times, in order.
+ */
 export type Interpreter = (command: string) => readonly string[];
 
 interface Block {

@@ -8,7 +8,10 @@ const quickTurns = 1_000;
 const pauseMsMin = 5;
 const pauseMsMax = 100;
 
-/** Retries until the call succeeds. @throws the last error after `withinMs`, which only detects a hang. */
+/**
+ * Retries until the call succeeds.
+ * @throws the last error after `withinMs`, which only detects a hang.
+ */
 export async function retryTransient<T>(
   attempt: () => Promise<T> | T,
   what: string,

@@ -41,7 +41,9 @@ class Disk {
     this.#root = root;
   }
 
-  /** @returns the function that completes the sync. It covers nothing that was written meanwhile. */
+  /**
+   * @returns the function that completes the sync. It covers nothing that was written meanwhile.
+   */
   beginSync(fd: number): () => void {
     const stats = fs.fstatSync(fd, { bigint: true });
     const id = idOf(stats);
@@ -96,9 +98,9 @@ class Disk {
  * Observes this thread until the test ends. Only one operation at a time may write below `root`.
  *
  * @param onPublish is called before each rename and link.
- * @returns a function that lists what a power cut could lose below `root`, except locks. It includes
- * the contents that were not synced at the time of an earlier rename or link. Removals are listed
- * on request, because a temporary file may return.
+ * @returns a function that lists what a power cut could lose below `root`, except locks. It
+ *   includes the contents that were not synced at the time of an earlier rename or link. Removals
+ *   are listed on request, because a temporary file may return.
  */
 export function trackUnsynced(
   t: TestContext,

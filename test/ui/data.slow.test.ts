@@ -85,7 +85,8 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await tab.button("Edit").click();
     await tab.field("New value").fill("mine");
     await client.put("config", "theirs", { lease: lease.id });
-    // The page has reloaded the other change, and must still compare with the version that the edit started from.
+    // The page has reloaded the other change, and must still compare with the version that the edit
+    // started from.
     await tab.waitForText(lease.id.toString(16));
     await tab.button("Save").click();
     await tab.waitForText("theirs", "Conflicting change");

@@ -33,7 +33,9 @@ export class Template {
   readonly #keyOffsets: readonly number[];
   readonly #endOffsets: readonly number[];
 
-  /** @param message encoded with `templateKey` wherever a key belongs, `templateEnd` where its end. */
+  /**
+   * @param message encoded with `templateKey` wherever a key belongs, `templateEnd` where its end.
+   */
   constructor(message: Uint8Array, keySize: number, prefix = "") {
     this.message = Buffer.from(message);
     // The number is in the last 8 bytes. The bytes before are the same in all keys.

@@ -65,7 +65,10 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
   };
 }
 
-/** @returns a function that replaces each `value` in the message by text that compresses to three quarters. */
+/**
+ * @returns a function that replaces each `value` in the message by text that compresses to three
+ *   quarters.
+ */
 function randomValues({ message }: Template, value: Uint8Array): () => void {
   // Much longer than gzip's window, so that values do not repeat within it.
   const text = Buffer.from(randomBytes(3 << 20).toString("base64"));

@@ -1,4 +1,5 @@
-// Encrypts every object of a destination as a file in the age format (https://age-encryption.org/v1).
+// Encrypts every object of a destination as a file in the age format
+// (https://age-encryption.org/v1).
 import { readFile } from "node:fs/promises";
 import type { Decrypter, Encrypter } from "age-encryption";
 import { errorMessage, isError } from "../../base/builtins.ts";

@@ -1,4 +1,5 @@
-// Opens the destination that a location names. The libraries for S3 and encryption load on first use.
+// Opens the destination that a location names. The libraries for S3 and encryption load on first
+// use.
 import { defaultProxy, type ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
@@ -7,7 +8,10 @@ import { checkRights } from "./rights.ts";
 import { type Environment, s3SettingsOf } from "./s3Settings.ts";
 
 export interface DestinationOptions {
-  /** Whether objects will be stored. A missing directory is then created, and the rights are checked. */
+  /**
+   * Whether objects will be stored. A missing directory is then created, and the rights are
+   * checked.
+   */
   readonly write?: boolean;
   /** A file from `age-keygen`, with which all objects are encrypted. */
   readonly keyFile?: string | undefined;
@@ -15,7 +19,9 @@ export interface DestinationOptions {
   readonly environment?: Environment;
   /** Replaces the proxy that the variables name. Default: that of the server. */
   readonly proxy?: ProxyRules | undefined;
-  /** Its signal ends the waiting for an S3 server. Writers ignore it, to store their last changes. */
+  /**
+   * Its signal ends the waiting for an S3 server. Writers ignore it, to store their last changes.
+   */
   readonly interrupted?: () => AbortSignal;
 }
 

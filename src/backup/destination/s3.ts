@@ -144,7 +144,10 @@ export class S3Destination implements Destination {
     }
   }
 
-  /** Parts can need more rights than small objects, which would show only when the cluster has grown. */
+  /**
+   * Parts can need more rights than small objects, which would show only when the cluster has
+   * grown.
+   */
   async #checkUploadsInParts(): Promise<void> {
     let upload: Upload | undefined;
     try {
@@ -184,7 +187,10 @@ const isRequestError = (error: unknown): error is S3RequestError =>
 const hasCode = (error: unknown, code: string): boolean =>
   isRequestError(error) && error.code === code;
 
-/** Yields full parts, and then one that is shorter and may be empty. Some services reject unequal parts. */
+/**
+ * Yields full parts, and then one that is shorter and may be empty. Some services reject unequal
+ * parts.
+ */
 async function* partsOf(content: Chunks): AsyncGenerator<Buffer, void> {
   const pending: Uint8Array[] = [];
   let free = partBytes;

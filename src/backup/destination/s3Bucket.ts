@@ -1,5 +1,5 @@
-// The requests to an S3 bucket, with retries. The build makes this module and the SDK a file of their
-// own, so other modules must load it with `import()`, and cannot share classes with it.
+// The requests to an S3 bucket, with retries. The build makes this module and the SDK a file of
+// their own, so other modules must load it with `import()`, and cannot share classes with it.
 import { createHash, getFips } from "node:crypto";
 import type { Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
@@ -39,7 +39,9 @@ export interface S3Options {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The outcome of a conditional write. It is `uncertain` if an earlier attempt may have succeeded. */
+/**
+ * The outcome of a conditional write. It is `uncertain` if an earlier attempt may have succeeded.
+ */
 export type WriteOutcome = "created" | "exists" | "uncertain";
 
 export interface Upload {

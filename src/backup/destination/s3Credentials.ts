@@ -14,7 +14,9 @@ export interface CredentialSource {
   /** For messages. It is missing if the SDK selects the source. */
   readonly name?: string;
   readonly provider: ReturnType<typeof fromIni>;
-  /** Makes the provider read its files again. The SDK does that only for keys with an expiry time. */
+  /**
+   * Makes the provider read its files again. The SDK does that only for keys with an expiry time.
+   */
   readonly reload?: () => void;
 }
 
@@ -22,8 +24,8 @@ const credentialField =
   /^(aws_access_key_id|aws_secret_access_key|role_arn|credential_process|sso_session|sso_start_url|login_session)$/;
 
 /**
- * If a profile or a container's endpoint fails, the default chain discards the error and tries the next
- * source, which may be another identity. These two are therefore used directly.
+ * If a profile or a container's endpoint fails, the default chain discards the error and tries the
+ * next source, which may be another identity. These two are therefore used directly.
  *
  * @throws {S3RequestError}
  */

@@ -1,5 +1,5 @@
-// Extends the SDK's HTTP handler with proxies, a private CA, a limit on the size of responses, and a
-// timeout that ends only requests without progress. Requests for credentials to STS use it too.
+// Extends the SDK's HTTP handler with proxies, a private CA, a limit on the size of responses, and
+// a timeout that ends only requests without progress. Requests for credentials to STS use it too.
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { Readable } from "node:stream";

@@ -20,7 +20,9 @@ export interface S3Settings {
   readonly bucket: string;
   /** Empty, or a path that ends with a slash. */
   readonly folder: string;
-  /** Without keys, the SDK finds the credentials, and a profile may name the region and endpoint. */
+  /**
+   * Without keys, the SDK finds the credentials, and a profile may name the region and endpoint.
+   */
   readonly keys: S3Keys | undefined;
   readonly region: string | undefined;
   readonly endpoint: string | undefined;

@@ -207,7 +207,9 @@ class Level<Contents> {
     return undefined;
   }
 
-  /** @returns the contents of the share that was charged, which is the result of the last `next`. */
+  /**
+   * @returns the contents of the share that was charged, which is the result of the last `next`.
+   */
   charge(cost: number): Contents | undefined {
     if (this.#current !== undefined) this.#current.deficit -= cost;
     return this.#current?.contents;

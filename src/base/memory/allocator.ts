@@ -1,5 +1,5 @@
-// Controls how much freed memory glibc's malloc keeps. This affects the whole process, so only commands
-// may use it, and not the library.
+// Controls how much freed memory glibc's malloc keeps. This affects the whole process, so only
+// commands may use it, and not the library.
 import { promisify } from "node:util";
 import { MessageChannel } from "node:worker_threads";
 import type * as Koffi from "koffi";

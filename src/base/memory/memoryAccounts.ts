@@ -1,4 +1,5 @@
-// The root of a member's memory accounts. It reads what each account uses, and keeps their limits current.
+// The root of a member's memory accounts. It reads what each account uses, and keeps their limits
+// current.
 import type { MemoryBudget } from "./memoryBudget.ts";
 import {
   type BorrowingAccounts,
@@ -12,7 +13,10 @@ import {
 /** Writes the present use of some accounts. */
 export type MemoryMeter = (use: MemoryUse) => void;
 
-/** The limits follow the use in steps of this part of a guarantee, so most turns leave them unchanged. */
+/**
+ * The limits follow the use in steps of this part of a guarantee, so most turns leave them
+ * unchanged.
+ */
 const stepShare = 1 / 32;
 
 export class MemoryAccounts {
@@ -25,7 +29,9 @@ export class MemoryAccounts {
   /** The use for which the limits were calculated. */
   #lastUse = noMemoryUse;
 
-  /** @param backlogBytesMin lets a few writes of the largest size wait for the store in any budget. */
+  /**
+   * @param backlogBytesMin lets a few writes of the largest size wait for the store in any budget.
+   */
   constructor(budget: MemoryBudget, backlogBytesMin = 0) {
     this.#budget = budget;
     this.#backlogBytesMin = backlogBytesMin;

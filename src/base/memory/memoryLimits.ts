@@ -1,5 +1,5 @@
-// Derives a member's limits from its memory budget. The rules are the same for every budget; see the
-// overview in src/docs/internals/overload.md.
+// Derives a member's limits from its memory budget. The rules are the same for every budget; see
+// the overview in src/docs/internals/overload.md.
 import type { MemoryBudget } from "./memoryBudget.ts";
 
 const kib = 1024;
@@ -10,7 +10,9 @@ const none = Number.POSITIVE_INFINITY;
 export const supportedMemoryBytes = 256 * mib;
 /** For Node, the compiled code, garbage, and the free memory that a load leaves in malloc. */
 const runtimeBytes = 112 * mib;
-/** What the index leaves to the rest of a large member: a quarter of the budget, and at least this. */
+/**
+ * What the index leaves to the rest of a large member: a quarter of the budget, and at least this.
+ */
 const besideIndexBytesMin = 896 * mib;
 /** More memory would only let one account hide a problem for longer. */
 const accountBytesMax = 2048 * mib;
@@ -18,7 +20,10 @@ const accountBytesMax = 2048 * mib;
 const guaranteedShare = 1 / 16;
 /** An unwritten row is also in its log entry and in the store's batch. */
 const copiesPerUnwrittenRow = 3;
-/** An unread response also has frames, encrypted copies, and the gaps that its parts leave in malloc. */
+/**
+ * An unread response also has frames, encrypted copies, and the gaps that its parts leave in
+ * malloc.
+ */
 const costPerResponseByte = 1.5;
 const moderateResponseBytesMax = 2 * mib;
 const storeBacklogBytesMax = 128 * mib;
@@ -33,7 +38,10 @@ interface FixedLimit {
 
 /** Sizes of caches, windows and queues. They depend only on the budget. */
 const fixedLimits = {
-  /** The rows whose sizes one usage scan reads together. Each takes 40 bytes, and 16 scans run at once. */
+  /**
+   * The rows whose sizes one usage scan reads together. Each takes 40 bytes, and 16 scans run at
+   * once.
+   */
   scanRows: { divisor: 13 * kib, max: 500_000 },
   /** Users, roles and their permissions. A change of a role copies all of it several times. */
   authBytes: { divisor: 48, max: none, isInHeap: true },
@@ -62,7 +70,10 @@ const fixedLimits = {
   waitingLogins: { divisor: 128 * kib, max: 10_000, isInHeap: true },
   passwordThreads: { divisor: 192 * mib, max: 4 },
   connections: { divisor: 128 * kib, max: 10_000, isInHeap: true },
-  /** Replaces `connections` if clients use TLS, whose state and buffers take over 100 KiB under load. */
+  /**
+   * Replaces `connections` if clients use TLS, whose state and buffers take over 100 KiB under
+   * load.
+   */
   tlsConnections: { divisor: 256 * kib, max: 10_000, isInHeap: true },
 } as const satisfies Readonly<Record<string, FixedLimit>>;
 
@@ -89,7 +100,10 @@ export interface MemoryUse extends BorrowingAccounts {
 }
 
 export interface LentLimits extends BorrowingAccounts {
-  /** What one request may build in memory: a sorted range, a list about leases, or the events of a revision. */
+  /**
+   * What one request may build in memory: a sorted range, a list about leases, or the events of a
+   * revision.
+   */
   bufferedResponseBytes: number;
   /** The rows of a longer response are not kept, but read again as the client receives them. */
   keptResponseBytes: number;
@@ -148,9 +162,9 @@ export function memoryLimitsOf(
 }
 
 /**
- * Each account may borrow up to half of the spare memory that the index and the connections leave, as far
- * as it is free. So no single account can take all of it, and the sum stays within the budget, apart from
- * the minimums below.
+ * Each account may borrow up to half of the spare memory that the index and the connections leave,
+ * as far as it is free. So no single account can take all of it, and the sum stays within the
+ * budget, apart from the minimums below.
  */
 export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
   const { guaranteedBytes, objectBytes } = limits;
@@ -172,15 +186,16 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
   };
   const responseCostBytes = limitOf(responsesBytes, costPerResponseByte * accountBytesMax);
   const responseBytes = Math.floor(responseCostBytes / costPerResponseByte);
-  // Clients do not repeat a cancelled watcher, so only the index or a lower budget takes its memory back.
+  // Clients do not repeat a cancelled watcher, so only the index or a lower budget takes its memory
+  // back.
   const keptWatcherBytes = Math.min(
     use.watcherBytes,
     Math.floor(Math.min(objectBytes, guaranteedBytes + (limits.spareBytes - use.indexBytes) / 2)),
   );
   return {
     watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
-    // Queued writes are open calls, and a call that is reset has an unknown outcome. So the queue should
-    // fill first, even if nothing is free. Other accounts then lose what they have borrowed.
+    // Queued writes are open calls, and a call that is reset has an unknown outcome. So the queue
+    // should fill first, even if nothing is free. Other accounts then lose what they have borrowed.
     callBytes: Math.max(
       Math.min(objectBytes, 2 * limits.queuedWriteBytes),
       limitOf(use.callBytes, objectBytes),

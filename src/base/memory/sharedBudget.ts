@@ -1,11 +1,13 @@
-// A limit that clients share, on bytes or on a number of things. A client that is alone may use all of
-// it. When it is reached, the heaviest account of the heaviest group has to give something up.
+// A limit that clients share, on bytes or on a number of things. A client that is alone may use all
+// of it. When it is reached, the heaviest account of the heaviest group has to give something up.
 import type { ClientKey } from "../collections/fairQueue.ts";
 
 export interface AccountOptions {
   /** A user, or a host where users are not known. */
   readonly group: ClientKey;
-  /** Must release at least `amount`, or else all that the account has. It may do so in a microtask. */
+  /**
+   * Must release at least `amount`, or else all that the account has. It may do so in a microtask.
+   */
   reclaim(amount: number): void;
 }
 
@@ -15,7 +17,8 @@ export interface Account {
   take(amount: number): boolean;
   /**
    * For a resource whose limit its owner checks.
-   * @returns false if nobody is heavier than this account with `amount` more; else asks them to release it.
+   * @returns false if nobody is heavier than this account with `amount` more; else asks them to
+   *   release it.
    */
   reclaimFromOthers(amount: number): boolean;
   release(amount: number): void;
@@ -128,7 +131,10 @@ class OpenAccount implements Account {
   }
 }
 
-/** Asks accounts that are heavier than the requester would be, which has `used` in a group with `groupUsed`. */
+/**
+ * Asks accounts that are heavier than the requester would be, which has `used` in a group with
+ * `groupUsed`.
+ */
 function makeSpace(
   totals: Totals,
   needed: number,

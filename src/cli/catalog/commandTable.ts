@@ -1,5 +1,5 @@
-// The commands for a running cluster. To add one, add a row here, or in offlineCommands.ts if it works
-// on files, and a file in `commands`.
+// The commands for a running cluster. To add one, add a row here, or in offlineCommands.ts if it
+// works on files, and a file in `commands`.
 import type { CommandTable } from "../command.ts";
 // Commands that scripts call often are imported here. The others are loaded when they are used,
 // since each file adds a millisecond to every command.

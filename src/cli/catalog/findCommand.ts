@@ -1,5 +1,5 @@
-// Finds the client command in a line. Its words may be shortened if they remain unambiguous, and flags may
-// precede them.
+// Finds the client command in a line. Its words may be shortened if they remain unambiguous, and
+// flags may precede them.
 
 import type { ClientRow, CommandDescription, CommandTable } from "../command.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";

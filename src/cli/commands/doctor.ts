@@ -1,4 +1,5 @@
-// The command doctor: checks a cluster or a stopped member, and prints each problem with its remedy.
+// The command doctor: checks a cluster or a stopped member, and prints each problem with its
+// remedy.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { type Call, command } from "../command.ts";

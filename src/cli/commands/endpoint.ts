@@ -69,8 +69,8 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
 });
 
 /**
- * Makes a linearizable read, which needs a quorum. A rejection for missing permission also proves the
- * quorum.
+ * Makes a linearizable read, which needs a quorum. A rejection for missing permission also proves
+ * the quorum.
  *
  * @param allowsAnonymous whether /health decides if the read requires a user and none was given.
  */
@@ -111,7 +111,9 @@ interface EndpointResult extends MethodResult {
   readonly endpoint: string;
 }
 
-/** Scripts for etcdctl also use the exit codes of status and hashkv to check the advertised URLs. */
+/**
+ * Scripts for etcdctl also use the exit codes of status and hashkv to check the advertised URLs.
+ */
 const selectListing = (tool: Tool): typeof listMemberEndpoints =>
   tool === "quorlet" ? listMemberEndpoints : listCheckedEndpoints;
 

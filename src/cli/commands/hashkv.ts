@@ -1,5 +1,6 @@
-// The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with the
-// responses of an etcd. It leaves out what a compaction removes, whether that has happened yet or not.
+// The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with
+// the responses of an etcd. It leaves out what a compaction removes, whether that has happened yet
+// or not.
 import { crc32c } from "../../base/crc.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import type { EtcdChange, EtcdDatabase } from "../../state/etcdFormat/etcdDatabase.ts";

@@ -37,7 +37,8 @@ const saveFlags = {
 export const save = command(saveFlags, async ({ words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot save expects one argument");
   const { given } = call.line;
-  // Only the flag selects a directory's files. A variable must not replace a live snapshot with old data.
+  // Only the flag selects a directory's files. A variable must not replace a live snapshot with old
+  // data.
   const dataDir = connectionFlags.some((flag) => given.has(flag)) ? "" : given.get("data-dir");
   const walDir = call.flags["wal-dir"] || undefined;
   if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");

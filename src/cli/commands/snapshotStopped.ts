@@ -24,8 +24,8 @@ import { type WriteSnapshot, writeSnapshotFile } from "../output/snapshotOutput.
 type Location = Pick<SnapshotRequest, "dataDir" | "walDir">;
 
 /**
- * @returns false if the caller must connect with the directory's keys instead, because its member is
- * running, or because it has only the keys.
+ * @returns false if the caller must connect with the directory's keys instead, because its member
+ *   is running, or because it has only the keys.
  * @throws {Failure}
  */
 export async function saveStopped(

@@ -44,7 +44,9 @@ export function headerOf(message: Message): ResponseHeader {
   };
 }
 
-/** Calls a method of the Auth service whose response has only a header, and prints `confirmation`. */
+/**
+ * Calls a method of the Auth service whose response has only a header, and prints `confirmation`.
+ */
 export async function changeAuth(
   call: Pick<Call, "cluster" | "print">,
   method: string,

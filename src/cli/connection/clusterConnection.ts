@@ -146,7 +146,9 @@ export class ClusterConnection {
     return this.#derive(url, { credentials: undefined, token: "" }, false);
   }
 
-  /** Selects from one member's URLs. If none is usable, all remain, so that `at` reports the reason. */
+  /**
+   * Selects from one member's URLs. If none is usable, all remain, so that `at` reports the reason.
+   */
   usableUrls(advertised: readonly string[]): readonly string[] {
     const usable = advertised.filter((url) => !this.#leavesTls(url));
     return usable.length > 0 ? usable : advertised;

@@ -1,5 +1,5 @@
-// Confirms that an advertised URL leads to the cluster that the user has named. From another host or
-// through a tunnel, a URL such as localhost:2379 may belong to any other cluster.
+// Confirms that an advertised URL leads to the cluster that the user has named. From another host
+// or through a tunnel, a URL such as localhost:2379 may belong to any other cluster.
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { parsed } from "../../client/kv/results.ts";

@@ -7,7 +7,9 @@ import { pkiName } from "../../storage/directory/dataDir.ts";
 import type { CommandIo } from "../environment.ts";
 import { serviceDataDir } from "./target.ts";
 
-/** The errors of a client that has neither the CA nor a certificate of a cluster with mutual TLS. */
+/**
+ * The errors of a client that has neither the CA nor a certificate of a cluster with mutual TLS.
+ */
 const tlsError = /requires TLS|certificate/i;
 const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
 

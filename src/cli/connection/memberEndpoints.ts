@@ -1,6 +1,7 @@
-// Chooses the addresses of each member of a cluster. A member that the user reaches through a tunnel or
-// a port forward advertises URLs that lead elsewhere from here, so the user's endpoint replaces them.
-// URLs that do lead to their member are kept, since an endpoint may be a load balancer.
+// Chooses the addresses of each member of a cluster. A member that the user reaches through a
+// tunnel or a port forward advertises URLs that lead elsewhere from here, so the user's endpoint
+// replaces them. URLs that do lead to their member are kept, since an endpoint may be a load
+// balancer.
 import { EtcdError } from "../../base/errors.ts";
 import { within } from "../../client/connection/retry.ts";
 import { differ } from "../../setup/clusterIds.ts";

@@ -1,4 +1,5 @@
-// Selects the cluster of a `quorlet` command from a directory: a client's, or that of this host's member.
+// Selects the cluster of a `quorlet` command from a directory: a client's, or that of this host's
+// member.
 import { existsSync } from "node:fs";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";

@@ -1,4 +1,5 @@
-// Reports members whose history or state differs, from the comparisons that the members make themselves.
+// Reports members whose history or state differs, from the comparisons that the members make
+// themselves.
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import {
   differenceSentences,
@@ -96,7 +97,10 @@ export function agreementNotes(members: Members, commandText: CommandText): read
   return notes.length === 0 ? [] : [...notes, `To compare all keys and values, run "${command}".`];
 }
 
-/** The names of the members whose comparison is incomplete. Those without a leader are problems anyway. */
+/**
+ * The names of the members whose comparison is incomplete. Those without a leader are problems
+ * anyway.
+ */
 function uncompared(members: Members, reason: string): readonly string[] {
   const working = members.filter(
     ({ status }) => status && status.leader !== "0" && !status.lacksMetrics,

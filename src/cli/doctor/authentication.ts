@@ -4,7 +4,10 @@ import { Failure } from "../failure.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
-/** Says nothing if the request is rejected: only root may ask while it is on, and etcd 3.4 cannot tell. */
+/**
+ * Says nothing if the request is rejected: only root may ask while it is on, and etcd 3.4 cannot
+ * tell.
+ */
 export async function authenticationNotes(
   inquiry: Inquiry,
   members: readonly MemberState[],

@@ -4,7 +4,9 @@ import { Failure } from "../failure.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
 
-/** A member that serves clients has usually responded by then, so it receives no additional request. */
+/**
+ * A member that serves clients has usually responded by then, so it receives no additional request.
+ */
 const probeAfterMs = 500;
 const readinessPath = "/readyz/serializable_read";
 
@@ -19,7 +21,9 @@ export class ClientWait extends Failure {
   }
 }
 
-/** @returns the result of a request to these URLs, or without further delay why none will arrive. */
+/**
+ * @returns the result of a request to these URLs, or without further delay why none will arrive.
+ */
 export async function unlessWaiting<T>(
   inquiry: Inquiry,
   urls: readonly string[],

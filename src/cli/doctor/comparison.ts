@@ -1,4 +1,5 @@
-// Finds the problems that only a comparison of members shows: different settings or data, and copies.
+// Finds the problems that only a comparison of members shows: different settings or data, and
+// copies.
 import { settingTable } from "../../protocol/config/settings.ts";
 import type { MemberState, Status } from "./memberState.ts";
 

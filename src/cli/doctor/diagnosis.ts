@@ -65,7 +65,8 @@ export function diagnose(
     isSuggested = true;
     return freeSpaceRemedy(status, commandText, space);
   };
-  // The other symptoms of a different history have remedies that would not help, or would lose its data.
+  // The other symptoms of a different history have remedies that would not help, or would lose its
+  // data.
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
   const hasQuorum = failuresTolerated >= 0;
   const problems = agreeing.flatMap((member) => [

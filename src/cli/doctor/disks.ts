@@ -18,7 +18,9 @@ export const disksOf = (values: MetricValues): readonly DiskState[] =>
       : [];
   });
 
-/** A full disk is a problem of its own. Both directories usually share a disk, so one is reported. */
+/**
+ * A full disk is a problem of its own. Both directories usually share a disk, so one is reported.
+ */
 export function* diskProblems({ name, status }: MemberState): Generator<Problem> {
   const disk = status?.disks?.find(
     (one) => one.availableBytes < Math.min(availableShareMin * one.sizeBytes, availableBytesMin),

@@ -54,7 +54,8 @@ export class Inquiry {
 
   /**
    * Reads from one URL. Another cluster is asked without the password or token.
-   * @param options.isLast no other request waits for this one, so it may use all the remaining time.
+   * @param options.isLast no other request waits for this one, so it may use all the remaining
+   *   time.
    * @returns the result, or a failure whose `cause` is the member's error, if it has sent one.
    */
   async at<T>(

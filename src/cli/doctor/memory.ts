@@ -1,5 +1,5 @@
-// Reports the memory budgets of the members, an index that is about to outgrow one, a flood of leases, and
-// clients that wait for memory.
+// Reports the memory budgets of the members, an index that is about to outgrow one, a flood of
+// leases, and clients that wait for memory.
 
 import { reasonIndexFull } from "../../base/errors.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";

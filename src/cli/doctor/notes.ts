@@ -1,5 +1,5 @@
-// Finds what an operator should know although the cluster works: a drill, an arbiter, slowed clients, and default
-// settings that will fill the disk unless an application compacts.
+// Finds what an operator should know although the cluster works: a drill, an arbiter, slowed
+// clients, and default settings that will fill the disk unless an application compacts.
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { slowedText } from "../metrics/slowedClients.ts";
 import type { CommandText } from "../output/printedCommand.ts";

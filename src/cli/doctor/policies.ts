@@ -1,5 +1,6 @@
-// Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly full,
-// and a retention that the store cannot hold. Without the role root, only readable quotas are checked.
+// Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly
+// full, and a retention that the store cannot hold. Without the role root, only readable quotas are
+// checked.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";

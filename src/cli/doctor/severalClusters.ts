@@ -1,5 +1,5 @@
-// The report for endpoints that lead to several clusters. It omits all other problems, because their
-// remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
+// The report for endpoints that lead to several clusters. It omits all other problems, because
+// their remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
 
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { idsText } from "../../setup/clusterIds.ts";

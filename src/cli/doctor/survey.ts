@@ -55,7 +55,8 @@ type Samples = Map<string, Sample | Failure>;
 
 /**
  * Works without a quorum.
- * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to several.
+ * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to
+ *   several.
  * @throws {ClientWait | EtcdError | Failure} if no endpoint lists the members.
  */
 export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
@@ -101,7 +102,8 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     });
     clusters.push({ ...ids, urls: [url], members: [] });
   }
-  // An unreachable member explains an endpoint that fails. Otherwise it may lead to another cluster.
+  // An unreachable member explains an endpoint that fails. Otherwise it may lead to another
+  // cluster.
   const haveAllResponded = clusters.every(({ members }) =>
     members.every((one) => one.status || one.isArbiter),
   );
@@ -120,7 +122,10 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
   return clusters;
 }
 
-/** A member that the user reaches through a tunnel may advertise a URL that another cluster has here. */
+/**
+ * A member that the user reaches through a tunnel may advertise a URL that another cluster has
+ * here.
+ */
 function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inquiry): void {
   const { cluster, otherClusters, skipped } = inquiry;
   const namedIds = cluster.endpoints
@@ -222,7 +227,8 @@ function statesOf(
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
     const [url] = cluster.usableUrls(member.texts("clientURLs"));
     const tunnelUrl = member.texts("clientURLs").find(isTunnelUrl);
-    // The initial members have a name before they have started, and publish their URLs through a leader.
+    // The initial members have a name before they have started, and publish their URLs through a
+    // leader.
     const hasStarted = member.text("name") !== "" && reachesLeader(id);
     return {
       id,
@@ -317,7 +323,9 @@ function historyIdIn(statusResponse: Uint8Array): string | undefined {
   return status instanceof Malformed ? undefined : status.historyId;
 }
 
-/** Members report ages, which are converted to the local clock, so that clock skew does not matter. */
+/**
+ * Members report ages, which are converted to the local clock, so that clock skew does not matter.
+ */
 function comparedValuesOf({
   text,
   sentMs,

@@ -4,7 +4,9 @@ import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
-/** Any other failure may only mean a rate limit, or that a host cannot reach its own public name. */
+/**
+ * Any other failure may only mean a rate limit, or that a host cannot reach its own public name.
+ */
 const wrongResponse = new RegExp(
   `${tunnelErrorText}\\S+ failed: HTTP status (?!429)|leads to another member`,
 );

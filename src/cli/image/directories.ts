@@ -1,7 +1,8 @@
 // Chooses the directories of a member in the image (docs/reference/configuration.md#the-image).
 //
-// etcd resolves its default, NAME.etcd, and other relative paths in / or in /var/lib/etcd, depending on
-// the version of its image. Commands that were written for it mount their volume there.
+// etcd resolves its default, NAME.etcd, and other relative paths in / or in /var/lib/etcd,
+// depending on the version of its image. Commands that were written for it mount their volume
+// there.
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { errorCode } from "../../base/builtins.ts";
@@ -15,7 +16,10 @@ const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 /** A volume here may hold the data of a member whose --data-dir or --name has been left out. */
 const usualDataDirs = ["/default.etcd", "/var/lib/etcd", "/etcd-data", "/etcd"];
 
-/** The image sets ETCD_DATA_DIR for other commands and for scripts. To the server it is only a default. */
+/**
+ * The image sets ETCD_DATA_DIR for other commands and for scripts. To the server it is only a
+ * default.
+ */
 export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const { ETCD_DATA_DIR, ...others } = environment;
   return isImage(environment) && ETCD_DATA_DIR === serviceDataDir ? others : environment;
@@ -24,7 +28,8 @@ export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.Proc
 /**
  * Sets --data-dir, and --wal-dir if it is relative.
  *
- * @throws {ConfigError} if several directories qualify, or the member would start empty beside data.
+ * @throws {ConfigError} if several directories qualify, or the member would start empty beside
+ *   data.
  */
 export async function chooseDirectories(settings: Settings, container: Container): Promise<void> {
   const set = (flag: string, text: string): void =>
@@ -60,7 +65,10 @@ export async function chooseDirectories(settings: Settings, container: Container
   }
 }
 
-/** Where etcd would resolve a relative path. A working directory that the user has set applies to it too. */
+/**
+ * Where etcd would resolve a relative path. A working directory that the user has set applies to it
+ * too.
+ */
 export function etcdPaths({ root, workingDirectory }: Container, path: string): readonly string[] {
   if (workingDirectory !== join(root, serviceDataDir)) return [resolve(workingDirectory, path)];
   return [...new Set(etcdWorkingDirectories.map((one) => resolve(join(root, one), path)))];

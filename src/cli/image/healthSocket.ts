@@ -8,7 +8,9 @@ import { pipeline } from "node:stream";
 import type { ClientListeners } from "../../server/host/control.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 
-/** The Host header of the check. No web page can have this name, so --host-whitelist may admit it. */
+/**
+ * The Host header of the check. No web page can have this name, so --host-whitelist may admit it.
+ */
 const checkHost = "health.invalid";
 
 /** Adds a listener like those of --listen-metrics-urls, which the member's own thread serves. */

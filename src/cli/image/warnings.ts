@@ -9,7 +9,9 @@ export const memberOnLoopback = `the member listens ${unreachable}: pass --liste
 
 export const devOnLoopback = `the members listen ${unreachable}: pass --host 0.0.0.0, and --ui write for the dashboard`;
 
-/** A restore does not move to etcd's volume, because a script may use the relative path afterwards. */
+/**
+ * A restore does not move to etcd's volume, because a script may use the relative path afterwards.
+ */
 export function outsideVolume(container: Container, dataDir: string): string | undefined {
   const own = resolve(container.workingDirectory, dataDir);
   if (isAbsolute(dataDir) || mountOf(container, own)?.isAnonymous === false) return undefined;

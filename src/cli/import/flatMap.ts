@@ -26,7 +26,9 @@ const jsonSyntaxErrors =
 const jsonString = /"[^"\\]*(?:\\.[^"\\]*){0,100000}"/.source;
 const jsonEntry = `[ \\t\\n]*(${jsonString}) *: *(?:(${jsonString})|(-?\\d[\\d.eE+-]*|true|false|null))[ \\t\\n]*(?:,|(\\}[ \\t\\n]*$))`;
 
-/** Ordinary JSON is matched directly, which is several times faster. The YAML parser does the rest. */
+/**
+ * Ordinary JSON is matched directly, which is several times faster. The YAML parser does the rest.
+ */
 export function* mapPairs(text: string): Generator<FilePair, void> {
   const entry = new RegExp(jsonEntry, "y");
   entry.lastIndex = /^[ \n]*\{/.exec(text)?.[0].length ?? text.length;

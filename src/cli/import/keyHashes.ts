@@ -1,5 +1,5 @@
-// Finds duplicate keys with eight bytes per key. A Set of the keys would need ten times as much, and
-// holds at most 16 million.
+// Finds duplicate keys with eight bytes per key. A Set of the keys would need ten times as much,
+// and holds at most 16 million.
 import { toLatin1 } from "../../base/bytes.ts";
 import type { FilePair } from "../../client/kv/transfer.ts";
 

@@ -1,5 +1,6 @@
-// Recognizes a file that was imported without --format, but looks like a .env file, a properties file or
-// an export of Consul. The result only adds advice to an error or a warning, and never selects a format.
+// Recognizes a file that was imported without --format, but looks like a .env file, a properties
+// file or an export of Consul. The result only adds advice to an error or a warning, and never
+// selects a format.
 import { basename } from "node:path";
 import type { FormatName } from "./formatNames.ts";
 
@@ -11,7 +12,10 @@ export interface Lookalike {
 }
 
 const assignment = /^(export[ \t]+)?[\w.-]+[ \t]*=/;
-/** Matches a line that looks like an assignment, but may be a YAML key with "=", such as "cn=admin: x". */
+/**
+ * Matches a line that looks like an assignment, but may be a YAML key with "=", such as "cn=admin:
+ * x".
+ */
 const yamlKey = /^[a-z][a-z\d-]*=[^\s"']\S*:(\s|$)/;
 
 const adviceFor = (what: string, format: FormatName): string =>

@@ -14,7 +14,9 @@ export interface ParsedFile {
 }
 
 const chunkBytes = 1 << 16;
-/** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
+/**
+ * Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe.
+ */
 export const bufferedMiBMax = 256;
 
 function checkBuffered(length: number): void {

@@ -5,7 +5,9 @@ import { callMethod } from "../connection/callMethod.ts";
 import { badArguments, type Failure } from "../failure.ts";
 import { hexId, parseHexId, quoted } from "../output/goText.ts";
 
-/** Needs no list of members, which a learner does not serve. A container's name has 12 such digits. */
+/**
+ * Needs no list of members, which a learner does not serve. A container's name has 12 such digits.
+ */
 const completeId = /^[\da-f]{13,16}$/i;
 
 /** @param invalid the error of etcdctl, which accepts only IDs. */

@@ -1,5 +1,5 @@
-// Standard output of the process. Most commands print once, and opening Node's stream for that would
-// take a tenth of their own time.
+// Standard output of the process. Most commands print once, and opening Node's stream for that
+// would take a tenth of their own time.
 import { writeSync } from "node:fs";
 
 export class StandardOutput {

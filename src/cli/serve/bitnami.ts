@@ -23,7 +23,8 @@ interface ImportPlace {
 
 /**
  * The next container would import etcd's old data again, so nobody would notice the loss at once.
- * @throws {ConfigError} for a new import that is neither in Bitnami's volume nor in another lasting place.
+ * @throws {ConfigError} for a new import that is neither in Bitnami's volume nor in another lasting
+ *   place.
  */
 export function checkBitnamiImport(
   config: Pick<ServeConfig, "dataDir" | "fromEtcd" | "isInPlace">,

@@ -1,4 +1,5 @@
-// Determines the identity of a member before it starts, and imports the data of etcd if it is asked to.
+// Determines the identity of a member before it starts, and imports the data of etcd if it is asked
+// to.
 
 import { lookup, resolveSrv } from "node:dns/promises";
 import { existsSync } from "node:fs";
@@ -46,7 +47,9 @@ export async function bootstrap(
   return planned;
 }
 
-/** Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl. */
+/**
+ * Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl.
+ */
 async function takeOver(
   { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace, settings }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,

@@ -9,7 +9,9 @@ import { startDevCluster } from "./devCluster.ts";
 
 /** The exit codes of a POSIX shell. */
 const exitCodes = { notExecutable: 126, notFound: 127, signalBase: 128 };
-/** With these variables, clients would discover another cluster, or use TLS, which this one lacks. */
+/**
+ * With these variables, clients would discover another cluster, or use TLS, which this one lacks.
+ */
 const otherCluster =
   /^ETCDCTL_(DISCOVERY_SRV|CACERT|CERT|KEY|INSECURE_TRANSPORT|INSECURE_SKIP_TLS_VERIFY)$/;
 

@@ -1,5 +1,5 @@
-// Decides when a server process returns freed memory to the system. glibc keeps all that lies between
-// blocks in use, which is hundreds of megabytes after a flood of large requests.
+// Decides when a server process returns freed memory to the system. glibc keeps all that lies
+// between blocks in use, which is hundreds of megabytes after a flood of large requests.
 
 import { errorMessage } from "../../base/builtins.ts";
 import {
@@ -15,7 +15,10 @@ const checkEveryMs = 5_000;
 export const grownBytesMin = 32 << 20;
 /** A process that uses more of a core would probably need the memory again at once. */
 export const idleCoresMax = 0.2;
-/** The idle checks that trim. Members collect their garbage in this period (server/host/memory/idleMemory.ts). */
+/**
+ * The idle checks that trim. Members collect their garbage in this period
+ * (server/host/memory/idleMemory.ts).
+ */
 const trimmingChecks = { first: 3, last: 5 };
 /** A process that never becomes idle, or always is, trims after this many checks. */
 export const checksBetweenTrimsMax = 60;

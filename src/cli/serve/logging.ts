@@ -34,7 +34,10 @@ export function logOutputs(settings: Settings): LogOutputs {
   return { targets, format: settings.choice("log-format") === "json" ? "json" : "text" };
 }
 
-/** Selects the log of `quorlet dev` if the log goes only to a terminal, and the user has chosen no format. */
+/**
+ * Selects the log of `quorlet dev` if the log goes only to a terminal, and the user has chosen no
+ * format.
+ */
 export function preferTextAtTerminal(settings: Settings): void {
   const isTerminal = logOutputs(settings).targets.every(
     (target) => "stream" in target && process[target.stream].isTTY,

@@ -1,5 +1,5 @@
-// Sets the title of the process: pgrep, pidof and killall must find a server by its command, and ps must
-// not show the password of a proxy.
+// Sets the title of the process: pgrep, pidof and killall must find a server by its command, and ps
+// must not show the password of a proxy.
 import { readFileSync, writeFileSync } from "node:fs";
 import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import { programName } from "../clientLine.ts";

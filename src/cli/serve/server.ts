@@ -193,8 +193,8 @@ function asServer(): Server {
 const leaderWaitMsMax = 5_000;
 
 /**
- * EX_CONFIG, after which the unit does not restart the member. Two members that kept restarting would
- * form a quorum with outdated data as soon as the peer to which they gave way is down.
+ * EX_CONFIG, after which the unit does not restart the member. Two members that kept restarting
+ * would form a quorum with outdated data as soon as the peer to which they gave way is down.
  */
 const excludedStatus = 78;
 

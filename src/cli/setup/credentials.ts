@@ -138,8 +138,8 @@ async function issueLocally(
   if (isRotating(rotation)) {
     printWarning("a CA rotation is in progress: repeat this command afterwards");
   }
-  // If the member is stopped, the certificate is listed from its first use on, and only the member's
-  // own URLs are known.
+  // If the member is stopped, the certificate is listed from its first use on, and only the
+  // member's own URLs are known.
   const user = await local.request("credentials-record", { cert: pair.cert }).catch(() => ({}));
   const urls = voterUrls(await local.request("members").catch(() => ({})), "clientUrls");
   const { clientUrls = [] } = await local.record();

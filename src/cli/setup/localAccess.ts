@@ -22,8 +22,8 @@ const defaultUrl = "https://127.0.0.1:2379";
 const handshakeMsMax = 5_000;
 
 /**
- * False also if the directory cannot be read. While the member is stopped, a development cluster may
- * have its port, so the server must prove its identity.
+ * False also if the directory cannot be read. While the member is stopped, a development cluster
+ * may have its port, so the server must prove its identity.
  */
 export async function servesDefaultEndpoint(dataDir: string): Promise<boolean> {
   try {

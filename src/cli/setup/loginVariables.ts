@@ -9,12 +9,16 @@ import { variableOf } from "../globals.ts";
 /** No socket can exist below /dev/null. */
 const noEndpoint = "unix:///dev/null/quorlet-credentials-failed";
 const failedFlags = { endpoints: noEndpoint, "discovery-srv": "" };
-/** Has the values that a failed login has replaced, as a query string after a "?"; otherwise it is empty. */
+/**
+ * Has the values that a failed login has replaced, as a query string after a "?"; otherwise it is
+ * empty.
+ */
 const replacedVariable = "QUORLET_BEFORE_LOGIN";
 
 /** @param endpoints replace those that the directory lists. */
 export function printVariables(directory: string, endpoints?: string): void {
-  // After an unset variable in a script, these would select the working directory or the default endpoint.
+  // After an unset variable in a script, these would select the working directory or the default
+  // endpoint.
   if (directory === "") throw usageError("DIR must not be empty");
   if (endpoints === "") throw usageError("--endpoints must not be empty");
 
@@ -49,7 +53,9 @@ function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
   process.stdout.write(`${isOfShell} || export ${replacedVariable}='';\n`);
 }
 
-/** Restores the variables that selected the cluster of a failed login, so that it can be repeated. */
+/**
+ * Restores the variables that selected the cluster of a failed login, so that it can be repeated.
+ */
 export function undoFailedLogin(environment: NodeJS.ProcessEnv): void {
   const text = environment[replacedVariable];
   if (!text || !hasFailedLogin(environment)) return;

@@ -113,7 +113,10 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
 const isServerAddress = (text: string): boolean =>
   isHttpsUrl(parseAddress(text) ? `https://${text}` : text);
 
-/** A restart does not depend on --server, which a script may build from a variable that is now unset. */
+/**
+ * A restart does not depend on --server, which a script may build from a variable that is now
+ * unset.
+ */
 export function selectServers(
   settings: SetupLine["settings"],
   warn = printWarning,
@@ -136,7 +139,9 @@ interface ValidFlags {
   readonly member: ConfiguredMember & RecoveredMember;
 }
 
-/** Also selects the proxy of this thread. It writes nothing, and works while the member is running. */
+/**
+ * Also selects the proxy of this thread. It writes nothing, and works while the member is running.
+ */
 export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   const { args, config } = memberFlags(line);
   const command = { args, environment: process.env };

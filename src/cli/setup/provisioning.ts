@@ -29,7 +29,9 @@ export class Provisioner {
     this.#report = report;
   }
 
-  /** @param beforeAuth is called before authentication is enabled, with the users that have access. */
+  /**
+   * @param beforeAuth is called before authentication is enabled, with the users that have access.
+   */
   async prepareProduction(
     beforeAuth: (users: ReadonlySet<string>) => Promise<void>,
   ): Promise<void> {

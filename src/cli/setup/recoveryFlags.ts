@@ -20,7 +20,9 @@ export const autojoinRecoveryFlags = {
   },
 };
 
-/** Only `autojoin` reads these, so that a forgotten variable cannot change the meaning of `init`. */
+/**
+ * Only `autojoin` reads these, so that a forgotten variable cannot change the meaning of `init`.
+ */
 export const recoveryVariables: Readonly<Record<keyof typeof autojoinRecoveryFlags, string>> = {
   "from-backup": "QUORLET_FROM_BACKUP",
   "to-time": "QUORLET_TO_TIME",

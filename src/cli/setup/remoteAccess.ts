@@ -1,4 +1,5 @@
-// Chooses between --data-dir and a connection for `credentials`, and loads the client for the latter.
+// Chooses between --data-dir and a connection for `credentials`, and loads the client for the
+// latter.
 import { withCredentials } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { connectionFlags } from "./commandTable.ts";

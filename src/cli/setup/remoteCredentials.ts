@@ -1,5 +1,6 @@
-// The setup commands' connection to the client port, mainly for the methods of protocol/credentials.ts.
-// This is a bundle of its own, so other modules must not recognize its errors with `instanceof`.
+// The setup commands' connection to the client port, mainly for the methods of
+// protocol/credentials.ts. This is a bundle of its own, so other modules must not recognize its
+// errors with `instanceof`.
 
 import { createPublicKey, sign, X509Certificate } from "node:crypto";
 import { utf8Text } from "../../base/bytes.ts";
@@ -46,7 +47,10 @@ export class RemoteCredentials {
     this.#endpoints = settings.endpoints;
   }
 
-  /** @param flags global flags of the client commands, or --data-dir. The variables supply the others. */
+  /**
+   * @param flags global flags of the client commands, or --data-dir. The variables supply the
+   *   others.
+   */
   static async open(
     flags: ReadonlyMap<string, string>,
     environment: NodeJS.ProcessEnv,

@@ -21,7 +21,10 @@ import { openRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-/** Interval at which the daemon asks whether the CAs or members have changed, and retries after a failure. */
+/**
+ * Interval at which the daemon asks whether the CAs or members have changed, and retries after a
+ * failure.
+ */
 const pollMs = 10_000;
 const retryMsMin = 200;
 /** A command that hangs must not prevent the next renewal. */
@@ -181,7 +184,8 @@ async function keepRenewed(
   files: CredentialFiles,
   command: string,
 ): Promise<never> {
-  // As the first process of a container, it would otherwise ignore these. Stopping is safe at any time.
+  // As the first process of a container, it would otherwise ignore these. Stopping is safe at any
+  // time.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
   let holder = open();
   // The first renewal may be months away.
@@ -227,7 +231,9 @@ async function keepRenewed(
   }
 }
 
-/** Runs the daemon's command until it has succeeded for the current certificate, from any renewal. */
+/**
+ * Runs the daemon's command until it has succeeded for the current certificate, from any renewal.
+ */
 class Reloader {
   readonly #command: string;
   readonly #files: CredentialFiles;

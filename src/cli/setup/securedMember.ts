@@ -154,7 +154,9 @@ export class SecuredMember {
   }
 }
 
-/** A copy that only listens elsewhere would still send its clients and new members to the original. */
+/**
+ * A copy that only listens elsewhere would still send its clients and new members to the original.
+ */
 function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
   const flag = "listen-peer-urls";
   const stored = partsOf(flags[flag] ?? "");

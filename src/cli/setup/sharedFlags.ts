@@ -4,7 +4,10 @@ import { serverSettings } from "../../server/host/settings.ts";
 import { sharedSettings } from "../../server/metrics/doctorFamilies.ts";
 import type { Flags } from "../../setup/setupRecord.ts";
 
-/** `doctor` does not compare these, but a check or restriction on one member alone has little effect. */
+/**
+ * `doctor` does not compare these, but a check or restriction on one member alone has little
+ * effect.
+ */
 const others = [
   "auth-token-ttl",
   "bcrypt-cost",

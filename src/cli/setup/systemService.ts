@@ -37,7 +37,9 @@ import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 const unit = "quorlet.service";
 const dataDir = "/var/lib/quorlet";
 const environmentFile = "/etc/default/quorlet";
-/** Outside the data directory, so that it survives the loss of that disk. See also debian/postinst. */
+/**
+ * Outside the data directory, so that it survives the loss of that disk. See also debian/postinst.
+ */
 const dropIn = `/etc/systemd/system/${unit}.d/member.conf`;
 const dropInText = `# Without its data, the service must not create a new cluster. Run quorlet join --replace.
 [Unit]

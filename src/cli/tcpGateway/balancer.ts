@@ -80,7 +80,9 @@ export class Balancer {
     warning.failed(`endpoint ${upstream.name} has failed: ${reason}`);
   }
 
-  /** Only a response ends an outage, since the kernel also accepts connections for a hung member. */
+  /**
+   * Only a response ends an outage, since the kernel also accepts connections for a hung member.
+   */
   onResponse(upstream: Upstream): void {
     if (this.#outages.delete(upstream)) {
       this.#options.log(`endpoint ${upstream.name} responds again`);

@@ -36,8 +36,8 @@ export class Gateway {
   readonly #waiting = new Map<Socket, number>();
   #dials = 0;
   /**
-   * `dial` pauses after a proxy has rejected its login. While that may happen, clients are connected
-   * one at a time, so that a burst of them does not send a wrong password many times.
+   * `dial` pauses after a proxy has rejected its login. While that may happen, clients are
+   * connected one at a time, so that a burst of them does not send a wrong password many times.
    */
   #isLoginInDoubt: boolean;
 
@@ -118,7 +118,9 @@ export class Gateway {
     return stream;
   }
 
-  /** Reports whether the member responds. A hung one, or a TCP proxy for a dead one, only accepts. */
+  /**
+   * Reports whether the member responds. A hung one, or a TCP proxy for a dead one, only accepts.
+   */
   #observe(client: Socket, { upstream, stream }: Connection): void {
     const onSilence = (): void => {
       if (client.bytesRead === 0) return;

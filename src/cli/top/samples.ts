@@ -11,7 +11,9 @@ export const samplesOf = (page: string, atMs: number): Samples => ({
   values: metricValues(page),
 });
 
-/** Quorlet's release, since the Status call reports the version of etcd's API; undefined for etcd. */
+/**
+ * Quorlet's release, since the Status call reports the version of etcd's API; undefined for etcd.
+ */
 export const releaseOf = (page: string): string | undefined =>
   /^quorlet_build_info\{version="(.+)"/m.exec(page)?.[1];
 

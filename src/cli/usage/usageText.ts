@@ -21,7 +21,9 @@ const nameWidthMin = 16;
 
 const countText = (count: number): string => count.toLocaleString("en");
 
-/** Quotes a name that has special characters, or that could be mistaken for a label or an indent. */
+/**
+ * Quotes a name that has special characters, or that could be mistaken for a label or an indent.
+ */
 export function nameText(latin1: string): string {
   const text = quoted(fromLatin1(latin1));
   return /\\|^"[ (]| "$/.test(text) ? text : text.slice(1, -1);

@@ -40,8 +40,8 @@ interface SchemaInput<Input> {
  * 5000 again causes a warning. To write what you read, pass the inverse conversion as well.
  *
  * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
- * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a
- * value that `decode` could not read back, such as a `Map`, `NaN`, or a `Date` for `z.date()`.
+ * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for
+ * a value that `decode` could not read back, such as a `Map`, `NaN`, or a `Date` for `z.date()`.
  * Validation errors name the path within the value, and `pair.as(codec)` adds the key.
  * @example
  * const config = json(z.object({ port: z.number() }));
@@ -49,8 +49,8 @@ interface SchemaInput<Input> {
  */
 export function json<T, Input>(schema: StandardSchema<T> & SchemaInput<Input>): Codec<T, Input | T>;
 /**
- * Creates a JSON codec that reads and writes the schema's output. It stores the result of `inverse`,
- * which must be a valid input of the schema.
+ * Creates a JSON codec that reads and writes the schema's output. It stores the result of
+ * `inverse`, which must be a valid input of the schema.
  * @example
  * const timeoutMs = json(z.number().transform((seconds) => seconds * 1000), (ms) => ms / 1000);
  * await client.modify("timeout", (ms = 0) => ms + 500, { codec: timeoutMs });

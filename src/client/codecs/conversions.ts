@@ -1,6 +1,7 @@
-// Warns about a field that was converted when it was read, and is written without being converted back.
-// If a schema turns seconds into milliseconds, a stored 5 is read as 5000, and storing that changes the
-// field to 5,000,000. The program may also intend a new input of 5000, so the write is not rejected.
+// Warns about a field that was converted when it was read, and is written without being converted
+// back. If a schema turns seconds into milliseconds, a stored 5 is read as 5000, and storing that
+// changes the field to 5,000,000. The program may also intend a new input of 5000, so the write is
+// not rejected.
 
 import { warnOnce } from "../unknownOptions.ts";
 import { attempt, fieldAt, isObject, type Path } from "./jsonFields.ts";
@@ -41,7 +42,8 @@ function findConvertedTwice({ before, after, value, decode }: Rewrite): Path | u
   if (repeated.length === 0) return undefined;
   const isKept = isAsGivenIn(decode(after));
   const converted = repeated.filter((path) => !isKept(path));
-  // The earlier input restores a converted field, but not one that is generated or derived from others.
+  // The earlier input restores a converted field, but not one that is generated or derived from
+  // others.
   for (const path of converted) {
     Object(fieldAt(written, path.slice(0, -1)))[`${path.at(-1)}`] = fieldAt(stored, path);
   }

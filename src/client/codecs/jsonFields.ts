@@ -17,7 +17,8 @@ export const fieldAt = (root: unknown, path: Path): unknown =>
 const lostTypes = ["Map", "Set", "Promise", "RegExp", "ArrayBuffer"];
 
 /**
- * @param decoded returns what a schema makes of the value and of the text. It may derive a field again.
+ * @param decoded returns what a schema makes of the value and of the text. It may derive a field
+ *   again.
  * @throws {TypeError} if `text` has lost the contents of a field.
  */
 export function checkLoss(
@@ -57,7 +58,9 @@ function lostFields(value: unknown): { path: Path; type: string }[] {
 const isNonFinite = (value: unknown): boolean =>
   typeof value === "number" && !Number.isFinite(value);
 
-/** The type and size, or the pattern. Other contents of a derived field may differ in every read. */
+/**
+ * The type and size, or the pattern. Other contents of a derived field may differ in every read.
+ */
 function shapeOf(value: unknown): string {
   if (!isObject(value)) return isNonFinite(value) ? `${value}` : typeof value;
   if (tagOf(value) === "RegExp") return String(value);

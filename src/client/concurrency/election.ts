@@ -60,8 +60,8 @@ export class Election {
    * signal has aborted, the client resigns and campaigns again. An error before that ends the loop
    * and rejects `done`.
    * @example
-   * await using loop = client.election("scheduler").lead("host-1", ({ signal }) => runJobs(signal));
-   * await loop.done;
+   * await using loop = client.election("scheduler").lead("host-1", ({ signal }) =>
+   * runJobs(signal)); await loop.done;
    */
   lead(value: Bytes, run: (term: LeaderTerm) => unknown, options: LeadOptions = {}): LeaderLoop {
     const store = this.#helperStore;

@@ -104,8 +104,8 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Stops keeping the lease alive. It expires unless another client keeps it. Locks on this lease no
-   * longer watch their keys, and are lost when the TTL elapses.
+   * Stops keeping the lease alive. It expires unless another client keeps it. Locks on this lease
+   * no longer watch their keys, and are lost when the TTL elapses.
    */
   stopKeepAlive(): void {
     this.#host.stopKeepAlive(this);

@@ -133,9 +133,9 @@ class BusyError extends Error {}
 type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
 
 /**
- * Calls `acquire`, which enters the queue and waits in it. If the lease expires during the wait, the
- * client enters again at the end of the queue with a new lease. A lease from the caller cannot be
- * replaced, but the client enters again with it if it shared its key with an earlier call.
+ * Calls `acquire`, which enters the queue and waits in it. If the lease expires during the wait,
+ * the client enters again at the end of the queue with a new lease. A lease from the caller cannot
+ * be replaced, but the client enters again with it if it shared its key with an earlier call.
  */
 export async function withQueueEntry<T>(
   client: KeyStore,

@@ -4,8 +4,9 @@
 // the key of another. These rules prevent that, however late a request arrives:
 //
 // 1. A call that finds the key writes it again, which changes its modification revision.
-// 2. A deletion has a condition on that revision, so that a later call invalidates it. If the key was
-//    overwritten, the condition is instead that another key is ahead, so that nobody holds the lock.
+// 2. A deletion has a condition on that revision, so that a later call invalidates it. If the key
+//    was overwritten, the condition is instead that another key is ahead, so that nobody holds the
+//    lock.
 // 3. A call that fails deletes only a key that this process created and no longer uses.
 // 4. A call whose key was written while it waited writes it again once it is the first.
 //
@@ -99,8 +100,8 @@ export class QueueKey implements QueueLease {
   }
 
   /**
-   * Rule 4. It keeps the value, and one write is enough: a later call finds no key ahead, and so deletes
-   * nothing.
+   * Rule 4. It keeps the value, and one write is enough: a later call finds no key ahead, and so
+   * deletes nothing.
    * @throws {EtcdError} if the key no longer exists.
    */
   async claimAgain(first: QueueEntry, signal: AbortSignal): Promise<QueueEntry> {
@@ -122,8 +123,8 @@ export class QueueKey implements QueueLease {
   }
 
   /**
-   * Ends this use after the call has failed, and deletes the key as far as rule 3 allows. It tries until
-   * the lease is lost.
+   * Ends this use after the call has failed, and deletes the key as far as rule 3 allows. It tries
+   * until the lease is lost.
    */
   abandon(): Promise<void> {
     const signal = this.lease.lost;

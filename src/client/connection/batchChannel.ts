@@ -204,7 +204,9 @@ export class BatchChannel implements Channel {
     this.#pool.connections.get(key)?.close();
   }
 
-  /** Lets a connection finish its writes, and then closes it. Its reads and streams move elsewhere. */
+  /**
+   * Lets a connection finish its writes, and then closes it. Its reads and streams move elsewhere.
+   */
   protected retire(key: string): void {
     const connection = this.#pool.connections.get(key);
     if (connection === undefined) return;
@@ -401,8 +403,8 @@ export class BatchChannel implements Channel {
   #requestFlush(): void {
     if (this.#flushRequested) return;
     this.#flushRequested = true;
-    // Do not use a microtask: callers that one batch of responses resumes make new calls in the same
-    // turn.
+    // Do not use a microtask: callers that one batch of responses resumes make new calls in the
+    // same turn.
     afterTurn(() => {
       this.#flushRequested = false;
       for (const connection of this.#pool.connections.values()) connection.flush();

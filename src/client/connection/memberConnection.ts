@@ -95,7 +95,9 @@ export class MemberConnection implements TransportListener {
   readonly key: string;
   /** When a request last failed because the member was unhealthy. Maintained by the pool. */
   failedAtMs: number | undefined;
-  /** Defined while the member reports no leader. The pool counts the checks in which there is one. */
+  /**
+   * Defined while the member reports no leader. The pool counts the checks in which there is one.
+   */
   leaderlessChecks: number | undefined;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
@@ -174,8 +176,8 @@ export class MemberConnection implements TransportListener {
   }
 
   /**
-   * Whether another connection to the member has replaced this one, which then only finishes its open
-   * calls.
+   * Whether another connection to the member has replaced this one, which then only finishes its
+   * open calls.
    */
   get isRetired(): boolean {
     return this.#retired;
@@ -193,7 +195,8 @@ export class MemberConnection implements TransportListener {
   }
 
   /**
-   * Measures the silence of the member. Must be called at regular intervals while the connection is busy.
+   * Measures the silence of the member. Must be called at regular intervals while the connection is
+   * busy.
    *
    * @param probe returns a method and an id for a call that tests the member.
    * @returns true once, when the member starts to count as silent.

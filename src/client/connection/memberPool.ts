@@ -134,8 +134,9 @@ export class MemberPool {
       this.#hooks.moveReads(connection);
       // If the silent member is still the leader, it may complete its writes.
       if (!isLeaderElsewhere || connection.member === this.#leader) continue;
-      // A silent former leader will not complete writes any more, even if it recovers. Another member may
-      // only be busy. Every running member responds to a write within this time, at least with an error.
+      // A silent former leader will not complete writes any more, even if it recovers. Another
+      // member may only be busy. Every running member responds to a write within this time, at
+      // least with an error.
       const hasLed = connection.member !== undefined && this.#pastLeaders.has(connection.member);
       if (!hasLed && connection.quietChecks < writeChecksMax) continue;
       this.#hooks.giveUp(connection);

@@ -89,7 +89,10 @@ export class SocketChannel extends BatchChannel {
     );
   }
 
-  /** Opens new connections, as for a new certificate. Each old one serves until its successor is open. */
+  /**
+   * Opens new connections, as for a new certificate. Each old one serves until its successor is
+   * open.
+   */
   reconnect(): void {
     for (const endpoint of this.#endpoints) {
       endpoint.timer?.stop();
@@ -131,8 +134,8 @@ export class SocketChannel extends BatchChannel {
   }
 
   /**
-   * Opens a second connection to the same URL. That of a silent member may be dead, and a load balancer
-   * sends the new one to another member than the one that is stopping.
+   * Opens a second connection to the same URL. That of a silent member may be dead, and a load
+   * balancer sends the new one to another member than the one that is stopping.
    */
   #replace(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);

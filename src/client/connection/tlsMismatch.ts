@@ -1,5 +1,5 @@
-// Explains why a server closed a connection before its first response. A TLS port gives no reason to
-// a client without TLS, and none to a client whose certificate it rejects.
+// Explains why a server closed a connection before its first response. A TLS port gives no reason
+// to a client without TLS, and none to a client whose certificate it rejects.
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { type DialOptions, dial } from "../../protocol/net/dial.ts";

@@ -7,7 +7,10 @@ export type TlsOptions = Pick<
   "ca" | "cert" | "key" | "passphrase" | "servername" | "rejectUnauthorized"
 >;
 
-/** Paths of PEM files, in place of `ca`, `cert` and `key`. The client uses renewed files without a restart. */
+/**
+ * Paths of PEM files, in place of `ca`, `cert` and `key`. The client uses renewed files without a
+ * restart.
+ */
 export interface TlsFileOptions {
   readonly caFile?: string;
   readonly certFile?: string;

@@ -3,7 +3,9 @@ import { quietTimer } from "../platform.ts";
 import type { TlsFileOptions, TlsOptions } from "./tlsOptions.ts";
 
 const parts = ["ca", "cert", "key"] as const;
-/** A certificate is renewed when a third of its lifetime remains, so several checks precede its end. */
+/**
+ * A certificate is renewed when a third of its lifetime remains, so several checks precede its end.
+ */
 const checksPerRemainder = 8;
 const checkMsMin = 100;
 const checkMsMax = 5_000;

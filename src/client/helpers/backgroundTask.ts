@@ -19,9 +19,10 @@ import { forgetReports, isRepeated } from "./outageReports.ts";
 export interface HelperOptions {
   /**
    * Receives each error after which the helper continues, such as an outage, a full disk or a lost
-   * lease. An error that stops the helper rejects `done` instead. Without this function, such errors
-   * are not shown anywhere. If it throws, that is an uncaught exception. The same error of an outage
-   * is passed to one function only every ten seconds, however many helpers share that function.
+   * lease. An error that stops the helper rejects `done` instead. Without this function, such
+   * errors are not shown anywhere. If it throws, that is an uncaught exception. The same error of
+   * an outage is passed to one function only every ten seconds, however many helpers share that
+   * function.
    */
   readonly onError?: (error: Error) => void;
   /** Aborting it closes the helper. */
@@ -48,7 +49,8 @@ const temporaryErrors = [errCompacted, errFutureRevision, errInvalidAuthToken, e
 export function isPermanent(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
   if (isFromProxy(error)) return false;
-  // The other errors with this code are a full disk, a quota and the limits of an overloaded member.
+  // The other errors with this code are a full disk, a quota and the limits of an overloaded
+  // member.
   if (error.code === StatusCode.resourceExhausted) return error.message.includes("larger than max");
   if (temporaryErrors.some(({ message }) => error.message.startsWith(message))) return false;
   return permanentCodes.includes(error.code);
@@ -147,7 +149,9 @@ export class BackgroundTask {
     });
   }
 
-  /** Like `until`, but closes the task on failure, because the caller will not receive the helper. */
+  /**
+   * Like `until`, but closes the task on failure, because the caller will not receive the helper.
+   */
   async untilStarted(isMet: () => boolean, { timeoutMs }: WaitOptions): Promise<void> {
     try {
       await this.until(isMet, timeoutMs === undefined ? {} : { timeoutMs });

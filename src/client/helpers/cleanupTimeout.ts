@@ -5,7 +5,9 @@ import { realTime } from "../platform.ts";
 
 /** Longer than a failover. A lease that cannot be revoked in this time is left to expire. */
 export const revokeTimeoutMs = 5_000;
-/** Applies after a timeout, so that closing several helpers in turn waits for an outage only once. */
+/**
+ * Applies after a timeout, so that closing several helpers in turn waits for an outage only once.
+ */
 const outageTimeoutMs = 250;
 
 export class CleanupTimeout {

@@ -170,7 +170,9 @@ export class LeaderLoop implements AsyncDisposable {
   }
 }
 
-/** Whether the error only says that the signal has aborted, as those of `fetch` and this client do. */
+/**
+ * Whether the error only says that the signal has aborted, as those of `fetch` and this client do.
+ */
 function isAbortError(signal: AbortSignal, error: unknown): boolean {
   const { name, cause }: Partial<Error> = Object(error);
   return [error, cause].includes(signal.reason) || name === "AbortError" || isClosed(error);

@@ -26,8 +26,8 @@ export interface ViewOptions<T> extends HelperOptions {
    */
   readonly codec?: Pick<Codec<T>, "decode">;
   /**
-   * Limits the wait until the keys are first loaded. The error's `cause` is then the last error that
-   * was retried. Default: no limit.
+   * Limits the wait until the keys are first loaded. The error's `cause` is then the last error
+   * that was retried. Default: no limit.
    */
   readonly timeoutMs?: number;
 }
@@ -188,8 +188,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   /**
-   * Waits until the view is connected and has reached a revision, such as the `header.revision` of a
-   * write. The write need not have changed a key of the view.
+   * Waits until the view is connected and has reached a revision, such as the `header.revision` of
+   * a write. The write need not have changed a key of the view.
    */
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("view.waitFor", options, waitOptions);
@@ -202,8 +202,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   /**
-   * Waits until `condition` returns a truthy value, and resolves with it. It is called now and after
-   * each transaction that the view applies, and must be synchronous.
+   * Waits until `condition` returns a truthy value, and resolves with it. It is called now and
+   * after each transaction that the view applies, and must be synchronous.
    * @example
    * const address = await hosts.waitUntil(() => hosts.get("primary"), { timeoutMs: 5_000 });
    */
@@ -354,7 +354,9 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     this.#task.notify();
   }
 
-  /** The listeners run before the next batch is applied, and their exceptions do not stop the view. */
+  /**
+   * The listeners run before the next batch is applied, and their exceptions do not stop the view.
+   */
   #emit<E extends keyof ViewEvents<T>>(name: E, event: ViewEvents<T>[E]): void {
     const listeners = this.#listeners[name];
     for (const listener of listeners) {

@@ -1,4 +1,5 @@
-// The calls of etcd's KV service: encodes each request within a key scope, and decodes its response.
+// The calls of etcd's KV service: encodes each request within a key scope, and decodes its
+// response.
 
 import {
   decodeCompactionResponse,

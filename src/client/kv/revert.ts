@@ -32,7 +32,9 @@ export interface RevertOptions extends WaitOptions {
    * of a lock that is held, and restore the key of a former holder without its lease.
    */
   readonly includeLeased?: boolean;
-  /** Called for each skipped key before the first write, and for any other after its transaction. */
+  /**
+   * Called for each skipped key before the first write, and for any other after its transaction.
+   */
   readonly onChange?: (change: RevertChange) => void;
   /** Cancels the revert. Transactions that have been committed are not rolled back. */
   readonly signal?: AbortSignal;

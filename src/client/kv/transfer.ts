@@ -1,5 +1,6 @@
 // Exports and imports keys. Each line of a file is a JSON object with `key` and `value` as text, or
-// `keyBase64` and `valueBase64` for other bytes. A key with a lease also has `lease`, its decimal ID.
+// `keyBase64` and `valueBase64` for other bytes. A key with a lease also has `lease`, its decimal
+// ID.
 
 import { errorMessage } from "../../base/builtins.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
@@ -56,7 +57,9 @@ export function exportLine(pair: KeyValue): ExportLine {
   return { line: `${JSON.stringify(pair, isLeased ? leasedLineFields : lineFields)}\n`, isLeased };
 }
 
-/** Yields the counts so far. An import is no transaction: what was written before an error stays. */
+/**
+ * Yields the counts so far. An import is no transaction: what was written before an error stays.
+ */
 export async function* importPairs(
   client: Client,
   pairs: Iterable<FilePair>,

@@ -50,7 +50,8 @@ export function writeWithTtl<T>(
       if (result === undefined && !options.repeatable) await discard();
       return result;
     } catch (error) {
-      // An error that is not a `CallError` is an invalid argument, or an invalid response to a write.
+      // An error that is not a `CallError` is an invalid argument, or an invalid response to a
+      // write.
       const maybeApplied =
         error instanceof CallError ? error.maybeApplied : error instanceof EtcdError;
       if (!maybeApplied) await discard();

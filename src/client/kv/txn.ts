@@ -60,9 +60,9 @@ export interface Comparison {
 }
 
 /**
- * Starts a condition for `txn().if()`. An undefined operand causes a TypeError; to test for a missing
- * key, compare its version with 0. A condition on a range must hold for every key in it, so it cannot
- * detect that one was deleted. An empty range is compared like a missing key.
+ * Starts a condition for `txn().if()`. An undefined operand causes a TypeError; to test for a
+ * missing key, compare its version with 0. A condition on a range must hold for every key in it, so
+ * it cannot detect that one was deleted. An empty range is compared like a missing key.
  * @example
  * compare({ prefix: "jobs/" }).version("=", 0); // there are no jobs
  */
@@ -171,8 +171,8 @@ export class Txn {
   }
 
   /**
-   * Sends the transaction. `succeeded` in the result says which branch was executed, and each of the
-   * `results` has the type of its operation.
+   * Sends the transaction. `succeeded` in the result says which branch was executed, and each of
+   * the `results` has the type of its operation.
    * @example
    * const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
    * console.log(results[0].pairs, results[1].deleted);

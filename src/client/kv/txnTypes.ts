@@ -9,7 +9,9 @@ export type Op<Kind extends TxnOpResult["kind"]> = RequestOp & {
   readonly [Name in `~${Kind}`]?: never;
 };
 
-/** Records the first call of a builder's method. Operations of later calls have the general type. */
+/**
+ * Records the first call of a builder's method. Operations of later calls have the general type.
+ */
 export type With<Builder, Name extends string, Value> = Name extends keyof Builder
   ? Builder
   : Builder & { readonly [Key in Name]?: Value };

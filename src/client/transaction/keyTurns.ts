@@ -1,5 +1,5 @@
-// Lets the concurrent `modify` calls of one client take turns for each key. Otherwise all but one of
-// them would conflict, and a busy counter would need many attempts for each change.
+// Lets the concurrent `modify` calls of one client take turns for each key. Otherwise all but one
+// of them would conflict, and a busy counter would need many attempts for each change.
 import { toLatin1 } from "../../base/bytes.ts";
 
 export interface Turn {

@@ -24,8 +24,9 @@ export type Modifier<T, Input = T> = (
 ) => Input | undefined | Promise<Input | undefined>;
 
 /**
- * Shows the compiler the literal types of `Input` while it infers the result of a modifier. It would
- * otherwise widen "sold" to a string. The conditional type defers this until `Input` is known.
+ * Shows the compiler the literal types of `Input` while it infers the result of a modifier. It
+ * would otherwise widen "sold" to a string. The conditional type defers this until `Input` is
+ * known.
  */
 export type KeepsLiterals<T, Input> = [Input] extends [infer Known]
   ? Modifier<T, LiteralsOf<Known>>
@@ -33,7 +34,9 @@ export type KeepsLiterals<T, Input> = [Input] extends [infer Known]
 
 /** A field that accepts any boolean must still be inferred as `boolean`, and not as `true`. */
 type LiteralsOf<Value> = boolean extends Value ? unknown : LiteralsOfEach<Value>;
-/** The compiler expands a mapped array type at once, which does not end if the type is recursive. */
+/**
+ * The compiler expands a mapped array type at once, which does not end if the type is recursive.
+ */
 type LiteralsOfEach<Value> = Value extends readonly (infer Element)[]
   ? readonly LiteralsOf<Element>[]
   : Value extends object
@@ -88,7 +91,9 @@ const checkerOfJson =
     warnIfConvertedTwice(codec, { before, after, value, decode });
   };
 
-/** Reading a binary value as text replaces some bytes with U+FFFD, which must not be written back. */
+/**
+ * Reading a binary value as text replaces some bytes with U+FFFD, which must not be written back.
+ */
 const checkerOfText =
   (pair: KeyValue) =>
   (changed: unknown): void => {

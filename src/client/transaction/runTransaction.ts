@@ -88,7 +88,8 @@ export async function runTransaction<T>(
 }
 
 /**
- * All reads show one revision, so an error of the function is never the effect of a concurrent write.
+ * All reads show one revision, so an error of the function is never the effect of a concurrent
+ * write.
  * @returns undefined if the function must run again.
  */
 async function runOnce<T>(

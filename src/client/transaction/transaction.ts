@@ -156,8 +156,8 @@ export class Transaction {
   }
 
   /**
-   * Later calls throw, unless the transaction is incomplete. Its caller then receives the error, and
-   * another one in work that nobody awaits would end the process.
+   * Later calls throw, unless the transaction is incomplete. Its caller then receives the error,
+   * and another one in work that nobody awaits would end the process.
    * @internal
    */
   end(): void {

@@ -1,5 +1,5 @@
-// The writes of a transaction that has not committed yet. Keys are Latin-1 text, which sorts in byte
-// order and can be the key of a map.
+// The writes of a transaction that has not committed yet. Keys are Latin-1 text, which sorts in
+// byte order and can be the key of a map.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";

@@ -52,7 +52,9 @@ export class WatchPool implements WatchHost {
   #acceptedMs: number | undefined;
   /** Streams in a row that accepted a watch and ended without a response for it. */
   #emptyStreamCount = 0;
-  /** Set once a message was too large. Not earlier, because etcd is very slow to split a long one. */
+  /**
+   * Set once a message was too large. Not earlier, because etcd is very slow to split a long one.
+   */
   #wantsFragments = false;
   /** The events of the fragments so far. Those of different watches are not interleaved. */
   #fragments: WatchResponse["events"][] = [];

@@ -1,4 +1,5 @@
-// The fault schedule of `quorlet dev --chaos`: one member or proxy at a time, determined by the seed.
+// The fault schedule of `quorlet dev --chaos`: one member or proxy at a time, determined by the
+// seed.
 import { errorMessage } from "../../base/builtins.ts";
 import { Prng } from "../../base/prng.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -9,7 +10,8 @@ import { pauseMsMax } from "./faultOptions.ts";
 
 const delay = { latencyMs: 100, jitterMs: 50, bytesPerSecond: 0 } as const;
 
-// The faults by their printed names, without their targets. Their order defines the schedule of a seed.
+// The faults by their printed names, without their targets. Their order defines the schedule of a
+// seed.
 const memberFaults = {
   kill: { kind: "kill" },
   pause: { kind: "pause" },

@@ -158,7 +158,8 @@ export class Faults {
 
   /**
    * Resolves when all running members have applied the faults that were injected or healed so far.
-   * It waits for a pause to begin, but not to end: a paused member applies later faults on resuming.
+   * It waits for a pause to begin, but not to end: a paused member applies later faults on
+   * resuming.
    */
   async applied(): Promise<void> {
     const pending = new Set(this.#supervisors);

@@ -72,7 +72,8 @@ export interface TestCluster extends AsyncDisposable {
    * Injects a fault, which lasts until its `heal` method is called. A leader fault resolves after
    * the failover if the cluster has at least three members.
    * @throws {RangeError} if the fault can have no effect: `leaderPartition`, `leaderFlap` or
-   * `slowNetwork` with one member, `leaseExpiry` without a lease, or `compaction` without a history.
+   * `slowNetwork` with one member, `leaseExpiry` without a lease, or `compaction` without a
+   * history.
    */
   injectFault(name: FaultName | LegacyFaultName): Promise<Fault>;
   /** @deprecated Use `injectFault`. */
@@ -85,8 +86,8 @@ const closedHandles = new Set<string>();
 
 /**
  * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. Test processes find
- * it through an environment variable. If `close` is not called, the process still ends, with a warning.
- * On Node 25 and later, it needs the flag that `Cluster.start` describes.
+ * it through an environment variable. If `close` is not called, the process still ends, with a
+ * warning. On Node 25 and later, it needs the flag that `Cluster.start` describes.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
@@ -104,9 +105,9 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
 }
 
 /**
- * Starts a cluster for a single test, which may inject faults and advance the clock. The cluster closes with
- * the test; without a context, use `close` or `await using`. On Node 25 and later, it needs the flag that
- * `Cluster.start` describes.
+ * Starts a cluster for a single test, which may inject faults and advance the clock. The cluster
+ * closes with the test; without a context, use `close` or `await using`. On Node 25 and later, it
+ * needs the flag that `Cluster.start` describes.
  */
 export async function testCluster(
   context: TestContext | undefined = undefined,

@@ -1,4 +1,5 @@
-// Compares this member's history with the summary of a peer's. Missing evidence counts as agreement.
+// Compares this member's history with the summary of a peer's. Missing evidence counts as
+// agreement.
 
 import type { AppendMessage } from "../../raft/message.ts";
 import { noMark, termMarkOf } from "../../raft/termMark.ts";
@@ -8,10 +9,11 @@ import { checksumOf, type History, type HistorySummary } from "./history.ts";
 const none = Number.POSITIVE_INFINITY;
 
 /**
- * Looks for something that Raft rules out, however old the summary is: two terms at a committed index,
- * two leaders of one term, or two entries with one index and term.
+ * Looks for something that Raft rules out, however old the summary is: two terms at a committed
+ * index, two leaders of one term, or two entries with one index and term.
  *
- * @returns the lowest index that is known to differ; 0 if the members were restored from different data.
+ * @returns the lowest index that is known to differ; 0 if the members were restored from different
+ *   data.
  */
 export function firstDifference(own: History, peer: HistorySummary): number | undefined {
   if (own.fingerprint !== 0 && peer.fingerprint !== 0 && own.fingerprint !== peer.fingerprint) {
@@ -27,13 +29,16 @@ export function firstDifference(own: History, peer: HistorySummary): number | un
 }
 
 /**
- * Whether a leader's log has all that this member has committed. If not, either the leader is deposed,
- * or it has yet to commit the entry with which the histories differ.
+ * Whether a leader's log has all that this member has committed. If not, either the leader is
+ * deposed, or it has yet to commit the entry with which the histories differ.
  */
 export const hasCommittedEntries = (own: History, leader: HistorySummary): boolean =>
   own.commit <= leader.last && own.commit < firstIndexWithOtherTerm(own, leader);
 
-/** Whether a peer has entries of the term that its leader lacks, because it was resumed from an image. */
+/**
+ * Whether a peer has entries of the term that its leader lacks, because it was resumed from an
+ * image.
+ */
 export const isAheadOfLeader = (
   peer: Pick<HistorySummary, "spans">,
   leader: { readonly term: number; readonly last: number },

@@ -1,5 +1,6 @@
-// The peers whose history differs from this member's, and whether this member is on the side that has
-// no quorum or has given way. Such a member is isolated: it serves no data, and keeps its own unchanged.
+// The peers whose history differs from this member's, and whether this member is on the side that
+// has no quorum or has given way. Such a member is isolated: it serves no data, and keeps its own
+// unchanged.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import {
@@ -24,14 +25,20 @@ export interface HistoryDifference {
   readonly logId?: number;
 }
 
-/** A member that cannot reach all of its peers is isolated after so many election timeouts without a leader. */
+/**
+ * A member that cannot reach all of its peers is isolated after so many election timeouts without a
+ * leader.
+ */
 const leaderlessTimeoutsMax = 3;
-/** Peers of release 0.9 must find the difference too, or they reject the member after a second restore. */
+/**
+ * Peers of release 0.9 must find the difference too, or they reject the member after a second
+ * restore.
+ */
 const stopDelayTimeouts = 2;
 
 /**
- * How long a peer's report that it has a leader stays valid. It outlasts an election, and allows for a
- * rejected member dialling only about once per second.
+ * How long a peer's report that it has a leader stays valid. It outlasts an election, and allows
+ * for a rejected member dialling only about once per second.
  */
 export const leaderReportTicks = ({ electionTicks, tickMs }: MemberTiming): number =>
   3 * electionTicks + 2_000 / tickMs;
@@ -75,7 +82,10 @@ export class Divergence {
     return this.#standByTicks.size > 0;
   }
 
-  /** Isolates this member for a while. Call it whenever the peer reports a leader to which it must give way. */
+  /**
+   * Isolates this member for a while. Call it whenever the peer reports a leader to which it must
+   * give way.
+   */
   standBy(peer: MemberId): void {
     const { settings, ports, turns } = this.#context;
     if (settings.historyCheck !== "enforce") return;
@@ -135,7 +145,10 @@ export class Divergence {
     });
   }
 
-  /** A restored member that has never had a leader can stop, because the source of its data still exists. */
+  /**
+   * A restored member that has never had a leader can stop, because the source of its data still
+   * exists.
+   */
   #stopIfJustRestored(): void {
     const { settings, ports, state, turns } = this.#context;
     if (state.current.restored === undefined || state.current.historyId !== undefined) return;

@@ -68,7 +68,10 @@ export class Handshakes {
   readonly #context: MemberContext;
   readonly #parts: Parts;
   readonly #logId: number;
-  /** For each peer that keeps reporting this member's removal: the first tick, and the last with a leader. */
+  /**
+   * For each peer that keeps reporting this member's removal: the first tick, and the last with a
+   * leader.
+   */
   readonly #removals = new Map<MemberId, { readonly firstTick: number; leaderTick: number }>();
 
   constructor(context: MemberContext, parts: Parts) {
@@ -101,7 +104,9 @@ export class Handshakes {
     };
   }
 
-  /** Call it for each request and each response of a peer of this cluster. It may stop the member. */
+  /**
+   * Call it for each request and each response of a peer of this cluster. It may stop the member.
+   */
   onGreeting(id: MemberId, greeting: Greeting): PeerStatus {
     const { ports } = this.#context;
     const { directory, divergence, histories } = this.#parts;
@@ -191,7 +196,8 @@ export class Handshakes {
       if (statement.knownLogId === 0) return "unseen";
       return statement.knownLogId === this.#logId ? "sameLog" : "otherLog";
     }
-    // An earlier release reveals it only in a rejection, which counts until its log is accepted here.
+    // An earlier release reveals it only in a rejection, which counts until its log is accepted
+    // here.
     const hasRejected =
       own !== "sameLog" && this.#parts.divergence.differences.get(id)?.logId === logId;
     return rejection === "logReplaced" || hasRejected ? "otherLog" : "unseen";
@@ -209,8 +215,8 @@ export class Handshakes {
   }
 
   /**
-   * The logs of etcd have no IDs. Until a converted majority has committed the opening entry, a voter with
-   * any other log could elect a member that lacks acknowledged writes:
+   * The logs of etcd have no IDs. Until a converted majority has committed the opening entry, a
+   * voter with any other log could elect a member that lacks acknowledged writes:
    * 1. A is converted. B and C still run etcd, and acknowledge a write.
    * 2. B loses its disk, and starts empty. Its vote would elect A.
    * Of two voters, each has every acknowledged write.

@@ -1,5 +1,5 @@
-// A member's history as it compares it with a peer's: the terms and checksums of its entries, from the
-// log and from what the state machine remembers of discarded entries.
+// A member's history as it compares it with a peer's: the terms and checksums of its entries, from
+// the log and from what the state machine remembers of discarded entries.
 
 import { LogIndex } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
@@ -22,10 +22,14 @@ export interface HistorySummary {
 
 /** A summary has this many terms before each position that a peer may need to compare. */
 const spansPerPosition = 6;
-/** Limits of the consecutive entries whose checksums a summary has. The first is always included. */
+/**
+ * Limits of the consecutive entries whose checksums a summary has. The first is always included.
+ */
 const checksumsMax = 16;
 const checksummedBytesMax = 262_144;
-/** Members alone append only a few entries per start, so more than these count as clients' writes. */
+/**
+ * Members alone append only a few entries per start, so more than these count as clients' writes.
+ */
 const inspectedEntriesMax = 1_024;
 
 /** Valid until the log or the state changes. */
@@ -97,7 +101,9 @@ export class History {
     return checksums;
   }
 
-  /** The log adds entries that are not applied yet, and those that an earlier release has applied. */
+  /**
+   * The log adds entries that are not applied yet, and those that an earlier release has applied.
+   */
   #withTermsOfLog(applied: readonly TermSpan[]): readonly TermSpan[] {
     const spans = new Map(applied.map((span) => [span.term, span]));
     const oldest = Math.max(1, this.#log.first - 1);

@@ -1,8 +1,9 @@
 // Admits the frames of a peer only while its history agrees with this member's, so that a different
 // history acts as a network partition (src/docs/internals/consensus.md).
 //
-// Two members compare their histories on each new connection. A member also compares its history with
-// the log of each new leader before it follows. Frames that arrive meanwhile wait for the result.
+// Two members compare their histories on each new connection. A member also compares its history
+// with the log of each new leader before it follows. Frames that arrive meanwhile wait for the
+// result.
 //
 //   unverified -> agreed      a response shows no difference
 //   unverified -> different   a response, an append or a handshake shows one
@@ -11,13 +12,15 @@
 //   different  -> agreed      a repeated comparison shows none, because one side was restored again
 //   different  -> unverified  the peer returns with an empty log, or with a release that cannot compare
 //
-// A comparison takes three messages, so that each member receives a summary that was selected for it:
+// A comparison takes three messages, so that each member receives a summary that was selected for
+// it:
 //
 //   A to B   request = a
 //   B to A   request = b, response = a
 //   A to B                response = b
 //
-// A new leader announces itself with neither number, which usually saves its followers the round trip.
+// A new leader announces itself with neither number, which usually saves its followers the round
+// trip.
 
 import { assert } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
@@ -206,8 +209,8 @@ export class HistoryChecks {
   }
 
   /**
-   * Repeats the comparisons that were lost. While a history differs it repeats all, because the other
-   * peers may follow either history.
+   * Repeats the comparisons that were lost. While a history differs it repeats all, because the
+   * other peers may follow either history.
    * @returns whether one differs, or this member stands by.
    */
   tick(): boolean {
@@ -247,7 +250,8 @@ export class HistoryChecks {
       // Only now, because a log of another history never votes here, and may be restored again.
       this.#directory.rememberLogId(peer.id, peer.logId);
       this.#clearDifference(peer, "agreed");
-      // Raft deposes the leader of an earlier term, so its log may end before the committed entries.
+      // Raft deposes the leader of an earlier term, so its log may end before the committed
+      // entries.
       const last = theirs.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : theirs.last;
       if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last })) {
         this.#follow(peer, theirs.leaderTerm);
@@ -266,8 +270,8 @@ export class HistoryChecks {
   }
 
   /**
-   * Hosts that have returned to an earlier membership can have a quorum of their own. They stand by,
-   * unless clients may have written to them since the histories parted.
+   * Hosts that have returned to an earlier membership can have a quorum of their own. They stand
+   * by, unless clients may have written to them since the histories parted.
    */
   #onSecondLeader(peer: Peer, own: History, found: { theirs: Summary; index: number }): void {
     const { theirs, index } = found;
@@ -291,7 +295,10 @@ export class HistoryChecks {
     return !own.mayHaveClientWritesFrom(index);
   }
 
-  /** An announcement may be outdated, and was not selected for this member, so it decides only clear cases. */
+  /**
+   * An announcement may be outdated, and was not selected for this member, so it decides only clear
+   * cases.
+   */
   #acceptAnnouncement(peer: Peer, own: History, theirs: Summary): boolean {
     const common = own.lastCommonIndex(theirs);
     const isClear =

@@ -1,8 +1,9 @@
 // Compares this member's state with that of each peer, and only reports a difference.
 //
-// States are comparable at the same log index. Each member therefore takes a sample at every barrier,
-// which is about once per second of writes, and sends its newest samples to its peers. It scans its keys
-// and values after its start and then daily. Its peers see the index of that scan, and scan the same state.
+// States are comparable at the same log index. Each member therefore takes a sample at every
+// barrier, which is about once per second of writes, and sends its newest samples to its peers. It
+// scans its keys and values after its start and then daily. Its peers see the index of that scan,
+// and scan the same state.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import {
@@ -21,7 +22,10 @@ import { isDigest, NoDigest, StateScanner } from "./stateScanner.ts";
 
 /** A member that lags by more barriers is compared when it has caught up. */
 const samplesMax = 8;
-/** Intervals at which digests are sent while the state changes, and while a comparison is incomplete. */
+/**
+ * Intervals at which digests are sent while the state changes, and while a comparison is
+ * incomplete.
+ */
 const sendEveryMs = 10_000;
 const requestEveryMs = 1_000;
 const scanEveryMs = 24 * 3_600_000;
@@ -113,7 +117,9 @@ export class StateChecks {
     }
   }
 
-  /** Whether this member has applied an entry of its leader. Before that, a scan would be wasted. */
+  /**
+   * Whether this member has applied an entry of its leader. Before that, a scan would be wasted.
+   */
   get #isCurrent(): boolean {
     const { raft, state } = this.#context;
     return raft.leader !== noMember && state.current.appliedTerm === raft.term && !raft.isRepairing;

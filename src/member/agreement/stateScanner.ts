@@ -1,5 +1,5 @@
-// Computes the digests of all keys and values in the background. A compaction or a snapshot interrupts
-// a scan, so that it never delays them.
+// Computes the digests of all keys and values in the background. A compaction or a snapshot
+// interrupts a scan, so that it never delays them.
 import type { Task } from "../../base/task.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { MemberContext } from "../context.ts";

@@ -1,6 +1,6 @@
 // Decides which of two members may continue when they disagree about who belongs to the cluster.
-// Both evaluate it at each handshake, from present facts only, so a corrected mistake leaves no trace.
-// src/docs/internals/consensus.md has the invariants and the main outcomes.
+// Both evaluate it at each handshake, from present facts only, so a corrected mistake leaves no
+// trace. src/docs/internals/consensus.md has the invariants and the main outcomes.
 
 /** How one member lists another, given the log with which that one connects. */
 export type Listing =
@@ -70,8 +70,8 @@ export interface Self extends Party {
   /** Whether the peer is connected already, so that this handshake may come from a copy of it. */
   readonly isConnected: boolean;
   /**
-   * How long this member has kept a leader while the peer reported its removal. A member that its own
-   * history has removed keeps it only briefly.
+   * How long this member has kept a leader while the peer reported its removal. A member that its
+   * own history has removed keeps it only briefly.
    */
   readonly keptLeader: "briefly" | "long" | "veryLong";
 }
@@ -131,7 +131,9 @@ const objectionRanks: Readonly<Record<Listing, number>> = {
   removed: 2,
 };
 
-/** An unused member has nothing that the peer's import lacks. An empty peer lacks even the import. */
+/**
+ * An unused member has nothing that the peer's import lacks. An empty peer lacks even the import.
+ */
 const spares = (unused: Peer, peer: Party): boolean =>
   unused.standing !== undefined && unused.isUnused && peer.origin === "import";
 
@@ -149,7 +151,9 @@ function verdictOnListings(self: Self, peer: Peer): Verdict {
 const mustStop = (party: Party, other: Peer): boolean =>
   party.standing === "provisional" && !spares(other, party);
 
-/** Whether the peer stops or has no history yet, so that it does not count against this member's. */
+/**
+ * Whether the peer stops or has no history yet, so that it does not count against this member's.
+ */
 function hasNoClaim(peer: Peer, self: Self): boolean {
   if (peer.standing === undefined) return peer.listing !== "otherLog";
   return mustStop(peer, self) || (peer.standing === "provisional" && peer.historyIds.length === 0);
@@ -159,7 +163,8 @@ function verdictOnRemoval(self: Self, peer: Peer): Verdict {
   const [historyId] = self.historyIds;
   if (self.standing === "restored" && historyId === undefined) return "separate";
   if (peer.standing === undefined) {
-    // The first member that stops takes the leader from the others, so they must have noticed by then.
+    // The first member that stops takes the leader from the others, so they must have noticed by
+    // then.
     if (self.hasLeader && self.keptLeader !== "veryLong") return "wait";
     return self.keptLeader === "briefly" ? "leave" : "stopForOtherCluster";
   }

@@ -1,5 +1,5 @@
-// The duties of an arbiter: it reports its role to the other voters, which store nothing, and it chooses
-// a successor when it has been elected.
+// The duties of an arbiter: it reports its role to the other voters, which store nothing, and it
+// chooses a successor when it has been elected.
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { PeerStatus } from "../../raft/node.ts";
 import type { MemberContext } from "../context.ts";
@@ -30,8 +30,8 @@ export class Arbiter {
   }
 
   /**
-   * An arbiter leads for half an election timeout, so that the writes that have waited for its election
-   * need not wait for a second one.
+   * An arbiter leads for half an election timeout, so that the writes that have waited for its
+   * election need not wait for a second one.
    *
    * @param candidates the ordinary voters, in order of preference.
    * @returns the member that should take over now.

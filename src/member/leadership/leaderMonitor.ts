@@ -1,5 +1,6 @@
-// Transfers leadership away from an arbiter or a leader that sends heartbeats but makes poor progress,
-// or to a member with a higher priority, and limits how often that happens (docs/internals/failover.md).
+// Transfers leadership away from an arbiter or a leader that sends heartbeats but makes poor
+// progress, or to a member with a higher priority, and limits how often that happens
+// (docs/internals/failover.md).
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { PeerStatus } from "../../raft/node.ts";
 import type { MemberContext } from "../context.ts";
@@ -94,7 +95,9 @@ export class LeaderMonitor {
     this.#syncTimer?.turn();
   }
 
-  /** @returns whether this member leads, measures its links, or reports to the leader in every tick. */
+  /**
+   * @returns whether this member leads, measures its links, or reports to the leader in every tick.
+   */
   tick(): boolean {
     this.#arbiter?.tick();
     const rules = this.#currentRules();
@@ -191,7 +194,8 @@ export class LeaderMonitor {
       .filter(({ id }) => !raft.isArbiter(id) && accepting.get(id) === true)
       .sort((a, b) => priorityOf(b.id) - priorityOf(a.id));
     for (const reason of reasons) {
-      // A stalled leader's successor must win with the log that it has, even if only an arbiter can.
+      // A stalled leader's successor must win with the log that it has, even if only an arbiter
+      // can.
       const ranked = reason === "stalled" ? candidates : byPriority;
       const successor = ranked.find((peer) => rules.prefers(peer, reason));
       if (successor === undefined || !this.#isAllowed(reason)) continue;

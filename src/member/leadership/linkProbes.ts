@@ -1,12 +1,13 @@
-// Measures the round trip from this member to a quorum. A member sends a small probe to every voter in
-// each tick, and each voter responds with an echo. Large probes test whether a link carries large frames.
-// Voters probe only while the leader requests it, so that it can compare its links with theirs. A healthy
-// local cluster sends no probes.
+// Measures the round trip from this member to a quorum. A member sends a small probe to every voter
+// in each tick, and each voter responds with an echo. Large probes test whether a link carries
+// large frames. Voters probe only while the leader requests it, so that it can compare its links
+// with theirs. A healthy local cluster sends no probes.
 //
-// The result must predict how fast this member could commit entries. A voter that echoes quickly but could
-// not acknowledge entries would make it too good, so these voters are left out of a probe's quorum, even
-// if they have sent the probe themselves:
-// - For a large probe, a voter whose disk is full, or has completed no write for an election timeout.
+// The result must predict how fast this member could commit entries. A voter that echoes quickly
+// but could not acknowledge entries would make it too good, so these voters are left out of a
+// probe's quorum, even if they have sent the probe themselves:
+// - For a large probe, a voter whose disk is full, or has completed no write for an election
+//   timeout.
 // - For a small probe, a voter whose syncs take longer than a tick, unless every quorum includes
 //   such a voter.
 // - For a small probe of the leader, a peer that has lacked committed entries for an election
@@ -153,7 +154,10 @@ export class LinkProbes {
     return delays;
   }
 
-  /** @param localDelayMs this member's own delay, which is subtracted from the next probe's round trip. */
+  /**
+   * @param localDelayMs this member's own delay, which is subtracted from the next probe's round
+   *   trip.
+   */
   tick(localDelayMs: number): void {
     const { self, raft, clock, electionTicks } = this.#parts;
     this.#tick++;
@@ -217,8 +221,8 @@ export class LinkProbes {
   }
 
   /**
-   * Mean round trip to a quorum, or that of the latest period if it is longer, since the mean follows
-   * a new fault only slowly. Undefined until it has been measured for long enough.
+   * Mean round trip to a quorum, or that of the latest period if it is longer, since the mean
+   * follows a new fault only slowly. Undefined until it has been measured for long enough.
    */
   delayMs(): number | undefined {
     const delays = this.periodDelaysMs();

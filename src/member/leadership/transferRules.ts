@@ -61,7 +61,9 @@ export class TransferRules {
   #ticksWithoutCommit = 0;
   /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
   #largeProbeFailureTicks = 0;
-  /** Those peers. Their last report does not expire, since an urgent probe may block further ones. */
+  /**
+   * Those peers. Their last report does not expire, since an urgent probe may block further ones.
+   */
   readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
   #stallReportTicksLeft = 0;
@@ -136,8 +138,9 @@ export class TransferRules {
   }
 
   /**
-   * On a slow link, large probes merely wait behind log entries. An urgent probe passes those. If it
-   * is lost, it blocks the heartbeats too, so it is sent only when another member could take over.
+   * On a slow link, large probes merely wait behind log entries. An urgent probe passes those. If
+   * it is lost, it blocks the heartbeats too, so it is sent only when another member could take
+   * over.
    */
   #checkBlocked(peers: readonly PeerStatus[], isBlocked: boolean): void {
     const { probes } = this.#parts;

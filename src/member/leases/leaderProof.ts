@@ -6,7 +6,8 @@
 // 2. The others elect B, which receives no renewals and expires the client's lease.
 // 3. A still confirms each renewal, so the client keeps using a lock that another client now holds.
 //
-// The age of a proof counts from the start of its round, because B may be elected at any time after that.
+// The age of a proof counts from the start of its round, because B may be elected at any time after
+// that.
 import type { Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 

@@ -5,7 +5,8 @@
 // 2. It confirms a renewal, which changes only its own deadline, and then fails.
 // 3. The next leader counts from the checkpoint, and expires the lease after 20 s.
 //
-// The same applies while a checkpoint is only proposed, because it can be applied after the renewal.
+// The same applies while a checkpoint is only proposed, because it can be applied after the
+// renewal.
 
 import { assert } from "../../base/assert.ts";
 import type { LeaseId } from "../../base/brand.ts";

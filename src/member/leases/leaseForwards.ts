@@ -44,7 +44,9 @@ export class LeaseForwards {
     this.#sendQueries(leader, records);
   }
 
-  /** Sends the waiting queries again. They keep their ids and times, so either reply is accepted. */
+  /**
+   * Sends the waiting queries again. They keep their ids and times, so either reply is accepted.
+   */
   repeat(leader: MemberId): void {
     const records = [...this.#waiting].map(([request, { query }]) => ({
       request,

@@ -1,12 +1,13 @@
 // A leader's work for the leases during one term: it counts their time, renews them and proposes
 // their expiry. A client may count its TTL from the moment when it receives a response, which is
-// later than any time that the leader knows. src/docs/internals/leases.md explains why two margins of half
-// an election timeout keep a lease from expiring too early.
+// later than any time that the leader knows. src/docs/internals/leases.md explains why two margins
+// of half an election timeout keep a lease from expiring too early.
 //
 // The size and number of expiry commands are limited. That bounds the delay for other writes, so
 // expiries need not be spread over time as in etcd.
 //
-// A lease cannot be renewed once its expiry is proposed, even if that proposal has timed out. Otherwise:
+// A lease cannot be renewed once its expiry is proposed, even if that proposal has timed out.
+// Otherwise:
 // 1. The leader proposes the expiry, and a slow disk delays the commit.
 // 2. A renewal arrives, and the leader confirms it.
 // 3. The expiry is committed, and removes the lease that was just renewed.
@@ -66,7 +67,9 @@ export class LeaseTerm implements LeaseSink {
   readonly #recentTickTimesMs: number[] = [];
   /** The ticks that the command in progress has taken. */
   #busyTicks = 0;
-  /** Until this tick, expiry is delayed, because a long command has kept renewals from being read. */
+  /**
+   * Until this tick, expiry is delayed, because a long command has kept renewals from being read.
+   */
   #graceEndsAtTick = 0;
   #pausedTicks = 0;
 

@@ -1,6 +1,7 @@
-// Handles renewals and time-to-live requests, which are both called queries. Only the leader knows the
-// time of a lease. It responds to a renewal at once while its proof of leadership is valid, and to every
-// other query after a quorum round. A follower forwards the queries of a turn to the leader in one frame.
+// Handles renewals and time-to-live requests, which are both called queries. Only the leader knows
+// the time of a lease. It responds to a renewal at once while its proof of leadership is valid, and
+// to every other query after a quorum round. A follower forwards the queries of a turn to the
+// leader in one frame.
 //
 // An unanswered query is in exactly one place, and `count` is their total:
 // - in `#queuedQueries`, until the next turn or until a leader is known;
@@ -302,7 +303,8 @@ export class Leases implements LeaseRequests {
     if (leadership === undefined || !this.#proof.holds(leadership.term)) return undefined;
     const ttlSec = this.#renewAsLeader(leadership, id);
     // An unknown lease is reported only after a new round. Otherwise:
-    // 1. A follower applies a grant and responds to its client, while the leader's applying is paused.
+    // 1. A follower applies a grant and responds to its client, while the leader's applying is
+    //    paused.
     // 2. The client renews the lease, and the leader reports that it does not exist.
     return ttlSec === "wait" || ttlSec === 0 ? undefined : ttlSec;
   }
@@ -419,10 +421,13 @@ export class Leases implements LeaseRequests {
     this.#forwards.request(this.#leader, queries, this.#context.ports.clock.nowMs());
   }
 
-  /** Handles a peer's query. If the limit is reached, the query is dropped, and the peer repeats it. */
+  /**
+   * Handles a peer's query. If the limit is reached, the query is dropped, and the peer repeats it.
+   */
   #onRequest(query: PeerQuery): void {
     const { peer, request, id } = query;
-    // A new leader queues requests: their quorum round ends once it has applied an entry of its term.
+    // A new leader queues requests: their quorum round ends once it has applied an entry of its
+    // term.
     if (this.#context.raft.role !== "leader") {
       this.#forwards.reply(peer, { request, ...notLeaderReply });
       return;
@@ -437,8 +442,8 @@ export class Leases implements LeaseRequests {
   }
 
   #onReply({ request, isLeader, ttlSec, grantedTtlSec }: LeaseReply): void {
-    // The peer no longer leads. The query is repeated after `retryMs` or a change of leader, because
-    // an immediate repetition would go to the same peer.
+    // The peer no longer leads. The query is repeated after `retryMs` or a change of leader,
+    // because an immediate repetition would go to the same peer.
     if (!isLeader) return;
     const forwarded = this.#forwards.take(request);
     if (forwarded === undefined) return;

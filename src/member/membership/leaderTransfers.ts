@@ -48,7 +48,9 @@ export class Transfers {
     else this.#onNewLeader = done;
   }
 
-  /** Hands the leadership to a voter that stores entries, if there is one, since this member cannot. */
+  /**
+   * Hands the leadership to a voter that stores entries, if there is one, since this member cannot.
+   */
   handOverFromFullDisk(): void {
     const accepting = this.#raft.acceptingPeers();
     const to = this.#successor((id) => accepting.get(id) === true);

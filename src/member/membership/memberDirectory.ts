@@ -105,8 +105,9 @@ export class MemberDirectory {
   }
 
   /**
-   * Call it before the first frame of that log is handled. The member may vote before it has published
-   * the ID. If it then loses its directory, it must not vote again, whichever members have restarted.
+   * Call it before the first frame of that log is handled. The member may vote before it has
+   * published the ID. If it then loses its directory, it must not vote again, whichever members
+   * have restarted.
    */
   rememberLogId(id: MemberId, logId: number): void {
     if (logId === 0 || this.logIdOf(id) !== 0) return;

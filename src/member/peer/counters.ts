@@ -1,5 +1,5 @@
-// The header of a Raft frame: one flat msgpack array of counters, which msgpackr encodes and decodes.
-// msgpackr's main module is not imported, because it loads native code for strings.
+// The header of a Raft frame: one flat msgpack array of counters, which msgpackr encodes and
+// decodes. msgpackr's main module is not imported, because it loads native code for strings.
 //
 // Counters are integers from 0 to 2^53 - 1 in their shortest form, and float 64 from 2^32 on.
 
@@ -40,7 +40,9 @@ export function rejectFrame(reason: string): never {
 const Tag = { float64: 0xcb, uint8: 0xcc, uint32: 0xce, array16: 0xdc, array32: 0xdd } as const;
 const cutOff = "the header is truncated";
 
-/** msgpackr creates a DataView for each new source, which costs more than decoding a short header. */
+/**
+ * msgpackr creates a DataView for each new source, which costs more than decoding a short header.
+ */
 const shortHeader = new Uint8Array(256);
 
 /**
@@ -60,8 +62,8 @@ export function unpackCounters(header: ByteSpan, countMax: number): number[] {
 }
 
 /**
- * Admits only one complete array of numbers. msgpackr has no option to refuse nesting, extensions or
- * records, with which 40 kB of input can take hundreds of megabytes.
+ * Admits only one complete array of numbers. msgpackr has no option to refuse nesting, extensions
+ * or records, with which 40 kB of input can take hundreds of megabytes.
  */
 function checkShape({ bytes, from, to }: ByteSpan, countMax: number): void {
   const head = from < to ? (bytes[from] ?? 0) : 0;

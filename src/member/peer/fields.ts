@@ -1,4 +1,5 @@
-// The types of the fields in messages.ts. Each one checks a decoded msgpack value against its limits.
+// The types of the fields in messages.ts. Each one checks a decoded msgpack value against its
+// limits.
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { rejectFrame } from "./counters.ts";

@@ -164,7 +164,9 @@ export class FrameWriter {
 export const isRaftFrame = (bytes: Uint8Array): boolean =>
   bytes[1] === raftKind && bytes[0] === frameFormat && bytes.length >= prefixBytes;
 
-/** Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat. */
+/**
+ * Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat.
+ */
 export function firstMessageKind(bytes: Uint8Array): number | undefined {
   const isShort = bytes[1] === raftKind && (bytes[prefixBytes] ?? 0) >> 4 === 0x9;
   return isShort ? bytes[prefixBytes + 1] : undefined;

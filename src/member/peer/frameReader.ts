@@ -26,8 +26,9 @@ export interface PayloadPart {
 }
 
 /**
- * After one large counter, such as the ID of a read, V8 stores all headers as doubles. The conversion keeps
- * doubles out of every index, term and offset, where unoptimised code would allocate a number for each use.
+ * After one large counter, such as the ID of a read, V8 stores all headers as doubles. The
+ * conversion keeps doubles out of every index, term and offset, where unoptimised code would
+ * allocate a number for each use.
  */
 export function readCounter(reader: FrameReader): number {
   const value = reader.counters[reader.nextCounter++] ?? rejectFrame("a message is truncated");

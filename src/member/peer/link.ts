@@ -4,8 +4,8 @@ import type { MemberId } from "../../base/brand.ts";
 
 export interface PeerLink {
   /**
-   * Sends one frame. Its bytes then belong to the link, which may transfer or free an ArrayBuffer that
-   * holds nothing else.
+   * Sends one frame. Its bytes then belong to the link, which may transfer or free an ArrayBuffer
+   * that holds nothing else.
    *
    * @param isLong whether the frame may be long. Such frames keep their order among themselves, but
    * not with other frames, which never wait for them.
@@ -20,8 +20,8 @@ export interface PeerLink {
    * is free. The caller keeps the bytes, may send them again and never changes them; a link that
    * transfers memory copies them first.
    *
-   * @returns false if it was rejected or there is no peer. Try again after the peer's next response,
-   * or with a tick.
+   * @returns false if it was rejected or there is no peer. Try again after the peer's next
+   *   response, or with a tick.
    */
   sendBulk(to: MemberId, frame: Uint8Array): boolean;
   /**
@@ -33,7 +33,9 @@ export interface PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   /** Whether the peer is connected, if known. */
   connected(peer: MemberId): boolean;
-  /** Protocol version agreed with the peer; 0 while unknown. Missing: all peers run this release. */
+  /**
+   * Protocol version agreed with the peer; 0 while unknown. Missing: all peers run this release.
+   */
   readonly versionWith?: (peer: MemberId) => number;
   /** How frames currently reach the peer. Missing: the link does not measure it. */
   readonly route?: (peer: MemberId) => PeerRoute;

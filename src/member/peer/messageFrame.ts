@@ -5,7 +5,8 @@
 //   | u8 = 1 | u8             | u32 LE        | msgpack | u32 LE               | bytes   |
 //
 // The header is an array of the message's fields. The field `payload` follows it instead, so that
-// msgpackr does not copy it. Unknown messages, further fields and an unexpected payload are ignored.
+// msgpackr does not copy it. Unknown messages, further fields and an unexpected payload are
+// ignored.
 import { assert, unreachable } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { asBuffer, type ByteSpan, emptyBytes } from "../../base/bytes.ts";
@@ -67,7 +68,10 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
 export const allocatePayload = (bytes: number): Buffer =>
   Buffer.allocUnsafeSlow(headroomBytes + bytes).subarray(headroomBytes);
 
-/** Builds the frame around a payload that begins where one of `allocatePayload` does, without a copy. */
+/**
+ * Builds the frame around a payload that begins where one of `allocatePayload` does, without a
+ * copy.
+ */
 export function encodeInPlace(message: PeerMessage & { readonly payload: Uint8Array }): Uint8Array {
   const { buffer, byteOffset, length } = message.payload;
   assert(byteOffset === headroomBytes, "the payload has space before it");

@@ -1,5 +1,5 @@
-// The table of all messages between members, apart from Raft's (raftCodec.ts). Their types, encoding
-// and validation, and the list in the manual, follow from it.
+// The table of all messages between members, apart from Raft's (raftCodec.ts). Their types,
+// encoding and validation, and the list in the manual, follow from it.
 //
 // The numbers and the order of the fields are on the wire: never reuse a number, and only append
 // fields. Numbers 1 to 10 belong to Raft's frames and to the protocol versions before 5.
@@ -146,7 +146,8 @@ export const messageTypes = {
     transfer: uint53,
     /**
      * - unknown: the sender has restarted, or has cancelled the transfer.
-     * - damaged: the chunks arrived undamaged, but their rows are invalid or differ from those sent.
+     * - damaged: the chunks arrived undamaged, but their rows are invalid or differ from those
+     *   sent.
      * - busy: the sender is installing another snapshot, or its state machine is not ready.
      * - failed: the sender's disk failed while the new store was built.
      * - stale: the sender knows a newer term.

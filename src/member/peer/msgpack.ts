@@ -1,4 +1,5 @@
-// Encodes and decodes the header of a message with msgpackr, and limits what a peer's bytes can cost.
+// Encodes and decodes the header of a message with msgpackr, and limits what a peer's bytes can
+// cost.
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
 import { rejectFrame } from "./counters.ts";
@@ -35,8 +36,8 @@ export function unpackHeader(header: Buffer): unknown {
 }
 
 /**
- * msgpackr has no option to refuse deep nesting, extensions or records, with which 40 kB of input can
- * take hundreds of megabytes. The tags are those of the msgpack specification.
+ * msgpackr has no option to refuse deep nesting, extensions or records, with which 40 kB of input
+ * can take hundreds of megabytes. The tags are those of the msgpack specification.
  */
 function checkShape(header: Buffer): void {
   let offset = 0;

@@ -1,13 +1,13 @@
 // A PeerLink that reaches a peer through a third member while the direct link is down.
 //
 // A route is up while pings on it are answered, which proves both directions. When the direct route
-// is down, pings go through every other peer, and the first pong selects the relay. A relay forwards
-// only over direct links and has no queue of its own: their backlog limits apply.
+// is down, pings go through every other peer, and the first pong selects the relay. A relay
+// forwards only over direct links and has no queue of its own: their backlog limits apply.
 //
-// Heartbeats replace the pings between a leader and its followers. A reply proves both directions to
-// the leader. A heartbeat proves them to the follower, unless the leader also pings repeatedly, which
-// it does when it receives no replies. Between two followers, the pings of the lower ID take the place
-// of heartbeats while each confirms the previous pong.
+// Heartbeats replace the pings between a leader and its followers. A reply proves both directions
+// to the leader. A heartbeat proves them to the follower, unless the leader also pings repeatedly,
+// which it does when it receives no replies. Between two followers, the pings of the lower ID take
+// the place of heartbeats while each confirms the previous pong.
 //
 // The higher ID treats a ping that does not confirm as a repeated ping. After repeated pings, a
 // follower discounts the heartbeats of the last two ping intervals, so a one-way failure is
@@ -57,7 +57,10 @@ interface Relay extends Pong {
 
 interface Routes {
   direct: Pong;
-  /** Last ticks in which a heartbeat reply, or a heartbeat or confirming ping, proved the direct route. */
+  /**
+   * Last ticks in which a heartbeat reply, or a heartbeat or confirming ping, proved the direct
+   * route.
+   */
   lastHeartbeatReplyTick: number;
   lastHeartbeatTick: number;
   /** Last ticks in which a ping was sent, arrived, and arrived soon after another. */
@@ -130,7 +133,9 @@ export class RelayLink implements PeerLink {
     this.#probePairs();
   }
 
-  /** The voters that need this member as a relay to reach a majority. Call `prepareToStop` first. */
+  /**
+   * The voters that need this member as a relay to reach a majority. Call `prepareToStop` first.
+   */
   dependents(voters: readonly MemberId[]): readonly MemberId[] {
     const running = [...this.#peers.keys()].filter((id) => this.route(id).state !== "down");
     return this.#pairs.dependents(voters, running, this.#tick);

@@ -1,6 +1,6 @@
 // A queue of reads that take several steps. They run one after the other, so that at most one holds
-// partial results, and clients take turns by the number of keys that their reads visit. Those that belong
-// to writes alternate with the others.
+// partial results, and clients take turns by the number of keys that their reads visit. Those that
+// belong to writes alternate with the others.
 import { type ClientBacklog, FairQueue } from "../../base/collections/fairQueue.ts";
 import { defaultReadBounds } from "../../state/read/readBounds.ts";
 import { clientOf } from "../requester.ts";
@@ -17,7 +17,10 @@ const costOf = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
 
 export const isModerate = (read: ReadCompletion): boolean => costOf(read) <= moderateKeysMax;
 
-/** Whether a write has few enough keys to be answered at once, and only its bytes or the disk prevented that. */
+/**
+ * Whether a write has few enough keys to be answered at once, and only its bytes or the disk
+ * prevented that.
+ */
 export const isShortWrite = (read: ReadCompletion): boolean =>
   read.isWrite === true && costOf(read) <= defaultReadBounds.singleStepKeysMax;
 

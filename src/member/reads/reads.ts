@@ -6,9 +6,9 @@
 // 2. A write is committed at index 11, and another member acknowledges it.
 // 3. Its client sends a read, which joins the round and is served at index 10, without the write.
 //
-// An unanswered read is in exactly one place, and `count` is their total. It moves from `#queuedReads`
-// through `#rounds` and `#confirmed` to `#ready`. If it needs more steps, it continues in `#fetching`,
-// `#scans` or one of `#longQueues`.
+// An unanswered read is in exactly one place, and `count` is their total. It moves from
+// `#queuedReads` through `#rounds` and `#confirmed` to `#ready`. If it needs more steps, it
+// continues in `#fetching`, `#scans` or one of `#longQueues`.
 
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/brand.ts";
@@ -25,7 +25,9 @@ import { ReadyReads } from "./readyReads.ts";
 import type { RowFetches } from "./rowFetches.ts";
 import { Scans } from "./scans.ts";
 
-/** What each connection may add per tick beyond the limit of reads, up to half of the limit in all. */
+/**
+ * What each connection may add per tick beyond the limit of reads, up to half of the limit in all.
+ */
 export const reservedReadsPerClient = 100;
 /**
  * Steps per turn for moderate reads, and again for the parts of streamed responses. With only one
@@ -34,10 +36,12 @@ export const reservedReadsPerClient = 100;
 const moderateStepsMax = 4;
 
 /**
- * Each start of a member has its own request IDs, which repeat after `incarnationsMax` starts. Otherwise:
+ * Each start of a member has its own request IDs, which repeat after `incarnationsMax` starts.
+ * Otherwise:
  * 1. A follower requests round 1, and restarts. The leader's response, index 10, is delayed.
  * 2. A write is acknowledged at index 11, and its client sends a read to the follower.
- * 3. The follower requests round 1 again, receives the old response, and serves the read at index 10.
+ * 3. The follower requests round 1 again, receives the old response, and serves the read at index
+ *    10.
  */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
@@ -314,7 +318,9 @@ export class Reads {
     while (this.#mayStep(reads) && ++steps < moderateStepsMax && hasTime());
   }
 
-  /** A batch can have hundreds of writes that need one step each, so a final step is not counted. */
+  /**
+   * A batch can have hundreds of writes that need one step each, so a final step is not counted.
+   */
   #stepShortWrites(hasTime: () => boolean): void {
     const writes = this.#shortWrites;
     let steps = 0;

@@ -1,5 +1,5 @@
-// Fetches the rows that reads and tasks have asked for while the store is not in memory. Clients take
-// turns in small portions, so that a get does not wait for all rows of another client's list.
+// Fetches the rows that reads and tasks have asked for while the store is not in memory. Clients
+// take turns in small portions, so that a get does not wait for all rows of another client's list.
 import { joinBytes } from "../../base/bytes.ts";
 import { FairQueue } from "../../base/collections/fairQueue.ts";
 import { revisionKeyBytes } from "../../state/mvcc/revision.ts";
@@ -8,7 +8,10 @@ import { parallelFetchesMax } from "../../storage/engine.ts";
 import { clientOf, type Requester } from "../requester.ts";
 
 const portionBytes = 8 * revisionKeyBytes;
-/** Beyond so many waiting portions, a request gets only its first one, and reads the other rows itself. */
+/**
+ * Beyond so many waiting portions, a request gets only its first one, and reads the other rows
+ * itself.
+ */
 export const portionsMax = 65_536;
 
 /** The rows of the current store. */
@@ -75,7 +78,9 @@ export class RowFetches {
     }
   }
 
-  /** Small portions go together, since a message to another thread costs more than reading a page. */
+  /**
+   * Small portions go together, since a message to another thread costs more than reading a page.
+   */
   #takePortions(): readonly Portion[] {
     const portions: Portion[] = [];
     for (let bytes = 0; bytes < portionBytes; ) {

@@ -1,5 +1,5 @@
-// Usage scans in progress. Each connection runs one at a time, and clients take turns with every step,
-// so that a short scan does not wait for another client's long ones.
+// Usage scans in progress. Each connection runs one at a time, and clients take turns with every
+// step, so that a short scan does not wait for another client's long ones.
 import { type Client, FairQueue } from "../../base/collections/fairQueue.ts";
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { clientOf } from "../requester.ts";

@@ -113,8 +113,8 @@ export class Downloads implements DownloadRequests {
   }
 
   /**
-   * Interrupts the downloads that have made no progress for more than `ticks`, if the store's file has
-   * grown since they pinned it and now exceeds `bytesMax`.
+   * Interrupts the downloads that have made no progress for more than `ticks`, if the store's file
+   * has grown since they pinned it and now exceeds `bytesMax`.
    */
   limitGrowth(bytesMax: number, ticks: number): void {
     for (const run of this.#runs) {

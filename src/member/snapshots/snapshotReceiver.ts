@@ -43,7 +43,9 @@ export class SnapshotReceiver {
   readonly meta: SnapshotMeta;
   readonly #ports: ReceiverPorts;
   readonly #rows = new ChunksToRows();
-  /** Chunks that have arrived and are not decoded; the first has sequence number `#decodedSequence`. */
+  /**
+   * Chunks that have arrived and are not decoded; the first has sequence number `#decodedSequence`.
+   */
   #chunks: PeerMessage<"snapshotChunk">[] = [];
   #step: Step = "building";
   #isAdding = false;

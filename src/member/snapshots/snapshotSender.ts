@@ -77,7 +77,10 @@ export class SnapshotSender {
   /** Frames that are not acknowledged; the first has sequence number `#firstUnackedSequence`. */
   #window: Uint8Array[];
   #firstUnackedSequence = 0;
-  /** Sequence number of the next frame to send; at most `#firstUnackedSequence` plus the length of the window. */
+  /**
+   * Sequence number of the next frame to send; at most `#firstUnackedSequence` plus the length of
+   * the window.
+   */
   #cursor = 0;
   /** The peer has reported that it has all frames before this one. */
   #nextExpected = 0;
@@ -250,8 +253,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Repeats the last frame. The connection delivers all frames, but the peer's response may have been
-   * lost.
+   * Repeats the last frame. The connection delivers all frames, but the peer's response may have
+   * been lost.
    */
   #probeIfIdle(): void {
     if (this.#silentTicks % probeTicks !== 0) return;

@@ -126,7 +126,10 @@ export class SnapshotTransfers {
     this.#job.start();
   }
 
-  /** @param mayFollow whether the history of a leader has been compared. Until then, it repeats its offer. */
+  /**
+   * @param mayFollow whether the history of a leader has been compared. Until then, it repeats its
+   *   offer.
+   */
   onMessage(
     from: MemberId,
     message: Offer | DataMessage | ResponseMessage,
@@ -352,8 +355,8 @@ export class SnapshotTransfers {
   #turnReceiver(): boolean {
     const receiver = this.#receiver;
     if (receiver === undefined) return false;
-    // A new leader may have sent the entries instead. Downloads and defragmentations would then wait
-    // until this transfer times out.
+    // A new leader may have sent the entries instead. Downloads and defragmentations would then
+    // wait until this transfer times out.
     if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index) {
       receiver.cancel("the log has caught up with the snapshot");
     }

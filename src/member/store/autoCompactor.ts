@@ -10,8 +10,8 @@ const checksPerInterval = 10;
 /** Time between two checks in revision mode. */
 const revisionGapMs = 300_000;
 /**
- * After an outage, all history may be older than the retention. Watchers get one period to resume, but
- * at most this time. gRPC clients wait up to two minutes between attempts to connect.
+ * After an outage, all history may be older than the retention. Watchers get one period to resume,
+ * but at most this time. gRPC clients wait up to two minutes between attempts to connect.
  */
 const reconnectMsMax = 600_000;
 
@@ -112,8 +112,9 @@ export class AutoCompactor {
 }
 
 /**
- * Compacts up to the latest revision of one period ago: once per period, or every hour if the period is
- * longer. A wall clock can be wrong, so the stored times decide only until the samples cover a period.
+ * Compacts up to the latest revision of one period ago: once per period, or every hour if the
+ * period is longer. A wall clock can be wrong, so the stored times decide only until the samples
+ * cover a period.
  */
 class PeriodicRule implements Rule {
   readonly gapMs: number;

@@ -1,6 +1,6 @@
-// Keeps the pages that compactions leave partly empty from raising NOSPACE. A cluster with retention-min
-// or quotas of prefixes relies on compaction for its space. Each of its members therefore defragments near
-// the store's quota, and may exceed that quota until it has finished.
+// Keeps the pages that compactions leave partly empty from raising NOSPACE. A cluster with
+// retention-min or quotas of prefixes relies on compaction for its space. Each of its members
+// therefore defragments near the store's quota, and may exceed that quota until it has finished.
 import type { MemberContext } from "../context.ts";
 import type { Completion } from "../service.ts";
 import type { Defragment } from "./defragment.ts";

@@ -1,8 +1,9 @@
-// Keeps the promise of the quotas of prefixes: that no team can cause NOSPACE. It compares their worst
-// case with the storage quota and with the memory of the smallest voter. Leases belong to no prefix, so
-// they get the space that the quotas leave, and no client gets all of that.
+// Keeps the promise of the quotas of prefixes: that no team can cause NOSPACE. It compares their
+// worst case with the storage quota and with the memory of the smallest voter. Leases belong to no
+// prefix, so they get the space that the quotas leave, and no client gets all of that.
 //
-// These are estimates of one member. They cause warnings, and reject requests before they enter the log.
+// These are estimates of one member. They cause warnings, and reject requests before they enter the
+// log.
 import type { MemberId } from "../../base/brand.ts";
 import { minOf } from "../../base/collections/extremes.ts";
 import { errTooManyLeases } from "../../base/errors.ts";
@@ -111,7 +112,8 @@ export class Capacity {
     const client = completion.user || completion.call?.address || "local";
     const pending = this.#pendingByClient.get(client) ?? 0;
     const held = lessor.countOf(client) + pending;
-    // The owners are unknown after a restart, and a client without a user may have several connections.
+    // The owners are unknown after a restart, and a client without a user may have several
+    // connections.
     const mayHold = completion.user ? held + lessor.countOf("") : lessor.count + pending;
     const free = this.#freeLeases(this.#memoryForLeases());
     if (mayHold >= heldPerFreeMax * free && 2 * held >= free) {
@@ -163,7 +165,10 @@ export class Capacity {
       .sort((a, b) => a.bytes - b.bytes);
   }
 
-  /** A minority with less memory does not stop writes, so it limits only leases that take much of it. */
+  /**
+   * A minority with less memory does not stop writes, so it limits only leases that take much of
+   * it.
+   */
   #memoryForLeases(): { readonly bytes: number } | undefined {
     const limits = this.#voterLimits();
     const alarmCount = Math.min(limits.length, this.#context.raft.membership.voters.length / 2);
@@ -231,7 +236,9 @@ export class Capacity {
     };
   }
 
-  /** Sums up the quotas that limit bytes, and finds the share of the keys that they do not cover. */
+  /**
+   * Sums up the quotas that limit bytes, and finds the share of the keys that they do not cover.
+   */
   #recount(ageMsMax: number): void {
     const { ports, state } = this.#context;
     const { store } = state.current;

@@ -18,7 +18,10 @@ const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
 const startTriesMax = 18;
 const startGapMs = 5_000;
-/** Clients wait for so many attempts. They follow each other sooner, since the peers are just connecting. */
+/**
+ * Clients wait for so many attempts. They follow each other sooner, since the peers are just
+ * connecting.
+ */
 const awaitedTriesMax = 6;
 const awaitedGapMs = 500;
 
@@ -95,7 +98,9 @@ export class DataChecks {
     this.#lastCompactedCheckMs = nowMs;
   }
 
-  /** Calls back when the data agree, or no peer could be compared, in which case etcd also starts. */
+  /**
+   * Calls back when the data agree, or no peer could be compared, in which case etcd also starts.
+   */
   whenChecked(done: () => void): void {
     if (this.#startupAttemptsLeft > 0 && this.#parts.peers().length > 0) this.#onChecked = done;
     else done();

@@ -1,5 +1,5 @@
-// Controls when the store is rebuilt, and responds to the callers that wait for it. The new store uses
-// the same directory as a snapshot from a leader, which has priority.
+// Controls when the store is rebuilt, and responds to the callers that wait for it. The new store
+// uses the same directory as a snapshot from a leader, which has priority.
 //
 // Conflicts with other work:
 // - Downloads and outgoing snapshots would lose their pins, so the replacement waits up to ten
@@ -32,7 +32,10 @@ export const defragmentsMax = 64;
  * complete.
  */
 export const copyRestartsMax = 3;
-/** On a small disk, an automatic defragmentation leaves this share of the free space to other writes. */
+/**
+ * On a small disk, an automatic defragmentation leaves this share of the free space to other
+ * writes.
+ */
 const reserveShareMax = 0.25;
 
 interface DefragmentParts

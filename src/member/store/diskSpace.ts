@@ -1,5 +1,6 @@
-// Tracks whether the disk is full. A member keeps running on a full disk, because reads need no space and
-// the rest of the log's last segment is enough for votes. It rejects writes until there is space again.
+// Tracks whether the disk is full. A member keeps running on a full disk, because reads need no
+// space and the rest of the log's last segment is enough for votes. It rejects writes until there
+// is space again.
 
 import { totalBytes } from "../../base/bytes.ts";
 import type { Log } from "../../base/ports.ts";

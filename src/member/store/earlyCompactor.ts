@@ -1,5 +1,6 @@
-// Compacts the oldest history when the store or a prefix nears its quota, but keeps the minimum that the
-// setting retention-min names. Every member records its revisions; only the leader compacts.
+// Compacts the oldest history when the store or a prefix nears its quota, but keeps the minimum
+// that the setting retention-min names. Every member records its revisions; only the leader
+// compacts.
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { type Retention, retention } from "../../protocol/config/values.ts";
@@ -11,7 +12,9 @@ import type { Job } from "../scheduler.ts";
 import type { Quota } from "./quota.ts";
 import { isPrefixShort, shortShare } from "./spaceShortage.ts";
 
-/** The part of the retained revisions that is compacted first. It doubles while that is not enough. */
+/**
+ * The part of the retained revisions that is compacted first. It doubles while that is not enough.
+ */
 const firstPart = 0.25;
 /** With only the minimum left, the next compaction waits for this time or for this much growth. */
 const pauseMs = 10_000;
@@ -39,7 +42,10 @@ export class EarlyCompactor {
   readonly #minimum: Retention;
   readonly #context: MemberContext;
   readonly #parts: EarlyCompactorParts;
-  /** The applied revision at several times, oldest first. Only the first can be older than the minimum. */
+  /**
+   * The applied revision at several times, oldest first. Only the first can be older than the
+   * minimum.
+   */
   readonly #samples: { readonly ms: number; readonly revision: number }[] = [];
   /** The prefixes that are nearly full and have history, as of the last tick. */
   #fullPrefixes: readonly PrefixQuota[] = [];
@@ -141,7 +147,8 @@ export class EarlyCompactor {
     const { periodMs } = this.#minimum;
     const [first = { ms: nowMs, revision: 0 }] = this.#samples;
     if (nowMs - first.ms >= periodMs) return first.revision;
-    // A wall clock can be wrong, so it decides only about the revisions from before the first sample.
+    // A wall clock can be wrong, so it decides only about the revisions from before the first
+    // sample.
     return Math.min(this.#parts.clocks.revisionOlderThan(periodMs), first.revision);
   }
 

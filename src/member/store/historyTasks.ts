@@ -17,7 +17,10 @@ const hashesMax = 64;
 /** All members finish a large deletion at the same time, perhaps on the same processors. */
 const settlePauseMs = 1;
 
-/** How long a client that reads its response or its events slowly may delay a compaction that is needed. */
+/**
+ * How long a client that reads its response or its events slowly may delay a compaction that is
+ * needed.
+ */
 export const compactionDelayMsMax = 5_000;
 /** Any other delay is logged after this time. */
 const heldLogMs = 60_000;

@@ -1,9 +1,9 @@
-// Raises the alarm NOSPACE before the index of keys outgrows the memory budget. A member that is killed
-// for its index would be killed again at every start.
+// Raises the alarm NOSPACE before the index of keys outgrows the memory budget. A member that is
+// killed for its index would be killed again at every start.
 //
-// A voter whose index is full reports that to the others, and raises the alarm only if the voters with
-// space left are no majority. So a learner, or a minority with less memory, never stops the writes of
-// the cluster. It logs warnings instead, and `doctor` reports it.
+// A voter whose index is full reports that to the others, and raises the alarm only if the voters
+// with space left are no majority. So a learner, or a minority with less memory, never stops the
+// writes of the cluster. It logs warnings instead, and `doctor` reports it.
 
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -119,8 +119,9 @@ export class MemoryAlarm {
   }
 
   /**
-   * The keys that were deleted in the compacted revision stay until a later one is compacted, and the
-   * alarm prevents later revisions. They do not count, so that a deletion and one compaction end it.
+   * The keys that were deleted in the compacted revision stay until a later one is compacted, and
+   * the alarm prevents later revisions. They do not count, so that a deletion and one compaction
+   * end it.
    * @param bytesMax limits the new keys that take their place meanwhile.
    */
   #discountFor(store: Store, bytesMax: number): number {

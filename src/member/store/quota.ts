@@ -1,7 +1,7 @@
-// Keeps the store within its quota (the setting storage-quota). As in etcd, a member without free space
-// raises the alarm NOSPACE through the log, and all members then reject requests that need space.
-// Unlike in etcd, free pages count as free space, and the alarm ends when there is enough of it
-// again.
+// Keeps the store within its quota (the setting storage-quota). As in etcd, a member without free
+// space raises the alarm NOSPACE through the log, and all members then reject requests that need
+// space. Unlike in etcd, free pages count as free space, and the alarm ends when there is enough of
+// it again.
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";

@@ -1,5 +1,5 @@
-// Keeps the use of quotas current. The leader counts the prefixes that are new or were compacted, in the
-// background, and proposes the results.
+// Keeps the use of quotas current. The leader counts the prefixes that are new or were compacted,
+// in the background, and proposes the results.
 //
 // The index lacks the sizes of rows, so a compaction only marks the quotas that have history. The
 // leader proposes their corrections once it has removed the compacted rows.
@@ -52,7 +52,10 @@ export class QuotaCounter {
     }
   }
 
-  /** Call it in ticks, and after commands that may need or contain a count. @returns whether requests wait. */
+  /**
+   * Call it in ticks, and after commands that may need or contain a count.
+   * @returns whether requests wait.
+   */
   update(): boolean {
     const { raft, turns } = this.#context;
     const isCounted = this.#isCounted();

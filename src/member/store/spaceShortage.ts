@@ -13,7 +13,10 @@ export const diskReserveBytes = 32 << 20;
 /** A row can leave more than half of its pages unused. */
 const paddingPerByteMax = 2;
 
-/** Whether the prefix is nearly full and has history. A large write can be rejected below `shortShare`. */
+/**
+ * Whether the prefix is nearly full and has history. A large write can be rejected below
+ * `shortShare`.
+ */
 export const isPrefixShort = ({
   rows,
   keys,

@@ -324,7 +324,9 @@ export class StoreCopy {
   }
 }
 
-/** Reused memory for the rows of a batch. An allocation for each row would cost more than its copy. */
+/**
+ * Reused memory for the rows of a batch. An allocation for each row would cost more than its copy.
+ */
 class RowBuffer {
   #memory = new ArrayBuffer(0);
   #length = 0;

@@ -13,9 +13,9 @@ const halfDelayMs = 40;
 /** ... or after this delay. */
 const flushDelayMs = 200;
 /**
- * A steady series of small changes is collected for longer, since the log has made them durable. The
- * series ends when no entry is applied for `seriesGapMs`. After several entries at once, as a follower
- * receives them with each heartbeat, the gap may be twice as long.
+ * A steady series of small changes is collected for longer, since the log has made them durable.
+ * The series ends when no entry is applied for `seriesGapMs`. After several entries at once, as a
+ * follower receives them with each heartbeat, the gap may be twice as long.
  */
 const seriesDelayMs = 1_000;
 const seriesGapMs = 100;

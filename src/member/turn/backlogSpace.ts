@@ -1,12 +1,15 @@
 // Admits writes by the space in the backlog of the store, so that applying rarely has to pause
-// (src/docs/internals/overload.md). A follower also obeys the space that its leader reports: reads and
-// leases wait for a leader that pauses, and only the member of a client can tell its writes from others.
+// (src/docs/internals/overload.md). A follower also obeys the space that its leader reports: reads
+// and leases wait for a leader that pauses, and only the member of a client can tell its writes
+// from others.
 import type { MemberId } from "../../base/brand.ts";
 import type { MemberContext } from "../context.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 
-/** The share of the limit that only the member's own commands, and those that free space, may use. */
+/**
+ * The share of the limit that only the member's own commands, and those that free space, may use.
+ */
 const reservedShare = 1 / 16;
 /** A write is small if the free space could take this many of them. */
 const smallWritesMin = 64;
@@ -43,8 +46,8 @@ export class BacklogSpace {
   }
 
   /**
-   * Selects the forwarded batches that a leader can apply without a pause. Followers before 0.8.0 ignore
-   * its reports, and repeat the others.
+   * Selects the forwarded batches that a leader can apply without a pause. Followers before 0.8.0
+   * ignore its reports, and repeat the others.
    */
   fitting(datas: readonly Uint8Array[], waitingBytes: number): readonly Uint8Array[] {
     const { limits, raft } = this.#context;
@@ -57,7 +60,10 @@ export class BacklogSpace {
     });
   }
 
-  /** A leader reports each step of its backlog, and repeats that in every tick unless it is almost empty. */
+  /**
+   * A leader reports each step of its backlog, and repeats that in every tick unless it is almost
+   * empty.
+   */
   report(): void {
     const { limits, ports, turns, raft, state } = this.#context;
     if (raft.peerCount === 0) return;

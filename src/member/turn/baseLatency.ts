@@ -1,8 +1,8 @@
 // Estimates the latency of a batch that meets no queue, which is that of the network and the disks
 // alone. A full write window hides it, so the window is drained from time to time, as in TCP BBR.
 // Such a probe follows soon after the estimate has risen, and otherwise after `probePauseMax`.
-// A probe fails if other members keep the log busy, and repeating it at once would leave this member
-// little of the log's capacity. All members therefore repeat theirs at the same log indexes.
+// A probe fails if other members keep the log busy, and repeating it at once would leave this
+// member little of the log's capacity. All members therefore repeat theirs at the same log indexes.
 // Below `pauseMsMax`, the estimate rises only after two unloaded batches in a row.
 
 /** A batch of this member that was applied. */
@@ -21,7 +21,9 @@ const nominalCostPerMs = 32_768;
 const pauseMsMax = 150;
 /** A probe ends after this many round trips, since other members may keep the log busy. */
 const probeRoundTripsMax = 4;
-/** The pause between two probes in target latencies. It doubles while the estimate does not rise. */
+/**
+ * The pause between two probes in target latencies. It doubles while the estimate does not rise.
+ */
 const probePauseMin = 2;
 const probePauseMax = 32;
 /** A failed probe is repeated when the log passes a multiple of this many entries. */
@@ -39,7 +41,9 @@ export class BaseLatency {
   /** Set while the last probe has failed. */
   #retryIndex: number | undefined;
 
-  /** The latency without a queue: a batch may wait for the sync in progress, and then for its own. */
+  /**
+   * The latency without a queue: a batch may wait for the sync in progress, and then for its own.
+   */
   get unqueuedMsMax(): number {
     return 2 * this.ms;
   }
@@ -86,5 +90,8 @@ export class BaseLatency {
   }
 }
 
-/** Unloaded batches differ by the phase of the syncs, and a few milliseconds do not affect the window. */
+/**
+ * Unloaded batches differ by the phase of the syncs, and a few milliseconds do not affect the
+ * window.
+ */
 const isMuchHigher = (ms: number, thanMs: number): boolean => ms > 3 * thanMs + 10;

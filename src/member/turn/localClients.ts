@@ -1,5 +1,6 @@
-// A follower's side of quorum-first replication (raft/deferral.ts). The leader sees forwarded writes
-// and linearizable reads, but must be told about clients that are served from the local state.
+// A follower's side of quorum-first replication (raft/deferral.ts). The leader sees forwarded
+// writes and linearizable reads, but must be told about clients that are served from the local
+// state.
 //
 // A follower of a release before 0.4.0 reports no local reads, and reports watchers only at the
 // first tick at which it sees a series, if at all. Until then, its events can be a heartbeat

@@ -228,8 +228,8 @@ export class Pending {
    * number. Commands that have timed out or were cancelled are left out, since they would take
    * effect after requests that their clients sent only when they had given up.
    *
-   * @param last the last applied batch of this member. If the member was resumed from an image of its
-   * memory, that batch may be newer than all that it remembers.
+   * @param last the last applied batch of this member. If the member was resumed from an image of
+   *   its memory, that batch may be newer than all that it remembers.
    */
   renew(data: Uint8Array, last?: BatchStamp): void {
     const batch = this.#find(data);
@@ -276,7 +276,9 @@ export class Pending {
     this.#propose([...this.#waiting.values()]);
   }
 
-  /** Proposes the batches again, oldest first. Only a timeout makes the next attempt wait longer. */
+  /**
+   * Proposes the batches again, oldest first. Only a timeout makes the next attempt wait longer.
+   */
   onLinkChange(): void {
     const batches = [...this.#waiting.values()];
     this.#propose(batches.filter((batch) => batch.linkRepeats++ < linkRepeatsMax));

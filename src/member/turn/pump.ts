@@ -66,8 +66,8 @@ export class Pump {
   }
 
   /**
-   * Runs until raft has nothing more to do in this turn, or no time is left. The rest follows in the
-   * next turn: a long backlog must not keep a member from hearing heartbeats and votes.
+   * Runs until raft has nothing more to do in this turn, or no time is left. The rest follows in
+   * the next turn: a long backlog must not keep a member from hearing heartbeats and votes.
    * @throws {AssertionFailure} if that never happens.
    */
   drain(hasTime: () => boolean = () => true): void {

@@ -1,7 +1,8 @@
-// Decides when waiting commands are proposed. While a leader has uncommitted entries, or a follower has
-// several batches in progress, it holds new ones back, so that a busy cluster needs a sync and a frame
-// per round instead of per batch. This saves nothing while all wait for a distant peer, so rounds overlap
-// after a short time, the sooner the more data is waiting (src/docs/internals/consensus.md).
+// Decides when waiting commands are proposed. While a leader has uncommitted entries, or a follower
+// has several batches in progress, it holds new ones back, so that a busy cluster needs a sync and
+// a frame per round instead of per batch. This saves nothing while all wait for a distant peer, so
+// rounds overlap after a short time, the sooner the more data is waiting
+// (src/docs/internals/consensus.md).
 import { totalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
@@ -9,7 +10,9 @@ import type { RaftNode } from "../../raft/node.ts";
 import type { Pending } from "./pending.ts";
 import { WriteSeries } from "./writeSeries.ts";
 
-/** Batches of a follower in progress from which it holds commands. An idle member answers at once. */
+/**
+ * Batches of a follower in progress from which it holds commands. An idle member answers at once.
+ */
 const batchesInFlightMax = 2;
 /** The shortest hold: about the duration of a round between nearby members. */
 export const holdMsMin = 1;

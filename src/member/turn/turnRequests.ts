@@ -1,5 +1,5 @@
-// Records why the next turn was requested. Most turns only pass on Raft's messages and log writes. They,
-// and the tick after them, need not visit the other components.
+// Records why the next turn was requested. Most turns only pass on Raft's messages and log writes.
+// They, and the tick after them, need not visit the other components.
 import type { MemberPorts } from "../ports.ts";
 
 export class TurnRequests {
@@ -7,7 +7,9 @@ export class TurnRequests {
   isFullTurnDue = true;
   /** Whether the next tick must visit all components, because one may have started a timeout. */
   isFullTickDue = true;
-  /** The ticks since the start, including those that visited no component, and the time of the last. */
+  /**
+   * The ticks since the start, including those that visited no component, and the time of the last.
+   */
   tickCount = 0;
   lastTickMs = Number.NEGATIVE_INFINITY;
   /** The owner's ports, whose requests lead to a full turn and a full tick. */

@@ -1,6 +1,6 @@
-// Decides when a client's command joins a batch. While the write window or the backlog of the store is
-// full, commands wait here. Clients share the window equally by cost, and under overload the commands of
-// the heaviest client are rejected first.
+// Decides when a client's command joins a batch. While the write window or the backlog of the store
+// is full, commands wait here. Clients share the window equally by cost, and under overload the
+// commands of the heaviest client are rejected first.
 //
 // A command is rejected with `too many requests` when less than 1.5 times the recent latency is
 // left of the request timeout or the client's deadline. When it leaves the queue, the quota, the
@@ -17,7 +17,10 @@ import type { BacklogSpace } from "./backlogSpace.ts";
 import type { Pending } from "./pending.ts";
 import { commandCost, costOf } from "./writeWindow.ts";
 
-/** Between two applied batches, a client may pass the queue with so many commands, and so many clients may. */
+/**
+ * Between two applied batches, a client may pass the queue with so many commands, and so many
+ * clients may.
+ */
 const bypassCount = 16;
 const bypassCostMax = bypassCount * commandCost;
 
@@ -85,8 +88,8 @@ export class WriteQueue {
   }
 
   /**
-   * Adds a command to the batch of this turn, or to the queue. Rejects this command or another one within
-   * the call if a limit is exceeded.
+   * Adds a command to the batch of this turn, or to the queue. Rejects this command or another one
+   * within the call if a limit is exceeded.
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     const pending = this.#pending;
@@ -101,7 +104,10 @@ export class WriteQueue {
     }
   }
 
-  /** Fills the window from the queue. Call it whenever a batch has ended or the store may have caught up. */
+  /**
+   * Fills the window from the queue. Call it whenever a batch has ended or the store may have
+   * caught up.
+   */
   admit(): void {
     while (this.#queue.length > 0 && this.#isOpen) {
       const command = this.#queue.shift();

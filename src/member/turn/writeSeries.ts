@@ -1,5 +1,5 @@
-// Decides when a leader defers the messages that no commit needs (raft/deferral.ts): during a series
-// of rounds, until the series pauses. It also releases them when a commit is late.
+// Decides when a leader defers the messages that no commit needs (raft/deferral.ts): during a
+// series of rounds, until the series pauses. It also releases them when a commit is late.
 //
 // A burst begins when a round starts less than half of `deferMsMax` after the previous one, and
 // ends `deferMsMax` after its last round. A steady series begins and ends by the longer gap of
@@ -7,7 +7,9 @@
 // are that slow, steady rounds go to all voters, and little but the commit index is deferred.
 import type { RaftNode } from "../../raft/node.ts";
 
-/** Longest time for which a commit waits for the chosen quorum, before the other voters are used. */
+/**
+ * Longest time for which a commit waits for the chosen quorum, before the other voters are used.
+ */
 export const deferMsMax = 5;
 /** Rounds with gaps below half that time are a series at once. Up to this multiple of it ... */
 export const steadyGapFactor = 3;

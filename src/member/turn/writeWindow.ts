@@ -27,7 +27,10 @@ export const defaultWindowBounds: WindowBounds = { costMin: 1 << 20, costMax: 64
 const probeShare = 1 / 8;
 /** The least delay that queueing may add to a batch. */
 const queueingMsMin = 15;
-/** The least window, relative to those of the other members. It is below 1, so that all can shrink together. */
+/**
+ * The least window, relative to those of the other members. It is below 1, so that all can shrink
+ * together.
+ */
 const fairShare = 0.85;
 /** The most by which the limit grows in one round trip. */
 const growthMax = 8;
@@ -107,7 +110,8 @@ export class WriteWindow {
     );
     if (cost > 0 && !isProbe) this.#resize(this.#gainAt(latencyMs, targetMs), cost, mark.costAfter);
     if (isLimiting) {
-      // Members estimate different base latencies, and the one with the lowest would yield to the others.
+      // Members estimate different base latencies, and the one with the lowest would yield to the
+      // others.
       const othersAverage = (deliveredCost - mark.costAfter) / Math.max(1, memberCount - 1);
       const fairSize = Math.min(this.bounds.costMax, fairShare * othersAverage);
       if (fairSize > this.#size && latencyMs < this.#targetMsMax) this.#size = fairSize;
@@ -116,7 +120,9 @@ export class WriteWindow {
     this.limit = base.probeRoundTripsLeft > 0 ? probeCost : this.#size;
   }
 
-  /** The factor by which the cost in progress must change for a batch to take the target latency. */
+  /**
+   * The factor by which the cost in progress must change for a batch to take the target latency.
+   */
   #gainAt(latencyMs: number, targetMs: number): number {
     if (latencyMs >= targetMs) return targetMs / latencyMs;
     const { unqueuedMsMax } = this.#base;

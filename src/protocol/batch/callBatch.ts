@@ -29,9 +29,10 @@
 // stream are split only if the client set the flag for it in record 16. Record 6 carries the term,
 // so that a stale one is ignored.
 //
-// Record 9 corresponds to GOAWAY in HTTP/2. Only a client that has sent `goAwayHeader` receives it, since
-// those of releases up to 0.9.1 reject it. The member still performs the calls that are in transit. The
-// client uses a new connection for later ones, and closes this one when it has all responses.
+// Record 9 corresponds to GOAWAY in HTTP/2. Only a client that has sent `goAwayHeader` receives it,
+// since those of releases up to 0.9.1 reject it. The member still performs the calls that are in
+// transit. The client uses a new connection for later ones, and closes this one when it has all
+// responses.
 
 import { allocateBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { StatusCode } from "../../base/errors.ts";

@@ -1,5 +1,5 @@
-// The settings that a cluster replicates. Validation, `quorlet config` and the reference follow this
-// table. A member of an earlier release would ignore a new setting, so it needs a new feature.
+// The settings that a cluster replicates. Validation, `quorlet config` and the reference follow
+// this table. A member of an earlier release would ignore a new setting, so it needs a new feature.
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { FeatureName } from "../../base/features.ts";
 import { editDistance } from "../../base/text/editDistance.ts";

@@ -7,18 +7,26 @@ import type { Http2Limits } from "./limits.ts";
 import { ServerResponseCapacity } from "./responseCapacity.ts";
 import { WindowShares } from "./windowShares.ts";
 
-/** The memory of an open call without its request, and what a call with streams needs in addition. */
+/**
+ * The memory of an open call without its request, and what a call with streams needs in addition.
+ */
 export const bytesPerCall = 1_024;
 export const bytesPerStreamCall = 2_048;
 /**
- * The credit for long requests may use at most this part of the memory for unfinished requests. So may
- * the windows of all connections, and their output.
+ * The credit for long requests may use at most this part of the memory for unfinished requests. So
+ * may the windows of all connections, and their output.
  */
 const flowControlShare = 1 / 4;
-/** The least initial window of streams. It is enough for lease renewals, and most reads and watch requests. */
+/**
+ * The least initial window of streams. It is enough for lease renewals, and most reads and watch
+ * requests.
+ */
 export const reducedWindowBytes = 2_048;
 
-/** The initial window of streams for a share. Each change costs a SETTINGS frame, so it is a power of two. */
+/**
+ * The initial window of streams for a share. Each change costs a SETTINGS frame, so it is a power
+ * of two.
+ */
 export const streamWindowOf = (shareBytes: number): number =>
   Math.min(
     initialWindowBytes,
@@ -91,7 +99,9 @@ export class ClientMemory {
     return this.unfinishedRequests.used <= this.#flowControlBytes;
   }
 
-  /** Replaces `outputBytesHigh` for output that is written at once, and so counted before the next. */
+  /**
+   * Replaces `outputBytesHigh` for output that is written at once, and so counted before the next.
+   */
   get writeBytesHigh(): number {
     const spareBytes = this.#flowControlBytes / 2 - this.unsentBytes;
     return Math.max(this.outputBytesHigh, Math.min(this.limits.outputBytesHigh, spareBytes));

@@ -54,8 +54,8 @@ const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
 /**
- * Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. The estimate
- * falls with time, so a client that has been idle for some time does not delay a shutdown.
+ * Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. The
+ * estimate falls with time, so a client that has been idle for some time does not delay a shutdown.
  */
 const kernelBytesMax = 8 << 20;
 const slowBytesPerMs = 64;
@@ -101,7 +101,8 @@ export class Connection {
     this.#socket = socket;
     this.#host = host;
     this.#limits = limits;
-    // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
+    // If a field that starts as an integer later gets a fraction, V8 discards the code that uses
+    // this class.
     this.#lastReceivedMs = host.timers.nowMs();
     this.#sinceMs = this.#lastReceivedMs;
     this.#socketCopiesWrites = socket.constructor === Socket;
@@ -295,7 +296,10 @@ export class Connection {
     this.#updateReading();
   }
 
-  /** Does not read from a client that has used its share of the turn, or does not read its responses. */
+  /**
+   * Does not read from a client that has used its share of the turn, or does not read its
+   * responses.
+   */
   #updateReading(): void {
     const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
     const mustPause = isBehind || this.#readShare.isUsed;

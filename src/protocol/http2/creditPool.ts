@@ -1,5 +1,5 @@
-// Limits the flow-control credit that all connections together grant to long requests (streamWindows.ts).
-// Connections take turns, one message each.
+// Limits the flow-control credit that all connections together grant to long requests
+// (streamWindows.ts). Connections take turns, one message each.
 
 export interface CreditWaiter {
   /** It is first in line, and must call `mayGrant` or `withdraw`. */
@@ -72,8 +72,8 @@ export class CreditPool {
   }
 
   /**
-   * Call it about once per second. Clients that do not finish their messages must not block the others,
-   * so the limit of unfinished requests deals with them instead.
+   * Call it about once per second. Clients that do not finish their messages must not block the
+   * others, so the limit of unfinished requests deals with them instead.
    */
   sweep(nowMs: number): void {
     if (nowMs - this.#checkedMs >= progressMsMax) {

@@ -11,8 +11,8 @@ export interface Http2Limits {
   /** Time for the response to a ping before the connection ends. */
   readonly pingResponseMsMax: number;
   /**
-   * Size of the decoded header list (RFC 9113, 6.5.2), as advertised to the peer. A larger one resets
-   * the stream with ENHANCE_YOUR_CALM.
+   * Size of the decoded header list (RFC 9113, 6.5.2), as advertised to the peer. A larger one
+   * resets the stream with ENHANCE_YOUR_CALM.
    */
   readonly headerListBytesMax: number;
   /**
@@ -36,8 +36,9 @@ export interface Http2Limits {
   /** Above this, the connection is not read until the socket has accepted everything. */
   readonly outputBytesMax: number;
   /**
-   * The longest response, and the unsent responses of a connection. Above this, no read is started; large ones
-   * already stop at a quarter. Responses to writes may use up to twice as much, and are rejected beyond.
+   * The longest response, and the unsent responses of a connection. Above this, no read is started;
+   * large ones already stop at a quarter. Responses to writes may use up to twice as much, and are
+   * rejected beyond.
    */
   readonly queuedBytesPerConnectionMax: number;
   /**
@@ -56,7 +57,10 @@ export interface Http2Limits {
   readonly handshakeMsMax: number;
   /** Minimum delay of a response to PING while calls are open; the maximum is twice that. */
   readonly pingHoldMs: number;
-  /** Time in which a socket accepts nothing, or a complete response gets no window, before it is closed. */
+  /**
+   * Time in which a socket accepts nothing, or a complete response gets no window, before it is
+   * closed.
+   */
   readonly stallMsMax: number;
   /**
    * Replaces that limit for clients with more than `smallResponseBytes` unread, while other

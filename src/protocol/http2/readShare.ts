@@ -1,5 +1,6 @@
-// Limits the time per turn in which a connection with many open streams opens or resets streams. One
-// event of a socket can deliver megabytes of small requests, and all other clients would wait for them.
+// Limits the time per turn in which a connection with many open streams opens or resets streams.
+// One event of a socket can deliver megabytes of small requests, and all other clients would wait
+// for them.
 import type { Clock } from "../../base/ports.ts";
 
 /** A connection with fewer open streams has no limit. */

@@ -49,7 +49,9 @@ const tokensPerRequest = 8;
 const recentRequestsMax = 4;
 /** An eviction visits all streams, so it frees at least this part of the connection's bytes. */
 const evictedShareMin = 1 / 16;
-/** A longer header list counts as an unfinished request until its stream closes, and is not cached. */
+/**
+ * A longer header list counts as an unfinished request until its stream closes, and is not cached.
+ */
 const typicalHeadBytesMax = 16_384;
 
 interface RoutedRequest {
@@ -149,8 +151,8 @@ export class Requests implements StreamHost {
     this.#unfinished.release(this.#assemblyBytes);
     this.#assemblyBytes = 0;
     if (block === undefined) {
-      // Rejecting an incomplete block ends the whole connection. So one that already has as much may
-      // exceed the limit, and loses only the call when the block is complete.
+      // Rejecting an incomplete block ends the whole connection. So one that already has as much
+      // may exceed the limit, and loses only the call when the block is complete.
       const { bytes } = this.#assembly;
       if (this.#unfinished.take(bytes)) {
         this.#assemblyBytes = bytes;
@@ -231,7 +233,9 @@ export class Requests implements StreamHost {
     }
   }
 
-  /** Releases responses that are not read, and restores the windows; called about once per second. */
+  /**
+   * Releases responses that are not read, and restores the windows; called about once per second.
+   */
   sweep(nowMs: number, elapsedMs: number): void {
     const { cancel, enhanceYourCalm } = ErrorCode;
     for (const stream of this.#parts.sender.unread(nowMs, elapsedMs)) {

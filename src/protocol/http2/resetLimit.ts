@@ -1,6 +1,6 @@
-// Protects against rapid resets (CVE-2023-44487): a client that opens streams and resets them at once
-// causes work without any limit on its open streams. An ordinary client cancels calls for which it has
-// waited, or from which it has received something, and may cancel any number of them.
+// Protects against rapid resets (CVE-2023-44487): a client that opens streams and resets them at
+// once causes work without any limit on its open streams. An ordinary client cancels calls for
+// which it has waited, or from which it has received something, and may cancel any number of them.
 import type { Clock } from "../../base/ports.ts";
 import { type Http2Limits, TokenBucket } from "./limits.ts";
 import type { Http2Stream } from "./stream.ts";

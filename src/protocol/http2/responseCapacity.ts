@@ -1,8 +1,9 @@
 // Limits the responses that clients have not read, per connection and in total.
 //
-// A response waits unless it leaves memory free for others: more if it is large, and as much again as its
-// connection already uses. So slow clients can fill the account only for responses like their own, and
-// smaller ones still pass. A client that reads nothing while others wait for it loses its responses.
+// A response waits unless it leaves memory free for others: more if it is large, and as much again
+// as its connection already uses. So slow clients can fill the account only for responses like
+// their own, and smaller ones still pass. A client that reads nothing while others wait for it
+// loses its responses.
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import {
   type CapacityWaiter,
@@ -31,7 +32,10 @@ export class ServerResponseCapacity {
     this.budget = new SharedBudget(bytesMax);
   }
 
-  /** Whether a response may start if its connection has `ownBytes` unread, and the others `otherBytes`. */
+  /**
+   * Whether a response may start if its connection has `ownBytes` unread, and the others
+   * `otherBytes`.
+   */
   fits(bytes: number, waiter: CapacityWaiter, ownBytes: number, otherBytes: number): boolean {
     const { usedMax } = this.budget;
     const freeBytes = usedMax - ownBytes - otherBytes;
@@ -140,7 +144,9 @@ export class ResponseCapacity {
     this.#server.wakeLater();
   }
 
-  /** Continues the calls that fit. The connection's other calls then wait behind other connections. */
+  /**
+   * Continues the calls that fit. The connection's other calls then wait behind other connections.
+   */
   wake(): void {
     if (this.#queue.wake() === 0) return;
     this.#stopWaiting();

@@ -1,9 +1,13 @@
-// The reads and stream messages of one connection that wait until clients have received earlier responses.
-// So no response is rejected for lack of space, and nothing is read that could not be sent soon.
+// The reads and stream messages of one connection that wait until clients have received earlier
+// responses. So no response is rejected for lack of space, and nothing is read that could not be
+// sent soon.
 
 /** Responses up to this size take too little memory to wait for other clients. */
 export const smallResponseBytes = 16_384;
-/** Responses that cannot wait, such as those to writes, may exceed a connection's limit by this factor. */
+/**
+ * Responses that cannot wait, such as those to writes, may exceed a connection's limit by this
+ * factor.
+ */
 export const inFlightFactor = 2;
 /** A connection starts no large read above this share of its limit. */
 const largeResponseShare = 1 / 4;
@@ -11,9 +15,13 @@ const largeResponseShare = 1 / 4;
 export interface CapacityWaiter {
   /** Whether its response is read again as the client receives it, and so may stay for long. */
   readonly isStreamed?: boolean;
-  /** Whether it is a stream that limits its own backlog, and so waits only for the server's memory. */
+  /**
+   * Whether it is a stream that limits its own backlog, and so waits only for the server's memory.
+   */
   readonly hasOwnLimit?: boolean;
-  /** Whether it is the response to a write, which may use the memory that large reads leave free. */
+  /**
+   * Whether it is the response to a write, which may use the memory that large reads leave free.
+   */
   readonly isWrite?: boolean;
   /** It may ask for capacity again. */
   onCapacity(): void;
@@ -38,7 +46,10 @@ interface Waiting {
 
 export class ResponseQueue<Key> {
   readonly #fits: Fits;
-  /** By the logarithm of the size, so that none waits behind a much larger one. Longest-waiting first. */
+  /**
+   * By the logarithm of the size, so that none waits behind a much larger one. Longest-waiting
+   * first.
+   */
   readonly #bySize: (Map<Key, Waiting> | undefined)[] = [];
   #length = 0;
 
@@ -78,7 +89,8 @@ export class ResponseQueue<Key> {
   }
 
   /**
-   * Continues the calls that fit, the smallest first. Do not call it while a response is being sent.
+   * Continues the calls that fit, the smallest first. Do not call it while a response is being
+   * sent.
    * @returns their number.
    */
   wake(): number {

@@ -40,7 +40,10 @@ export interface StreamReceiver {
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void;
   /** The backlog has fallen to the value that `notifyBelow` requested. */
   onDrain(): void;
-  /** Bytes that `countUnfinished` has counted are needed for another client: drop them and reject the request. */
+  /**
+   * Bytes that `countUnfinished` has counted are needed for another client: drop them and reject
+   * the request.
+   */
   onEvicted(): void;
   /** The peer reset the stream, or the connection is gone: nothing more can be sent. */
   onAborted(): void;
@@ -196,7 +199,9 @@ export class Http2Stream {
     return this.closed || this.#sender.writeInParts(this, prefix, parts);
   }
 
-  /** @returns true if a response of this size must wait until clients have received earlier ones. */
+  /**
+   * @returns true if a response of this size must wait until clients have received earlier ones.
+   */
   mustWait(bytes: number, waiter: CapacityWaiter): boolean {
     return !this.closed && this.#host.mustWait(this, bytes, waiter);
   }
@@ -272,7 +277,9 @@ export class Http2Stream {
     return this.closed || this.#host.countStreamCall(this);
   }
 
-  /** Counts a complete request as credit until the stream closes, which delays further long ones. */
+  /**
+   * Counts a complete request as credit until the stream closes, which delays further long ones.
+   */
   withholdWindow(bytes: number): void {
     if (!this.closed && bytes > this.initialWindowBytes) this.#host.withhold(this, bytes);
   }

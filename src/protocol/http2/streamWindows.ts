@@ -1,11 +1,11 @@
-// The receive windows of a connection and its streams. They limit the memory of unfinished requests by
-// slowing the client.
+// The receive windows of a connection and its streams. They limit the memory of unfinished requests
+// by slowing the client.
 //
-// A stream may always have its initial window in memory. A longer message gets credit for the rest, first
-// come, first served. The credit covers the whole message, so messages never block each other. Thousands
-// of initial windows also add up, so a connection that holds too much gets a smaller initial window.
-// Closing the connection's window instead could deadlock, since the client chooses the streams on
-// which to spend it, and would block its lease renewals.
+// A stream may always have its initial window in memory. A longer message gets credit for the rest,
+// first come, first served. The credit covers the whole message, so messages never block each
+// other. Thousands of initial windows also add up, so a connection that holds too much gets a
+// smaller initial window. Closing the connection's window instead could deadlock, since the client
+// chooses the streams on which to spend it, and would block its lease renewals.
 //
 // Only the requests that a connection holds now can reduce its initial window. What it or another
 // connection has sent earlier never does, so on an idle member it is served like a new connection.
@@ -26,7 +26,10 @@ export interface StreamWindowsParts {
   readonly onOutput: () => void;
 }
 
-/** A sweep refills a connection's window below this part of a new connection's, so not after every request. */
+/**
+ * A sweep refills a connection's window below this part of a new connection's, so not after every
+ * request.
+ */
 const idleWindowShareMin = 15 / 16;
 
 export class StreamWindows implements CreditWaiter {
@@ -128,7 +131,10 @@ export class StreamWindows implements CreditWaiter {
     out.windowUpdate(0, window.replenish(Math.max(equalBytes, bytes)));
   }
 
-  /** Raises the initial window if it is too small for the stream's message only because of idle connections. */
+  /**
+   * Raises the initial window if it is too small for the stream's message only because of idle
+   * connections.
+   */
   raiseIfLimiting(stream: Http2Stream): void {
     if (this.initialBytes === initialWindowBytes || this.#isHeavy) return;
     const messageBytes = stream.bufferedBytes + stream.missingBytes;
@@ -155,7 +161,10 @@ export class StreamWindows implements CreditWaiter {
     }
   }
 
-  /** Raises the windows to those of a new connection if this one holds little. Call it about once per second. */
+  /**
+   * Raises the windows to those of a new connection if this one holds little. Call it about once
+   * per second.
+   */
   sweep(requestBytes: number): void {
     this.onTurn();
     const { memory, window } = this.#parts;
@@ -176,7 +185,10 @@ export class StreamWindows implements CreditWaiter {
     return Math.max(initialWindowBytes, this.#parts.memory.connectionWindowBytes);
   }
 
-  /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
+  /**
+   * Further messages wait while this much credit is granted. It falls when other connections need
+   * memory.
+   */
   get #creditBytesMax(): number {
     const { limits, credit, unfinishedRequests } = this.#parts.memory;
     const share = credit.bytesMax() / Math.max(1, unfinishedRequests.activeCount);

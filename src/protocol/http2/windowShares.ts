@@ -1,9 +1,9 @@
 // Divides the memory for receive windows among the HTTP/2 connections.
 //
-// All connections may start to send at once, so each begins with an equal share. One that is limited by
-// this share becomes a sender, and divides the memory only with the other senders. It keeps its larger
-// window when it falls idle, so all enlargements together are limited to a pool of their own. The equal
-// share does not depend on that pool.
+// All connections may start to send at once, so each begins with an equal share. One that is
+// limited by this share becomes a sender, and divides the memory only with the other senders. It
+// keeps its larger window when it falls idle, so all enlargements together are limited to a pool of
+// their own. The equal share does not depend on that pool.
 
 /** One connection alone must leave space for those that come later. */
 const sharesMin = 8;
@@ -38,7 +38,8 @@ export class WindowShares {
   }
 
   /**
-   * A connection gets only a part of what the others have left, so the pool is not emptied by a few.
+   * A connection gets only a part of what the others have left, so the pool is not emptied by a
+   * few.
    * @returns its enlargement: at most `wantedBytes`.
    */
   enlarge(connection: object, wantedBytes: number): number {
@@ -49,7 +50,9 @@ export class WindowShares {
     return bytes;
   }
 
-  /** Returns the connection's enlargement to the pool, except for the bytes that it can still send. */
+  /**
+   * Returns the connection's enlargement to the pool, except for the bytes that it can still send.
+   */
   release(connection: object, unusedBytes: number): void {
     const heldBytes = this.#enlargements.get(connection);
     if (heldBytes !== undefined && unusedBytes < heldBytes) {

@@ -52,8 +52,8 @@ export interface DialOptions {
 
 /**
  * @param url with the scheme http, https, ws or wss.
- * @throws an AggregateError with the code of the first error if several addresses fail. If a proxy is
- * ignored, the error's message ends with its `note`.
+ * @throws an AggregateError with the code of the first error if several addresses fail. If a proxy
+ *   is ignored, the error's message ends with its `note`.
  */
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
   const { tunnel } = options;
@@ -170,7 +170,9 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   return await connectToFirst(addresses, targetOf, lookUp, options);
 }
 
-/** The proxy resolves the name. Its errors have no code, since they say nothing about the server. */
+/**
+ * The proxy resolves the name. Its errors have no code, since they say nothing about the server.
+ */
 async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promise<Socket> {
   const prefix = `${proxyErrorText}${proxy.origin}: `;
   const own = { ...options, onStep: (text: string) => options.onStep?.(prefix + text) };

@@ -1,6 +1,6 @@
-// Reads and writes a socket without Node's stream layers, which cost more than the system call for a small message.
-// Node has no public API for this on an accepted socket. The functions test for the internals that they need, and
-// leave the bytes to the socket's stream if those are missing.
+// Reads and writes a socket without Node's stream layers, which cost more than the system call for
+// a small message. Node has no public API for this on an accepted socket. The functions test for
+// the internals that they need, and leave the bytes to the socket's stream if those are missing.
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -41,10 +41,12 @@ export const queuedBytes = (socket: Duplex): number =>
   socket.writableLength;
 
 /**
- * Makes the socket call `onRead` instead of emitting "data", as the `onread` option of `net.connect` does. The owner
- * must also listen for "data", which delivers the first chunk, and all chunks if the socket lacks this feature.
- * The socket must have no timeout, since these reads do not refresh it.
- * @param onRead receives `bytes[0, length)`, which are valid only during the call. The array is always the same.
+ * Makes the socket call `onRead` instead of emitting "data", as the `onread` option of
+ * `net.connect` does. The owner must also listen for "data", which delivers the first chunk, and
+ * all chunks if the socket lacks this feature. The socket must have no timeout, since these reads
+ * do not refresh it.
+ * @param onRead receives `bytes[0, length)`, which are valid only during the call. The array is
+ *   always the same.
  */
 export function readDirectly(
   socket: Duplex,
@@ -74,9 +76,10 @@ export function readDirectly(
 }
 
 /**
- * Passes as much of `bytes[0, length)` to the kernel as it accepts at once. `socket.bytesWritten` does not count it.
- * @returns the number of bytes written, which is 0 with TLS, on Windows and while earlier writes are queued. The
- * caller passes the rest to `socket.write`.
+ * Passes as much of `bytes[0, length)` to the kernel as it accepts at once. `socket.bytesWritten`
+ * does not count it.
+ * @returns the number of bytes written, which is 0 with TLS, on Windows and while earlier writes
+ *   are queued. The caller passes the rest to `socket.write`.
  */
 export function writeDirectly(socket: Duplex, bytes: Uint8Array, length: number): number {
   if (socket.constructor !== Socket || queuedBytes(socket) > 0) return 0;

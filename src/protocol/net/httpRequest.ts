@@ -13,7 +13,10 @@ export const viaDial = (url: URL, options: DialOptions): object => ({
 
 export type HttpOptions = DialOptions & Pick<RequestOptions, "method" | "headers">;
 
-/** Starts a request on a new connection. `timeoutMs` limits connecting, and `signal` the whole request. */
+/**
+ * Starts a request on a new connection. `timeoutMs` limits connecting, and `signal` the whole
+ * request.
+ */
 export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
   const { method, headers, signal } = options;
   return request(url, {

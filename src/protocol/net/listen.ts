@@ -19,6 +19,8 @@ export async function listenOn(server: Server, options: ListenOptions): Promise<
   }
 }
 
-/** Sorts IPv6 addresses first, so that 0.0.0.0 on the same port leaves them to their own listeners. */
+/**
+ * Sorts IPv6 addresses first, so that 0.0.0.0 on the same port leaves them to their own listeners.
+ */
 export const ipv6First = (a: { readonly host: string }, b: { readonly host: string }): number =>
   Number(isIPv6(b.host)) - Number(isIPv6(a.host));

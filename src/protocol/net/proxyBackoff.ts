@@ -1,5 +1,6 @@
 // Remembers the routes on which a proxy has rejected the login or asked for a pause. Until the
-// pause ends, `dial` repeats the error without sending anything, so no retry loop needs these rules.
+// pause ends, `dial` repeats the error without sending anything, so no retry loop needs these
+// rules.
 import type { IncomingMessage } from "node:http";
 
 /** A maintenance page may ask for hours, but a member must return soon after its proxy does. */

@@ -88,7 +88,9 @@ export function proxyFor(target: URL, rules: ProxyRules): URL | undefined {
   return parseProxy(proxy, usesTls(target) ? "HTTPS_PROXY" : "HTTP_PROXY");
 }
 
-/** @returns the end of an error message; empty unless the URL was probably meant to have a proxy. */
+/**
+ * @returns the end of an error message; empty unless the URL was probably meant to have a proxy.
+ */
 export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): string {
   const { env } = process;
   const names = usesTls(target) ? ["https_proxy", "http_proxy"] : ["http_proxy", "https_proxy"];

@@ -37,7 +37,8 @@ type Upgrade = (outer: Socket) => Promise<TunnelStream>;
  * Routes such as nginx's `location /path/` and Caddy's `/path/*` do not match /path itself, so a
  * response that may mean this is followed by a request with the slash.
  *
- * @param onNewConnection runs the handshake on a new connection to the proxy, and closes that if it fails.
+ * @param onNewConnection runs the handshake on a new connection to the proxy, and closes that if it
+ *   fails.
  */
 export async function requestTunnel(
   route: TunnelRoute,

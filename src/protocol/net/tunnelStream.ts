@@ -79,7 +79,9 @@ export class TunnelStream extends Duplex {
     if (this.#webSocket.isPaused) this.#webSocket.resume();
   }
 
-  /** Completes when the outer socket has passed on all bytes, so the writer sees its backpressure. */
+  /**
+   * Completes when the outer socket has passed on all bytes, so the writer sees its backpressure.
+   */
   override _writev(chunks: readonly { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
     let at = 0;
@@ -94,7 +96,9 @@ export class TunnelStream extends Duplex {
     });
   }
 
-  /** TLS signals the end of its data itself, so the WebSocket stays open until both directions end. */
+  /**
+   * TLS signals the end of its data itself, so the WebSocket stays open until both directions end.
+   */
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     if (this.writableEnded) {
       this.#webSocket.resume();

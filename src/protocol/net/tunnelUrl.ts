@@ -1,5 +1,5 @@
-// The address of a member behind an HTTP proxy: the proxy's URL with "tunnel+" before its scheme, as
-// in tunnel+https://host:443/path. A WebSocket to that URL carries the member's own TLS.
+// The address of a member behind an HTTP proxy: the proxy's URL with "tunnel+" before its scheme,
+// as in tunnel+https://host:443/path. A WebSocket to that URL carries the member's own TLS.
 
 export const tunnelPrefix = "tunnel+";
 

@@ -1,6 +1,6 @@
-// Limits the bytes that the kernel accepts for a socket before it can send them. By default, Linux takes
-// up to 4 MiB for a client that does not read, and cgroup v2 charges them to the container. Data in
-// flight is not limited, so distant clients keep their throughput.
+// Limits the bytes that the kernel accepts for a socket before it can send them. By default, Linux
+// takes up to 4 MiB for a client that does not read, and cgroup v2 charges them to the container.
+// Data in flight is not limited, so distant clients keep their throughput.
 import type { Socket } from "node:net";
 import type * as Koffi from "koffi";
 import { loadPackage } from "../../base/loadPackage.ts";
@@ -16,8 +16,8 @@ const unsentBytesOption = 25;
 let setOption: ((...values: unknown[]) => unknown) | Error | undefined;
 
 /**
- * Node has no API for this option, so the first call loads a package that calls C functions. It does
- * nothing on other systems than Linux.
+ * Node has no API for this option, so the first call loads a package that calls C functions. It
+ * does nothing on other systems than Linux.
  * @returns the reason if the optional package `koffi` cannot be used.
  */
 export function limitUnsentBytes(socket: Socket, bytes: number): Error | undefined {

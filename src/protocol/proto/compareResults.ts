@@ -1,6 +1,7 @@
-// What a member found out about the compares of a txn before it proposed it (src/docs/internals/background-work.md). The
-// compare results are the only field of an operation that is appended to the failure branch. Every release
-// rejects such an empty operation from a client, and ignores it in the log.
+// What a member found out about the compares of a txn before it proposed it
+// (src/docs/internals/background-work.md). The compare results are the only field of an operation
+// that is appended to the failure branch. Every release rejects such an empty operation from a
+// client, and ignores it in the log.
 //
 //   RequestOp { CompareResults results = 15; }
 //   CompareResults { int64 revision = 1; repeated CompareResult compares = 2; }

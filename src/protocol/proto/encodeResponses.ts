@@ -1,5 +1,5 @@
-// Encoders of the KV responses, for the server. Each returns a view into the writer, valid until the
-// writer is used again. Fields are written from the last to the first: see writer.ts.
+// Encoders of the KV responses, for the server. Each returns a view into the writer, valid until
+// the writer is used again. Fields are written from the last to the first: see writer.ts.
 import type {
   DeleteRangeReply,
   OpReply,

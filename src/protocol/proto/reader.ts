@@ -50,8 +50,9 @@ export function viewOf(bytes: Uint8Array, offset: number, length: number): Uint8
 }
 
 /**
- * Usage: `for (let tag = r.tag(); tag !== 0; tag = r.tag()) switch (tag) { case 0x0a: … default: r.skip(tag, n) }`,
- * then look at `fault`. A tag is (field number << 3) | wire type, so a `case` tests both.
+ * Usage: `for (let tag = r.tag(); tag !== 0; tag = r.tag()) switch (tag) { case 0x0a: … default:
+ * r.skip(tag, n) }`, then look at `fault`. A tag is (field number << 3) | wire type, so a `case`
+ * tests both.
  */
 export class Reader {
   readonly #bytes: Uint8Array;

@@ -21,7 +21,10 @@ export const adviceRequest: UsageRequest = {
 export const nearlyFullShare = 0.8;
 /** About what the store adds to the key and value of a revision. */
 const rowOverheadBytes = 60;
-/** Most page bytes per row byte after a defragmentation: a row just above half a page takes a whole one. */
+/**
+ * Most page bytes per row byte after a defragmentation: a row just above half a page takes a whole
+ * one.
+ */
 const pageOverheadMax = 2.2;
 /** A prefix with this share is not specific enough, such as "/registry/" in Kubernetes. */
 const dominantShare = 0.9;

@@ -1,6 +1,6 @@
-// The request and the response of the Usage call, which reports the stored bytes by prefix. Both are
-// JSON. Names are latin1 strings, with one character for each byte.
-// The call is the server stream /quorlet.Inspect/Usage.
+// The request and the response of the Usage call, which reports the stored bytes by prefix. Both
+// are JSON. Names are latin1 strings, with one character for each byte. The call is the server
+// stream /quorlet.Inspect/Usage.
 import type { QuotaStatus } from "../proto/configCodec.ts";
 
 /** A server stream with one response, so that the timeout of short calls does not apply. */

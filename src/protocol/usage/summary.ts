@@ -1,5 +1,6 @@
 // Sums the usage of keys by prefix. Keys arrive in ascending order, so each prefix is complete when
-// the first key outside it arrives. Only one prefix per level and the top entries are kept in memory.
+// the first key outside it arrives. Only one prefix per level and the top entries are kept in
+// memory.
 import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
 import {
   type KeyUsage,
@@ -100,7 +101,9 @@ function addTo(sum: Writable<UsageCounts>, key: KeyCounts): void {
   sum.revisions += key.revisions;
 }
 
-/** Keeps the first entries of an order. Equal ones are sorted by name, so parents precede children. */
+/**
+ * Keeps the first entries of an order. Equal ones are sorted by name, so parents precede children.
+ */
 class TopList<Entry extends Pick<NamedUsage, "name">> {
   readonly entries: Entry[] = [];
   readonly #limit: number;

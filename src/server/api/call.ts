@@ -23,17 +23,23 @@ export interface CallMetadata {
 /** Size above which a response is sent in parts if the listener would otherwise split it. */
 export const singlePartBytesMax = 131_072;
 
-/** The end of a response that is too long to keep in memory. It is read as the client receives it. */
+/**
+ * The end of a response that is too long to keep in memory. It is read as the client receives it.
+ */
 export interface StreamedParts {
   /** Of all parts. */
   readonly length: number;
   /** The memory that reading needs. It counts as an unread response until the last part. */
   readonly memoryBytes: number;
-  /** Whether it is the response to a write, whose failure must not promise that it had no effect. */
+  /**
+   * Whether it is the response to a write, whose failure must not promise that it had no effect.
+   */
   readonly hasEffect: boolean;
   /** Calls one method of the receiver in a later turn. Request one part at a time. */
   request(receiver: PartReceiver): void;
-  /** Calls the listener once, perhaps within the call: without an error if the last part was read. */
+  /**
+   * Calls the listener once, perhaps within the call: without an error if the last part was read.
+   */
   onEnd(listener: (error: EtcdError | undefined) => void): void;
   /** Nothing more is needed, and the receiver is not called any more. */
   close(): void;
@@ -83,10 +89,14 @@ export interface UnaryCall extends CallMetadata {
   /**
    * The same for a long response in several parts, in order. The call takes ownership of them,
    * sends them as fast as the client reads, and releases each after it is sent.
-   * @param later follows `parts`. The call must read it to its end or close it, even if it is cancelled.
+   * @param later follows `parts`. The call must read it to its end or close it, even if it is
+   *   cancelled.
    */
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void;
-  /** Whether the listener only copies parts out. A part may then be shared, and may end within a field. */
+  /**
+   * Whether the listener only copies parts out. A part may then be shared, and may end within a
+   * field.
+   */
   readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;
 }
@@ -108,9 +118,11 @@ export interface StreamCall extends CallMetadata {
    */
   write(message: Uint8Array): boolean;
   /**
-   * The same without a copy, if the listener can: the parts, each of whole fields, must never change.
-   * @param laterBytes the rest of the message, which the next calls of this method must write. No other
-   * message may come between. If the call ends before, the client may not receive its status.
+   * The same without a copy, if the listener can: the parts, each of whole fields, must never
+   * change.
+   * @param laterBytes the rest of the message, which the next calls of this method must write. No
+   *   other message may come between. If the call ends before, the client may not receive its
+   *   status.
    */
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean;
   /**

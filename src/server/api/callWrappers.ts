@@ -1,4 +1,5 @@
-// Base classes of calls that pass everything on to another call, and observe or change a part of it.
+// Base classes of calls that pass everything on to another call, and observe or change a part of
+// it.
 
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";

@@ -1,5 +1,5 @@
-// The service quorlet.History, which identifies the history and converts between revisions and times.
-// Its methods are linearizable reads.
+// The service quorlet.History, which identifies the history and converts between revisions and
+// times. Its methods are linearizable reads.
 import { EtcdError, errCompacted, errMalformed, StatusCode } from "../../base/errors.ts";
 import { formatUtc } from "../../base/time/pointInTime.ts";
 import type { MemberService } from "../../member/service.ts";

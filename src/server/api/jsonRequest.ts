@@ -1,4 +1,5 @@
-// Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
+// Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another
+// type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import {

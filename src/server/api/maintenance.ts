@@ -140,7 +140,9 @@ export class MaintenanceService {
   readonly snapshot: StreamMethod = (call) =>
     new SnapshotCall(this.#member.downloads, call, this.#writer);
 
-  /** Queries for downgrades also enter the log, so the response reflects that position of the log. */
+  /**
+   * Queries for downgrades also enter the log, so the response reflects that position of the log.
+   */
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));

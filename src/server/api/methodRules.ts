@@ -66,7 +66,8 @@ function accessCheckOf(
 
 function withTrueErrors(path: string, handler: UnaryMethod): UnaryMethod {
   const { effect, duration } = propertiesOf(path);
-  // A plain put is on the hot path, and nothing follows its command. The handler wraps the other puts.
+  // A plain put is on the hot path, and nothing follows its command. The handler wraps the other
+  // puts.
   if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
   const isWaiter = duration !== undefined;
   return (call, message) => handler(new WriteCall(call, isWaiter), message);

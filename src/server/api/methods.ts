@@ -43,8 +43,8 @@ export interface AuthOptions {
   /** Receives a line for each logged call. */
   readonly accessLog?: AccessLog | undefined;
   /**
-   * Rejects every request with a certificate that names no user. Otherwise, as in etcd, it may still
-   * use leases and read the status, which health checks of existing deployments rely on.
+   * Rejects every request with a certificate that names no user. Otherwise, as in etcd, it may
+   * still use leases and read the status, which health checks of existing deployments rely on.
    */
   readonly requiresKnownUser?: boolean;
   readonly log?: Log;
@@ -56,7 +56,9 @@ export interface AuthOptions {
 export interface BoundMethods extends MethodTable {
   readonly observers: CallObservers;
   readonly claims: Claims;
-  /** Makes another table whose methods act for their callers, with the same tokens and access log. */
+  /**
+   * Makes another table whose methods act for their callers, with the same tokens and access log.
+   */
   bindMore(methodsOf: (member: MemberService) => MethodTable): MethodTable;
 }
 
@@ -105,7 +107,10 @@ export function bindMethods(
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
 
-/** The methods of `server/inspect`, `server/enrollment`, `server/tracing` and `server/grpc/reflection.ts`. */
+/**
+ * The methods of `server/inspect`, `server/enrollment`, `server/tracing` and
+ * `server/grpc/reflection.ts`.
+ */
 type BoundElsewhere =
   | Exclude<Extract<MethodPath, `/quorlet.Inspect/${string}`>, typeof usagePath>
   | `/quorlet.Credentials/${string}`

@@ -111,7 +111,9 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
   readonly #member: MemberService;
-  /** The requests from a denied one on, while a quorum round confirms the denial; see denials.ts. */
+  /**
+   * The requests from a denied one on, while a quorum round confirms the denial; see denials.ts.
+   */
   #held: { readonly messages: Uint8Array[]; bytes: number } | undefined;
   readonly #userLimits: UserLimits | undefined;
   /** Set between the parts and fragments of one revision: the responses that must follow it. */

@@ -11,7 +11,9 @@ import { createHash, type X509Certificate } from "node:crypto";
 import { backdateMs, yearMs } from "../tls/issue.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 
-/** A name in the certificates that commands with --data-dir issue themselves, which are not listed. */
+/**
+ * A name in the certificates that commands with --data-dir issue themselves, which are not listed.
+ */
 export const localCommandHost = "local-command.invalid";
 
 export interface ClientTerms {

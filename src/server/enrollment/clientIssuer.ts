@@ -1,7 +1,8 @@
-// Signs certificates for clients that ask over the client port. docs/reference/security.md has the rules.
+// Signs certificates for clients that ask over the client port. docs/reference/security.md has the
+// rules.
 //
-// A member responds only when a majority has the new record. Requests take turns and leave most of the
-// thread's time to other clients, so a fleet that renews at once delays only itself.
+// A member responds only when a majority has the new record. Requests take turns and leave most of
+// the thread's time to other clients, so a fleet that renews at once delays only itself.
 import {
   createPrivateKey,
   createPublicKey,
@@ -32,7 +33,9 @@ import { EnrollmentError, type Json, Status, textField } from "./protocol.ts";
 import { issueTimeMs, type Rotation } from "./trustState.ts";
 import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
-/** Each remote issue adds up to two, so this ends a chain in which each certificate issued the next. */
+/**
+ * Each remote issue adds up to two, so this ends a chain in which each certificate issued the next.
+ */
 export const originsMax = 32;
 /** After each step of a request, the next one waits this many times as long as that took. */
 const pauseFactor = 2;

@@ -74,7 +74,9 @@ export class JoinController {
     }
   }
 
-  /** If a member has or will have a tunnel, ensures that all present and future members can dial it. */
+  /**
+   * If a member has or will have a tunnel, ensures that all present and future members can dial it.
+   */
   async allowTunnels(newUrls: readonly string[]): Promise<void> {
     const { service } = this.#member;
     const urls = [...newUrls, ...service.members().flatMap(({ peerUrls }) => peerUrls)];

@@ -134,7 +134,9 @@ export class PkiDirectory {
     return rotation.authorities[name];
   }
 
-  /** A client's ca.crt. Until all members have switched, it may meet a certificate from either CA. */
+  /**
+   * A client's ca.crt. Until all members have switched, it may meet a certificate from either CA.
+   */
   clientBundle(rotation: Rotation | undefined): string {
     if (isRotating(rotation)) return acceptedAuthorities(rotation, "client-ca").join("");
     return this.issuer("client-ca", rotation).cert;

@@ -1,5 +1,5 @@
-// The requests of `quorlet join`, `token`, `leave`, `credentials` and `ca`: JSON over HTTPS on the peer port
-// (docs/internals/enrollment.md).
+// The requests of `quorlet join`, `token`, `leave`, `credentials` and `ca`: JSON over HTTPS on the
+// peer port (docs/internals/enrollment.md).
 //
 // Requests are posted to `enrollmentPath`, followed by the operation. A connection that negotiates
 // the ALPN protocol quorlet-join needs no certificate, and can use only `ca`, `resolve` and `join`.

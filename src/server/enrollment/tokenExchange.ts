@@ -1,25 +1,28 @@
-// Exchanges the records of join tokens and the trust state over the peer links, which also reach members
-// behind NAT.
+// Exchanges the records of join tokens and the trust state over the peer links, which also reach
+// members behind NAT.
 //
-// Every message carries all token records. Creating or revoking a token succeeds once a majority of the
-// voters has the record on disk. A member merges the records of a majority before it accepts a token, is
-// promoted or leaves. It also exchanges its records with all other members every two seconds.
+// Every message carries all token records. Creating or revoking a token succeeds once a majority of
+// the voters has the record on disk. A member merges the records of a majority before it accepts a
+// token, is promoted or leaves. It also exchanges its records with all other members every two
+// seconds.
 //
-// The trust state can be large, so only its changes are sent, in pages. Each member numbers its own changes:
+// The trust state can be large, so only its changes are sent, in pages. Each member numbers its own
+// changes:
 //
 //   head      the position of the sender's latest change
 //   cursor    the position up to which the sender has stored the receiver's changes
 //   from, to  the positions between which the page in `trust` lies
 //
-// 1. A sends a request with its head and cursor. It has no page, so a peer that is down costs nothing.
+// 1. A sends a request with its head and cursor. It has no page, so a peer that is down costs
+//    nothing.
 // 2. B responds with its own head and cursor, and with the page after A's cursor.
 // 3. If either member is still behind, A sends another request, with the page after B's cursor, and
 //    step 2 is repeated.
 //
 // Pages are sent only to peers in the member list, because they contain the keys of CAs.
 //
-// Releases before 0.8.0 send no positions. They receive the whole state in `trust` with each request.
-// A periodic request carries only its digest, and the state follows if the digests differ.
+// Releases before 0.8.0 send no positions. They receive the whole state in `trust` with each
+// request. A periodic request carries only its digest, and the state follows if the digests differ.
 // Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
 
 import { randomUUID } from "node:crypto";
@@ -214,8 +217,8 @@ export class TokenExchange {
     const isBehind = !hasReached(own, head);
     const transfer = this.#transferTo(peer);
     if (transfer === id) this.#transfers.delete(peer);
-    // The same response must show that both members have caught up. This member then has every change
-    // that the peer had when it stored this member's changes.
+    // The same response must show that both members have caught up. This member then has every
+    // change that the peer had when it stored this member's changes.
     if (!isBehind && (round === undefined || hasReached(cursor, round.start))) {
       round?.onResponse(peer);
     } else if ((transfer ?? id) === id) {

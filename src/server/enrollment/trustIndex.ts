@@ -1,8 +1,9 @@
 // The trust state in memory, indexed so that a renewal costs the same in a fleet of any size.
 //
-// `mergeTrust` decides every result. A change of the restrictions (the rotation and the revocations)
-// is merged with the whole state. Other records can affect only their own families, and are merged
-// with those. Both kinds of changes are counted, so that a peer can ask for the ones that it lacks.
+// `mergeTrust` decides every result. A change of the restrictions (the rotation and the
+// revocations) is merged with the whole state. Other records can affect only their own families,
+// and are merged with those. Both kinds of changes are counted, so that a peer can ask for the ones
+// that it lacks.
 import { createHash, randomUUID } from "node:crypto";
 import { familyOf } from "./clientCertificate.ts";
 import {
@@ -213,7 +214,9 @@ export class TrustIndex {
     return { ...this.#replace(this.#families.keys(), certificates), hasNewRestrictions };
   }
 
-  /** Replaces the records of these families. A removal is no change: each member has its own clock. */
+  /**
+   * Replaces the records of these families. A removal is no change: each member has its own clock.
+   */
   #replace(
     ids: Iterable<string>,
     certificates: readonly CertificateRecord[],

@@ -60,7 +60,9 @@ export interface CertificateRecord {
 
 export interface RecordedTerms extends ClientTerms {
   readonly fingerprint: string;
-  /** Whether a member has signed it for a client. Anyone with the CA key can have signed the others. */
+  /**
+   * Whether a member has signed it for a client. Anyone with the CA key can have signed the others.
+   */
   readonly isRemote: boolean;
 }
 
@@ -80,7 +82,10 @@ export interface TrustState {
 export const emptyTrust: TrustState = { certificates: [], names: [] };
 /** How long an expired certificate stays listed. */
 const retentionMs = 86_400_000;
-/** Of one certificate's renewals, only the newest are listed, so that one client cannot fill the list. */
+/**
+ * Of one certificate's renewals, only the newest are listed, so that one client cannot fill the
+ * list.
+ */
 export const familyRecordsMax = 100;
 
 /** A certificate is dated after a revocation of its name, whatever this host's clock shows. */
@@ -131,7 +136,8 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
   const kept = withoutSuperseded(certificates, nowMs).filter(
     (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
   );
-  // Each descendant is marked, because it can outlive that CA, and earlier releases know no families.
+  // Each descendant is marked, because it can outlive that CA, and earlier releases know no
+  // families.
   const revoked = revokedFamilies(certificates);
   return {
     rotation,

@@ -112,7 +112,9 @@ export class TrustStore {
     });
   }
 
-  /** @returns why no other certificate may be obtained with this one; undefined if that is allowed. */
+  /**
+   * @returns why no other certificate may be obtained with this one; undefined if that is allowed.
+   */
   renewalError(certificate: X509Certificate): string | undefined {
     const error = this.clientError(certificate);
     if (error !== undefined) return error;

@@ -37,13 +37,18 @@ export class SiteAccess {
     return this.#hosts.has(host) ? undefined : host;
   }
 
-  /** Whether a page would gain access through the browser's certificate. `*` does not allow that. */
+  /**
+   * Whether a page would gain access through the browser's certificate. `*` does not allow that.
+   */
   hasDisallowedOrigin(request: HttpRequest): boolean {
     if (!request.hasCertificate || this.#origins.has(request.header("origin") ?? "")) return false;
     return isFromOtherPage((name) => request.header(name));
   }
 
-  /** Whether a page that `--cors` excludes has sent the request. A browser sends a simple POST without asking. */
+  /**
+   * Whether a page that `--cors` excludes has sent the request. A browser sends a simple POST
+   * without asking.
+   */
   hasUnlistedOrigin(request: HttpRequest): boolean {
     if (allows(this.#origins, "*")) return false;
     const origin = request.header("origin");

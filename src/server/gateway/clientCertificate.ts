@@ -1,5 +1,6 @@
-// Decides which HTTP requests may use the client certificate of their connection. A browser presents
-// its certificate for the requests of any page, and a reverse proxy for those of any client.
+// Decides which HTTP requests may use the client certificate of their connection. A browser
+// presents its certificate for the requests of any page, and a reverse proxy for those of any
+// client.
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";

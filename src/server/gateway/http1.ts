@@ -147,8 +147,8 @@ export class Http1Server {
     // Remove the time limit between two requests.
     if (socket instanceof Socket) socket.setTimeout(0);
     this.#server.emit("connection", socket);
-    // Node 20 also emits this event if the parser has paused the socket meanwhile, and would then read
-    // the whole body.
+    // Node 20 also emits this event if the parser has paused the socket meanwhile, and would then
+    // read the whole body.
     socket.once("resume", () => socket.isPaused() && socket.emit("pause"));
     socket.resume();
   }

@@ -76,7 +76,10 @@ export class JsonParts {
     this.#options = options;
   }
 
-  /** Returns the JSON for the next part of the message. A part may begin within the last field of the previous one. */
+  /**
+   * Returns the JSON for the next part of the message. A part may begin within the last field of
+   * the previous one.
+   */
   next(part: Uint8Array): string {
     let text = this.#at === 0 && part.length > 0 ? "{" : "";
     let rest = part;

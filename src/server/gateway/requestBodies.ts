@@ -14,7 +14,10 @@ const noBytes = Buffer.alloc(0);
 export class RequestBodies {
   readonly #limits: GatewayLimits;
   readonly #memory: ClientMemory;
-  /** The beginnings of waiting bodies. As unfinished requests, they would displace the bodies that they wait for. */
+  /**
+   * The beginnings of waiting bodies. As unfinished requests, they would displace the bodies that
+   * they wait for.
+   */
   readonly #readAhead: SharedBudget;
 
   constructor(limits: GatewayLimits, memory: ClientMemory) {

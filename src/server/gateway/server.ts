@@ -211,7 +211,9 @@ export class Gateway {
   }
 }
 
-/** Whether a browser opens the root URL. Browsers list HTML first; Java's default lists GIF next. */
+/**
+ * Whether a browser opens the root URL. Browsers list HTML first; Java's default lists GIF next.
+ */
 const opensRoot = (request: HttpRequest): boolean =>
   request.path === "/" &&
   request.method === "GET" &&

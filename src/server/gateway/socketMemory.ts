@@ -1,5 +1,6 @@
-// Counts the buffers of HTTP/1.1 and WebSocket connections in the memory that HTTP/2 connections share.
-// A part of their data cannot be dropped, so the heaviest connection is closed when a limit is reached.
+// Counts the buffers of HTTP/1.1 and WebSocket connections in the memory that HTTP/2 connections
+// share. A part of their data cannot be dropped, so the heaviest connection is closed when a limit
+// is reached.
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";

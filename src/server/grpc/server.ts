@@ -34,8 +34,8 @@ export interface GrpcServerOptions {
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   /**
-   * A method threw an error that is not a rejection. This callback may throw; the error is not caught
-   * here.
+   * A method threw an error that is not a rejection. This callback may throw; the error is not
+   * caught here.
    */
   readonly onInternalError: (error: unknown) => void;
 }

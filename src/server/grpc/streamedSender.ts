@@ -1,4 +1,5 @@
-// Sends a response whose end is read as the client receives it (server/api/reads/streamedResponse.ts).
+// Sends a response whose end is read as the client receives it
+// (server/api/reads/streamedResponse.ts).
 import { emptyBytes } from "../../base/bytes.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
@@ -42,7 +43,10 @@ export class StreamedSender implements StreamReceiver, PartReceiver {
     else this.#continue();
   }
 
-  /** A status cannot follow half a message. Clients report REFUSED_STREAM as UNAVAILABLE, and may retry. */
+  /**
+   * A status cannot follow half a message. Clients report REFUSED_STREAM as UNAVAILABLE, and may
+   * retry.
+   */
   onFailed(): void {
     this.#reset(this.#later.hasEffect ? ErrorCode.internalError : ErrorCode.refusedStream);
   }

@@ -199,7 +199,8 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #endWith(error: EtcdError): void {
     this.#call.stats.open--;
     this.#call.stats.finish(error.code);
-    // A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may retry.
+    // A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may
+    // retry.
     if (this.#isMidMessage) this.#stream.reset(ErrorCode.refusedStream);
     else this.#stream.endWith(this.#call.context.status.of(error), 200);
   }

@@ -1,4 +1,5 @@
-// Reports why clients have to wait for a member that lacks the cluster's data (member/initialCatchUp.ts).
+// Reports why clients have to wait for a member that lacks the cluster's data
+// (member/initialCatchUp.ts).
 
 import type { Member } from "../../member/member.ts";
 import { clientWaitTexts, conversionQuorumText } from "../../protocol/clientWaitText.ts";

@@ -148,9 +148,14 @@ export type ToMember =
        * from the log.
        */
       readonly initialVoters: readonly bigint[];
-      /** Continue without all other members, whatever their state. Missing when only the thread restarts. */
+      /**
+       * Continue without all other members, whatever their state. Missing when only the thread
+       * restarts.
+       */
       readonly forceAlone?: boolean;
-      /** Whether that option comes from a configuration, so that the next start would have it too. */
+      /**
+       * Whether that option comes from a configuration, so that the next start would have it too.
+       */
       readonly isForceConfigured?: boolean;
       /** Whether --from-etcd has created the data directory. */
       readonly isImported?: boolean;

@@ -115,7 +115,9 @@ export class DashboardRoutes {
     for (const handler of this.#activityStreams) handler.onCancel();
   }
 
-  /** Code that does not load, as after an upgrade under a running process, must not stop the member. */
+  /**
+   * Code that does not load, as after an upgrade under a running process, must not stop the member.
+   */
   #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
     const { post, onInternalError } = this.#parts;
     const requestAction =

@@ -14,7 +14,9 @@ export class DiskFaults {
   readonly #completions = new DelayQueue();
   #delayMs = 0;
 
-  /** @param syncSec the log's measured syncs, which include the delay as they would on a slow disk. */
+  /**
+   * @param syncSec the log's measured syncs, which include the delay as they would on a slow disk.
+   */
   constructor(log: RaftLog, syncSec: Histogram) {
     this.#log = log;
     replaceMethod(syncSec, "observe", (observe) => (seconds, times = 1) => {

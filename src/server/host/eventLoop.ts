@@ -76,7 +76,10 @@ export class EventLoop {
     this.#turnTimer = setTimeout(this.#onTimer, Math.max(1, Math.ceil(ms)));
   }
 
-  /** A timer whose request was postponed or withdrawn is left running, since Node would wake the thread for it anyway. */
+  /**
+   * A timer whose request was postponed or withdrawn is left running, since Node would wake the
+   * thread for it anyway.
+   */
   readonly #onTimer = (): void => {
     const dueMs = this.#requestedMs;
     this.#turnTimer = undefined;

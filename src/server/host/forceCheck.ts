@@ -1,5 +1,5 @@
-// Asks the known members before --force-new-cluster removes them. If their cluster works, a member of
-// `init` or `join` refuses. With etcd's flags it only warns, because scripts rely on the flag.
+// Asks the known members before --force-new-cluster removes them. If their cluster works, a member
+// of `init` or `join` refuses. With etcd's flags it only warns, because scripts rely on the flag.
 
 import path from "node:path";
 import { escapeControls } from "../../base/text/controlCharacters.ts";

@@ -64,7 +64,9 @@ const serializableRead: Check = ({ member, clientWait }, done) => {
   }
 };
 
-/** A member rejects reads while it is repaired, is isolated or waits. A restart would not help then. */
+/**
+ * A member rejects reads while it is repaired, is isolated or waits. A restart would not help then.
+ */
 const alive: Check = (source, done) => {
   const { isRepairing, isolationReason } = source.member.status();
   if (isRepairing || (isolationReason ?? source.clientWait?.()) !== undefined) done(undefined);

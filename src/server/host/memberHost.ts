@@ -1,5 +1,5 @@
-// Runs one member in a thread: it starts the member, performs the main thread's control messages, and ends
-// the thread after a stop or a failure.
+// Runs one member in a thread: it starts the member, performs the main thread's control messages,
+// and ends the thread after a stop or a failure.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId, Term } from "../../base/brand.ts";
@@ -220,12 +220,15 @@ export class MemberHost implements Lifecycle {
     this.#close(0);
   }
 
-  /** Ends like a crash, except that an LMDB batch in progress must finish before the thread may end. */
+  /**
+   * Ends like a crash, except that an LMDB batch in progress must finish before the thread may end.
+   */
   #close(code: number): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     const { gate, loop, peers, sockets, embedded, pages } = this.#host;
-    // From now on the thread ends itself. Terminating it while it closes could end the whole process.
+    // From now on the thread ends itself. Terminating it while it closes could end the whole
+    // process.
     gate.enter();
     loop.stop();
     // Connections are closed before the data that they use. One failure does not prevent the rest.

@@ -17,7 +17,9 @@ const shares = {
   incomingPeers: 64,
   metrics: 16,
 };
-/** With at least this limit, the shares for incoming connections are `ampleFactor` times as large. */
+/**
+ * With at least this limit, the shares for incoming connections are `ampleFactor` times as large.
+ */
 const ampleFiles = 8_192;
 const ampleFactor = 4;
 

@@ -1,5 +1,6 @@
 // Finds out whether a worker thread still has a timer, socket, port, thread or request.
-// Node lists only those that keep the thread alive, so this records the others when they are created.
+// Node lists only those that keep the thread alive, so this records the others when they are
+// created.
 
 /** Handles close in the next iteration of the event loop, and some only after a timer of 1 ms. */
 const turnsMax = 20;
@@ -31,7 +32,8 @@ export class OpenResources {
   }
 
   /**
-   * Waits briefly for resources that are closing. Those that stay open keep the thread alive from then on.
+   * Waits briefly for resources that are closing. Those that stay open keep the thread alive from
+   * then on.
    * @returns whether only the port to the parent thread is left.
    */
   async whenClosed(): Promise<boolean> {
@@ -47,7 +49,8 @@ export class OpenResources {
 }
 
 function isRecorded(type: string, resource: object): resource is Resource {
-  // Immediates run within a turn. A histogram has no callback, and only garbage collection closes it.
+  // Immediates run within a turn. A histogram has no callback, and only garbage collection closes
+  // it.
   if (!("hasRef" in resource) || type === "Immediate" || type === "ELDHISTOGRAM") return false;
   // Node caches the text of HTTP's Date header until this timer runs.
   return Reflect.get(resource, "_onTimeout")?.name !== "resetCache";

@@ -1,6 +1,7 @@
 // Hashes passwords in separate threads, which start when they are needed and end when idle.
 // Recently verified passwords are cached, and simultaneous checks of the same one share a single
-// hash. Hosts take turns, and within a host its connections, since a login has no verified user yet.
+// hash. Hosts take turns, and within a host its connections, since a login has no verified user
+// yet.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
@@ -28,7 +29,9 @@ export interface CheckTask {
 }
 
 export const bcryptCostDefault = 10;
-/** As many as a member has connections. Beyond this, the heaviest client's newest one is rejected. */
+/**
+ * As many as a member has connections. Beyond this, the heaviest client's newest one is rejected.
+ */
 export const queueMax = 10_000;
 /** A long password counts as one more for each this many characters, which bounds the memory. */
 export const charactersPerPlace = 4_096;

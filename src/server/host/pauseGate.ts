@@ -1,4 +1,5 @@
-// The shared memory through which the main thread observes and ends the pauses of a member's thread.
+// The shared memory through which the main thread observes and ends the pauses of a member's
+// thread.
 
 const openSlot = 0;
 const blockedSlot = 1;

@@ -1,5 +1,6 @@
-// The peers of a member: MessagePorts or loopback sockets to members of this process, at any time, and
-// sockets to members of others, according to the list of members. Until `open`, callers are asked to retry.
+// The peers of a member: MessagePorts or loopback sockets to members of this process, at any time,
+// and sockets to members of others, according to the list of members. Until `open`, callers are
+// asked to retry.
 //
 // In a cluster of `init`, both the member that receives `member add` or `member update` and the
 // leader reject a peer URL without TLS. If a release before 0.4.0 stored one, members log a
@@ -84,7 +85,9 @@ export class PeerNetwork {
   readonly #budgetBytes: () => number;
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
-  /** Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS. */
+  /**
+   * Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS.
+   */
   #requiresTls = false;
   #pki: PkiDirectory | undefined;
   #search: PeerSearch | undefined;
@@ -130,7 +133,9 @@ export class PeerNetwork {
     return this.#relay;
   }
 
-  /** Replaces the MessagePorts with WebSockets. Called instead of `open`, before anyone uses `link`. */
+  /**
+   * Replaces the MessagePorts with WebSockets. Called instead of `open`, before anyone uses `link`.
+   */
   useLoopback(
     self: Pick<LoopbackOptions, "clusterId" | "id" | "electionTicks">,
     onConnected: (peer: MemberId) => void,

@@ -1,6 +1,6 @@
-// Runs members in one thread, one after another, for cluster/threadPool.ts. All state of a member belongs
-// to its host, so the next one starts from nothing if no callback of the last one can still run.
-// Whenever that is in doubt, the thread exits, as it does without a pool.
+// Runs members in one thread, one after another, for cluster/threadPool.ts. All state of a member
+// belongs to its host, so the next one starts from nothing if no callback of the last one can still
+// run. Whenever that is in doubt, the thread exits, as it does without a pool.
 
 import { getHeapStatistics } from "node:v8";
 import { ThreadGate } from "../../base/threadGate.ts";

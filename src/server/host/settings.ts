@@ -1,5 +1,5 @@
-// The settings of a server and their defaults. They are resolved once, from flags or from the options of
-// `Cluster.start`, and reach the member's thread unchanged.
+// The settings of a server and their defaults. They are resolved once, from flags or from the
+// options of `Cluster.start`, and reach the member's thread unchanged.
 
 import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";

@@ -1,6 +1,6 @@
-// Stops a running member in order: it transfers the leadership, finishes the open requests, ends the
-// calls that wait for a lock, relays until the other voters can continue without it, and waits until
-// clients have read their responses.
+// Stops a running member in order: it transfers the leadership, finishes the open requests, ends
+// the calls that wait for a lock, relays until the other voters can continue without it, and waits
+// until clients have read their responses.
 
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -13,7 +13,9 @@ import type { HostResources } from "./resources.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax, relayMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
 
-/** Connections that stay open, such as those of watches, are closed after this time without output. */
+/**
+ * Connections that stay open, such as those of watches, are closed after this time without output.
+ */
 export const graceMs = 500;
 /** Time for requests that clients sent before they learned of the shutdown. */
 const inTransitMs = 150;
@@ -93,7 +95,10 @@ export class Shutdown {
     }
   }
 
-  /** Rejects the calls that wait for a lock or an election, and removes their keys while it can write. */
+  /**
+   * Rejects the calls that wait for a lock or an election, and removes their keys while it can
+   * write.
+   */
   async endWaiters(): Promise<void> {
     const { claims, member } = this.#running;
     if (claims.isStopping) return;
@@ -110,7 +115,10 @@ export class Shutdown {
     this.#host.log.warn(message, { calls: claims.calls.size });
   }
 
-  /** Ends early if the others are stopping too, since no successor can be elected without a majority. */
+  /**
+   * Ends early if the others are stopping too, since no successor can be elected without a
+   * majority.
+   */
   async #handOver(): Promise<void> {
     const { member } = this.#running;
     const { link } = this.#host.peers;
@@ -128,7 +136,10 @@ export class Shutdown {
     } while (hasMajority() && this.#clock.nowMs() < deadlineMs);
   }
 
-  /** Continues to vote and to relay, without clients, while other voters need this member as their relay. */
+  /**
+   * Continues to vote and to relay, without clients, while other voters need this member as their
+   * relay.
+   */
   async #relayWhileNeeded(deadlineMs: number): Promise<void> {
     const { log, post, sockets } = this.#host;
     const startMs = this.#clock.nowMs();

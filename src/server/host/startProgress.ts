@@ -23,8 +23,8 @@ const words: Readonly<Record<StartStep, { readonly description: string; readonly
   };
 
 /**
- * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %, about 20 s left`. The text changes with every
- * progress.
+ * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %, about 20 s left`. The
+ * text changes with every progress.
  */
 export function progressText({ step, done, total, remainingMs }: StartProgress): string {
   const { description, unit } = words[step];

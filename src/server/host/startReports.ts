@@ -1,5 +1,5 @@
-// Reports the progress of a member's start to the main thread. The event loop may be blocked until the
-// start is over, but posted messages still arrive.
+// Reports the progress of a member's start to the main thread. The event loop may be blocked until
+// the start is over, but posted messages still arrive.
 import type { Clock, OnProgress } from "../../base/ports.ts";
 import { remainingMsOf } from "../../base/time/remainingTime.ts";
 import type { StartProgress, StartStep } from "./startProgress.ts";

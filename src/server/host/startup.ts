@@ -75,7 +75,9 @@ export interface Lifecycle {
   onClose(close: () => unknown): void;
   /** Ends the thread after an error. A restart cannot fix a permanent one. */
   fail(error: unknown, options: { readonly permanent: boolean }): void;
-  /** Ends the thread after an unexpected error, since the member's state can no longer be trusted. */
+  /**
+   * Ends the thread after an unexpected error, since the member's state can no longer be trusted.
+   */
   readonly crash: (error: unknown) => void;
   readonly onRemoved: () => void;
 }
@@ -165,7 +167,8 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  // Without a lock, a takeover by a release before 0.4.0, which does not wait, is likely enough to check every time.
+  // Without a lock, a takeover by a release before 0.4.0, which does not wait, is likely enough to
+  // check every time.
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
   const hasConfiguredPeer =
@@ -378,7 +381,10 @@ function serve(
   return { claims: bound.claims, dashboard, frontend };
 }
 
-/** Until the member has the cluster's data, all protocols wait, except for health checks and metrics. */
+/**
+ * Until the member has the cluster's data, all protocols wait, except for health checks and
+ * metrics.
+ */
 function serveWhenReady(
   { host, lifecycle }: Start,
   member: Member,

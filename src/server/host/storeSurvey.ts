@@ -1,5 +1,6 @@
-// Checks a large store and indexes its keys in one pass over the file, before LMDB opens it. Another
-// thread checks (checkThread.ts), and this one builds the index meanwhile (src/docs/internals/storage.md).
+// Checks a large store and indexes its keys in one pass over the file, before LMDB opens it.
+// Another thread checks (checkThread.ts), and this one builds the index meanwhile
+// (src/docs/internals/storage.md).
 import { on } from "node:events";
 import { Worker } from "node:worker_threads";
 import { AssertionFailure } from "../../base/assert.ts";

@@ -1,5 +1,6 @@
-// Keeps a member of `init` or `join` stopped after it has given way to another history. Otherwise, a restart
-// policy would let the former members accept writes whenever the member that replaced them is down.
+// Keeps a member of `init` or `join` stopped after it has given way to another history. Otherwise,
+// a restart policy would let the former members accept writes whenever the member that replaced
+// them is down.
 
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";

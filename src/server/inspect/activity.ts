@@ -153,7 +153,9 @@ export class Activity {
     return { total: (sum - reported.total) * 1000, count: count - reported.count };
   }
 
-  /** Reads the end of the history instead of watching, which would cost something for each write. */
+  /**
+   * Reads the end of the history instead of watching, which would cost something for each write.
+   */
   #takeChanges(): KeyChange[] {
     const { store } = this.#parts.member.internals.applier;
     const reported = Math.max(this.#sampledRevision, store.compactedRevision);

@@ -1,4 +1,5 @@
-// Builds a member's load report for one user. Requests are sampled only while reports are requested.
+// Builds a member's load report for one user. Requests are sampled only while reports are
+// requested.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { withPrefix } from "../../base/collections/intervals.ts";

@@ -2,7 +2,8 @@
 //
 // This is threshold sampling. A request's priority is its cost divided by a random fraction. It is
 // kept if that exceeds the threshold, and then stands for threshold / cost requests, at least one.
-// Under a light load every request is kept, and a large request is kept under any load of small ones.
+// Under a light load every request is kept, and a large request is kept under any load of small
+// ones.
 
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import { errCanceled, errTooManyRequests } from "../../base/errors.ts";
@@ -95,7 +96,10 @@ export class LoadSampler implements LoadObserver {
     this.#onMessage(client, "write", undefined, bytes);
   }
 
-  /** Calls `visit` for each recent sample, with the number of requests per second that it stands for. */
+  /**
+   * Calls `visit` for each recent sample, with the number of requests per second that it stands
+   * for.
+   */
   forEach(visit: (sample: Sample, perSec: number) => void): void {
     const nowMs = this.#clock.nowMs();
     this.#advance(nowMs);
@@ -183,7 +187,10 @@ const isRepetition = (a: SlowSample, b: SlowSample): boolean =>
   a.keys?.from === b.keys?.from &&
   a.keys?.to === b.keys?.to;
 
-/** `top` and `endpoint health` read the key "health". A backup reads "\0" to learn the current revision. */
+/**
+ * `top` and `endpoint health` read the key "health". A backup reads "\0" to learn the current
+ * revision.
+ */
 const probeKeys = ["health", "\0"];
 
 const isProbe = ({ kind, keys }: RequestSummary): boolean =>

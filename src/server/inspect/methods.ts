@@ -81,7 +81,8 @@ function callsOf(
     response: (context: QueryContext, request: JsonRequest) => ResponseOf<Name>,
   ): [string, UnaryMethod] {
     return method(name, async (request, call) => {
-      // An unknown user takes no place in the queue, and a user may be deleted while its call waits.
+      // An unknown user takes no place in the queue, and a user may be deleted while its call
+      // waits.
       reject(access.existingUser());
       await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
       // The member may have closed its listeners and its store meanwhile.

@@ -4,7 +4,10 @@
 import { type Client, FairQueue } from "../../base/collections/fairQueue.ts";
 import { errTooManyRequests } from "../../base/errors.ts";
 
-/** A page has a few calls open at a time. Beyond this, the heaviest client's newest call is rejected. */
+/**
+ * A page has a few calls open at a time. Beyond this, the heaviest client's newest call is
+ * rejected.
+ */
 export const waitingCallsMax = 1_024;
 /** A request counts as one more call for each this many bytes, so at most 32 MiB wait. */
 export const bytesPerCall = 32 << 10;

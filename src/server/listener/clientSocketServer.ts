@@ -1,4 +1,5 @@
-// The WebSocket server of a member, for batches of calls from embedded clients (src/docs/internals/runtime.md).
+// The WebSocket server of a member, for batches of calls from embedded clients
+// (src/docs/internals/runtime.md).
 //
 // accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
 //

@@ -1,11 +1,14 @@
-// The long responses and stream messages of one client, sent in parts. Calls take turns; the messages
-// of one stream keep their order.
+// The long responses and stream messages of one client, sent in parts. Calls take turns; the
+// messages of one stream keep their order.
 
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { StreamedParts } from "../api/call.ts";
 
-/** The last record: it completes a response, a message of a stream or the stream itself, or more follows. */
+/**
+ * The last record: it completes a response, a message of a stream or the stream itself, or more
+ * follows.
+ */
 type LastKind = "response" | "message" | "end" | "part";
 
 interface LargeResponse {

@@ -41,7 +41,9 @@ export interface ListenerOptions {
   readonly http2?: Partial<Http2Limits>;
   /** Limit of client connections, of all protocols and addresses together. */
   readonly connectionsMax?: number | (() => number) | undefined;
-  /** Limits what the kernel keeps for clients that do not read. Default: as with unlimited memory. */
+  /**
+   * Limits what the kernel keeps for clients that do not read. Default: as with unlimited memory.
+   */
   readonly memoryLimits?: Pick<MemoryLimits, "responseBytes" | "streamBacklogBytes">;
   /** Limit of connections to the addresses for metrics, which do not count as clients. */
   readonly metricsConnectionsMax?: number | undefined;
@@ -276,7 +278,10 @@ export class Listener {
     await stopped;
   }
 
-  /** A count of bytes that grows with every write, and whether a client may not have received all yet. */
+  /**
+   * A count of bytes that grows with every write, and whether a client may not have received all
+   * yet.
+   */
   get output(): { readonly bytes: number; readonly isInTransit: boolean } {
     const sockets = [...this.#sockets, ...this.#tlsSockets];
     return {
@@ -310,7 +315,8 @@ export class Listener {
     return true;
   }
 
-  // The first few sockets keep the default, since they cannot fill the memory and need no native code then.
+  // The first few sockets keep the default, since they cannot fill the memory and need no native
+  // code then.
   #limitKernelBuffer(socket: Socket): void {
     const { responseBytes, streamBacklogBytes } = this.#options.memoryLimits ?? fullMemoryLimits;
     if (this.#sockets.size * kernelUnsentBytesMax <= responseBytes / 4) return;

@@ -96,7 +96,9 @@ type Route =
   | { readonly kind: "stream"; readonly method: StreamMethod; readonly isFinite: boolean }
   | { readonly kind: "none"; readonly rejection: EtcdError };
 
-/** Time for a client to react to "go away". It usually closes the connection after one round trip. */
+/**
+ * Time for a client to react to "go away". It usually closes the connection after one round trip.
+ */
 const goAwayMsMax = 500;
 
 export class Session implements CallVisitor, CallOwner {
@@ -180,7 +182,10 @@ export class Session implements CallVisitor, CallOwner {
     else this.#headers.set(name, value);
   }
 
-  /** Asks the client to use another connection. If it cannot be asked, rejects its calls from now on. */
+  /**
+   * Asks the client to use another connection. If it cannot be asked, rejects its calls from now
+   * on.
+   */
   drain(): void {
     if (this.#acceptsUntilMs !== undefined) return;
     this.#acceptsUntilMs = this.#host.clock.nowMs() + (this.#understandsGoAway ? goAwayMsMax : 0);

@@ -34,8 +34,8 @@ export interface CallOwner {
   onStreamMessageInParts(id: number, parts: readonly Uint8Array[], isComplete: boolean): boolean;
   onStreamEnded(id: number): void;
   /**
-   * Runs a method's code. An exception ends the stream if it is a rejection, and is an internal error
-   * otherwise.
+   * Runs a method's code. An exception ends the stream if it is a rejection, and is an internal
+   * error otherwise.
    */
   guard(stream: SessionStream | undefined, run: () => void): void;
 }
@@ -139,7 +139,10 @@ export class SessionStream implements StreamCall {
   readonly #creditBytesMax: number;
   #handler: StreamHandler | undefined;
   #creditBytes: number;
-  /** Of messages in parts since there was credit. The limit of responses bounds them, not the overdraft. */
+  /**
+   * Of messages in parts since there was credit. The limit of responses bounds them, not the
+   * overdraft.
+   */
   #partialMessageBytes = 0;
   /** Of an incomplete message: all its parts so far, and those that the session has not sent. */
   #incompleteBytes = 0;

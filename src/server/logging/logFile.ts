@@ -1,5 +1,5 @@
-// Writes the files of the server log and the access log. A file can be rotated at a size limit, as in etcd:
-// etcd.log becomes etcd-2026-01-31T23-59-59.000.log, and optionally .gz. The methods use
+// Writes the files of the server log and the access log. A file can be rotated at a size limit, as
+// in etcd: etcd.log becomes etcd-2026-01-31T23-59-59.000.log, and optionally .gz. The methods use
 // libuv's thread pool, except `check` and `writeSync`.
 import * as fs from "node:fs";
 import { mkdir, readdir, rename, rm, stat } from "node:fs/promises";

@@ -1,5 +1,6 @@
 // Writes the lines of all threads to the log's files and streams, in order. The writes run in
-// libuv's thread pool, one at a time, so a hung disk or a stopped terminal blocks one pool thread only.
+// libuv's thread pool, one at a time, so a hung disk or a stopped terminal blocks one pool thread
+// only.
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { type Attempt, type Attempts, attemptSync, lineAttempts } from "../../base/lineWriter.ts";
 import { formatLine, type LogFormat } from "../../base/system.ts";
@@ -54,7 +55,10 @@ export class LogWriter {
     for (const output of this.#outputs) output.reopen?.();
   }
 
-  /** Waits for the current write and starts no other. Call it before `process.exit`, which would hide that write's result. */
+  /**
+   * Waits for the current write and starts no other. Call it before `process.exit`, which would
+   * hide that write's result.
+   */
   stop(): Promise<void> {
     this.#isStopped = true;
     return new Promise((resolve) => {

@@ -33,7 +33,9 @@ export class FrameCounts {
 export class CountedLink implements PeerLink {
   readonly #link: PeerLink;
   readonly #clock: Clock;
-  /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
+  /**
+   * Only a leader measures: followers answer it at once, while a leader may delay its responses.
+   */
   isLeader = false;
   readonly peers = new Map<MemberId, PeerCounters>();
   readonly sentFrames = new FrameCounts();

@@ -24,7 +24,9 @@ export interface ProxyHooks {
 
 const txnPath = "/etcdserverpb.KV/Txn";
 const memberListPath = "/etcdserverpb.Cluster/MemberList";
-/** Lease requests are left out: clients send and repeat them without the application's knowledge. */
+/**
+ * Lease requests are left out: clients send and repeat them without the application's knowledge.
+ */
 const writePaths = pathsWhere(({ effect }) => effect === "writeKeys");
 
 export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTable {

@@ -71,7 +71,9 @@ export class PeerTls {
     });
   }
 
-  /** @returns why an outgoing connection must be closed. It is also closed if its CA is replaced. */
+  /**
+   * @returns why an outgoing connection must be closed. It is also closed if its CA is replaced.
+   */
   admitOutgoing(socket: Socket): string | undefined {
     return socket instanceof TLSSocket ? this.#connections?.admit(socket) : undefined;
   }

@@ -6,7 +6,9 @@ import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:t
 type Fields = Pick<PeerCertificate, "raw" | "subject" | "serialNumber">;
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
 
-/** The remote certificate of a completed handshake. Cached, since Node.js decodes it on each call. */
+/**
+ * The remote certificate of a completed handshake. Cached, since Node.js decodes it on each call.
+ */
 export function remoteFields(socket: TLSSocket): Fields | undefined {
   if (!fieldsBySocket.has(socket)) {
     const { raw, subject, serialNumber } = socket.getPeerCertificate() ?? {};

@@ -51,8 +51,8 @@ export abstract class RequestProgress implements CallTrace {
 }
 
 /**
- * The phases follow each other without gaps, and their times count from the start of the request. The
- * first step without an end lasts to the response.
+ * The phases follow each other without gaps, and their times count from the start of the request.
+ * The first step without an end lasts to the response.
  */
 export function phasesOf<Name>(
   steps: Steps<Name>,

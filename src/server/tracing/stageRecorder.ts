@@ -1,5 +1,5 @@
-// Records the stages of requests and the activities that may delay them. It observes the member only
-// while a recording is open.
+// Records the stages of requests and the activities that may delay them. It observes the member
+// only while a recording is open.
 
 import { PerformanceObserver } from "node:perf_hooks";
 import type { Clock } from "../../base/ports.ts";

@@ -1,5 +1,5 @@
-// Serves Inspect.Stages; see protocol/stages.ts. Only administrators may call it. Since the client asks for
-// each report, its credentials are checked again for each.
+// Serves Inspect.Stages; see protocol/stages.ts. Only administrators may call it. Since the client
+// asks for each report, its credentials are checked again for each.
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errStopped, errTooManyRequests, StatusCode } from "../../base/errors.ts";

@@ -19,7 +19,9 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
   };
 }
 
-/** Of the nearest control group that has a CPU limit. In a container, that is the root of the mount. */
+/**
+ * Of the nearest control group that has a CPU limit. In a container, that is the root of the mount.
+ */
 function throttlingOf(
   read: (path: string) => string,
 ): Pick<ThreadTotals, "periods" | "throttledPeriods"> {

@@ -1,5 +1,6 @@
-// Limits the connections of a port that must stay reachable. At the limit, a new connection replaces
-// an old one instead of being rejected, so idle connections cannot lock out peers or health checks.
+// Limits the connections of a port that must stay reachable. At the limit, a new connection
+// replaces an old one instead of being rejected, so idle connections cannot lock out peers or
+// health checks.
 
 import type { Socket } from "node:net";
 import { remoteHostOf } from "../../base/addressOf.ts";

@@ -1,5 +1,6 @@
-// Receives peer frames and sends small ones, each one binary WebSocket message (RFC 6455, 5.2), without the
-// stream layers of ws and Node. The same applies to empty pings and pongs. ws handles all other frames.
+// Receives peer frames and sends small ones, each one binary WebSocket message (RFC 6455, 5.2),
+// without the stream layers of ws and Node. The same applies to empty pings and pongs. ws handles
+// all other frames.
 
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
@@ -94,8 +95,8 @@ function write({ stream, isOutgoing }: FrameConnection, type: number, frame: Uin
 }
 
 /**
- * Passes a copy of each usual frame at the start of a read to the link. The first other frame and the rest
- * of that read go to ws, which emits its messages synchronously, so the order is kept.
+ * Passes a copy of each usual frame at the start of a read to the link. The first other frame and
+ * the rest of that read go to ws, which emits its messages synchronously, so the order is kept.
  */
 export function receiveFrames(
   connection: FrameConnection,

@@ -287,7 +287,9 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   return urls.every((url) => valid.test(url)) ? urls : [];
 }
 
-/** The dialler's side: passes on a rejection by which the expected member disagrees with this one. */
+/**
+ * The dialler's side: passes on a rejection by which the expected member disagrees with this one.
+ */
 export function reportRejection(
   { statusCode, headers }: Pick<IncomingMessage, "statusCode" | "headers">,
   self: PeerIdentity,

@@ -1,5 +1,6 @@
-// Distinguishes the running instances of a member, so that `quorlet doctor` can report two copies of
-// one data directory. The result is only reported: it never decides which connection is accepted.
+// Distinguishes the running instances of a member, so that `quorlet doctor` can report two copies
+// of one data directory. The result is only reported: it never decides which connection is
+// accepted.
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 

@@ -1,9 +1,9 @@
 // WebSockets on the loopback interface between the members of one process.
 //
-// Each start of a member has a free port and a random key, which the main thread passes to the other
-// members. Neither is stored, so the data does not depend on the transport. A handshake must contain
-// the key of its receiver: IDs would not exclude a copy of the data directory, or another user of the
-// host, who could then bypass TLS and authentication.
+// Each start of a member has a free port and a random key, which the main thread passes to the
+// other members. Neither is stored, so the data does not depend on the transport. A handshake must
+// contain the key of its receiver: IDs would not exclude a copy of the data directory, or another
+// user of the host, who could then bypass TLS and authentication.
 
 import { randomBytes } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
@@ -72,7 +72,9 @@ export class LoopbackNetwork {
     return { url: `ws://${host}:${this.#listener.port}`, key: this.#key };
   }
 
-  /** @param address undefined if the peer's thread has ended. Its port may then belong to anyone. */
+  /**
+   * @param address undefined if the peer's thread has ended. Its port may then belong to anyone.
+   */
   setPeer(peer: MemberId, address: LoopbackAddress | undefined): void {
     if (address === undefined) {
       this.#peerKeys.delete(peer);

@@ -20,7 +20,9 @@ export interface NameSources {
 export const systemLookupMsMax = 100;
 /** For this long, a result of the system resolver takes precedence over a direct lookup. */
 const freshMs = 5_000;
-/** While DNS times out for a known name, one lookup in this many still goes to the system resolver. */
+/**
+ * While DNS times out for a known name, one lookup in this many still goes to the system resolver.
+ */
 const timeoutsPerSystemLookup = 100;
 /** Limit of names that are being resolved, and of remembered results. */
 const namesMax = 1_024;

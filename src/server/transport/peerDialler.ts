@@ -58,7 +58,9 @@ export interface DialLimits {
   readonly redialMsMax: number;
 }
 
-/** The old address of a replaced container does not respond, while its name may have the new one. */
+/**
+ * The old address of a replaced container does not respond, while its name may have the new one.
+ */
 const nameRefreshMs = 500;
 
 export class PeerDialler {

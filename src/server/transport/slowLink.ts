@@ -1,4 +1,5 @@
-// Injects latency, jitter and a bandwidth limit into one direction of a link. Order is kept, as in TCP.
+// Injects latency, jitter and a bandwidth limit into one direction of a link. Order is kept, as in
+// TCP.
 import { DelayQueue } from "./delayQueue.ts";
 
 export interface LinkConditions {

@@ -68,14 +68,18 @@ export interface SocketLinkOptions {
   readonly limits?: Partial<SocketLinkLimits>;
   /** What the memory budget allows at present for the backlog of a connection, if that is less. */
   readonly budgetBytes?: () => number;
-  /** Serves the peers in this process, which `setPeer` has not set. This link takes it over and closes it. */
+  /**
+   * Serves the peers in this process, which `setPeer` has not set. This link takes it over and
+   * closes it.
+   */
   readonly local?: PortLink;
   /** For peers with https addresses. */
   readonly tls?: PeerTls;
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
   readonly isEnrolled?: boolean;
   /**
-   * Decides about each request and response of a peer. Missing: the peers set with `setPeer` are members.
+   * Decides about each request and response of a peer. Missing: the peers set with `setPeer` are
+   * members.
    */
   readonly peerStatus?: PeerStatusOf;
 }
@@ -177,7 +181,10 @@ export class SocketLink implements PeerLink {
     this.#peers.delete(id);
   }
 
-  /** Call it regularly. Once per heartbeat interval, it pings idle connections and closes silent ones. */
+  /**
+   * Call it regularly. Once per heartbeat interval, it pings idle connections and closes silent
+   * ones.
+   */
   tick(nowMs: number): void {
     if (nowMs < this.#heartbeatDueMs) return;
     const { heartbeatMs } = this.#limits;

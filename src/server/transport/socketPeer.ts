@@ -1,7 +1,7 @@
-// The two WebSocket connections to one peer. Both members dial a connection that is missing; if both
-// succeed, both keep the one that the lower ID dialled.
-// Both read the duplicate until the lower ID closes it. A new connection in the same direction
-// replaces the old one. When the main connection closes, a member redials immediately.
+// The two WebSocket connections to one peer. Both members dial a connection that is missing; if
+// both succeed, both keep the one that the lower ID dialled. Both read the duplicate until the
+// lower ID closes it. A new connection in the same direction replaces the old one. When the main
+// connection closes, a member redials immediately.
 //
 // A connection without traffic in both directions is pinged, and one ping and its pong serve both
 // ends. These checks run in the member's tick, and so at most once per --heartbeat-interval.

@@ -113,8 +113,8 @@ function isHealthCheck({ method, url, headers }: IncomingMessage): boolean {
 }
 
 /**
- * Serves one anonymous tunnel per turn of the event loop. Hundreds of TLS handshakes in one turn would
- * delay the member's heartbeats.
+ * Serves one anonymous tunnel per turn of the event loop. Hundreds of TLS handshakes in one turn
+ * would delay the member's heartbeats.
  */
 class AnonymousTurns {
   /** The waiting work of each tunnel, oldest first. */

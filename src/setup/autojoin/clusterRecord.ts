@@ -4,7 +4,9 @@ import { saveCommand } from "../../protocol/agreementText.ts";
 import { type ClusterIds, idsText } from "../clusterIds.ts";
 import type { Platform } from "./platform.ts";
 
-/** @returns undefined if no cluster has served, or a release before 0.5.0 recorded it without IDs. */
+/**
+ * @returns undefined if no cluster has served, or a release before 0.5.0 recorded it without IDs.
+ */
 export async function recordedCluster(platform: Platform): Promise<ClusterIds | undefined> {
   const text = (await platform.read("created")) ?? "";
   const [, clusterId, historyId] = /^cluster (\w+)(?: with history (\w+))?$/.exec(text) ?? [];

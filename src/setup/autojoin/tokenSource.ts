@@ -5,7 +5,9 @@ const tokenTtlMs = 300_000;
 /** Leaves more than the default of --join-timeout. */
 const tokenReuseMs = 180_000;
 
-/** Reuses tokens, so that a container that keeps restarting cannot reach the limit on their number. */
+/**
+ * Reuses tokens, so that a container that keeps restarting cannot reach the limit on their number.
+ */
 export function tokenSource(local: LocalMember): () => Promise<string> {
   let last = { token: "", ca: "", createdMs: 0 };
   return async () => {

@@ -9,8 +9,8 @@ import { differ, idsIn } from "../clusterIds.ts";
 import type { Container } from "./nextStep.ts";
 
 /**
- * A volume under another address may be a copy, whose original is only restarting. The two cannot be
- * distinguished, so the operator must name the old address.
+ * A volume under another address may be a copy, whose original is only restarting. The two cannot
+ * be distinguished, so the operator must name the old address.
  *
  * @param wanted the peer URLs of this container.
  * @param moveFrom the value of --move-from.

@@ -1,6 +1,6 @@
 // Injects one fault or two into the healed cluster. Liveness: a healthy majority commits within the
-// scenario's bound, and then passes the checks of service.ts while the fault continues. Churn: there are
-// no more elections than the fault requires.
+// scenario's bound, and then passes the checks of service.ts while the fault continues. Churn:
+// there are no more elections than the fault requires.
 import type { Prng } from "../../base/prng.ts";
 import type { OperationState } from "../clients/operation.ts";
 import type { SimCluster } from "../cluster.ts";

@@ -1,4 +1,5 @@
-// The index and leases that were built while a snapshot arrived equal those that a start would read.
+// The index and leases that were built while a snapshot arrived equal those that a start would
+// read.
 
 import type { MemberId } from "../../base/brand.ts";
 import { Applier } from "../../state/apply/applier.ts";

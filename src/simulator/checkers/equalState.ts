@@ -1,5 +1,6 @@
-// Members that have applied the same entries hold the same replicated records. A member is also compared
-// after it has loaded its store or a snapshot, which reveals a change that was applied but not stored.
+// Members that have applied the same entries hold the same replicated records. A member is also
+// compared after it has loaded its store or a snapshot, which reveals a change that was applied but
+// not stored.
 //
 // The history ID and the times of revisions have their own checkers.
 import type { MemberId } from "../../base/brand.ts";

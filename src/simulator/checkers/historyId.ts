@@ -1,5 +1,5 @@
-// A cluster has a history ID before its first write, and keeps it on all members and across restarts and
-// snapshots. A restored cluster raises its revision at the same time.
+// A cluster has a history ID before its first write, and keeps it on all members and across
+// restarts and snapshots. A restored cluster raises its revision at the same time.
 import type { MemberId } from "../../base/brand.ts";
 import type { Applier } from "../../state/apply/applier.ts";
 import { Violation } from "./violation.ts";

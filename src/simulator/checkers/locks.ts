@@ -1,9 +1,9 @@
-// Checks that a lock goes to the first live waiter, and never to one whose key was already deleted at
-// the last quorum read. Once it is granted, its key is removed only by the end of its lease or by an
-// explicit request, and never by one that the same connection sent before the call.
+// Checks that a lock goes to the first live waiter, and never to one whose key was already deleted
+// at the last quorum read. Once it is granted, its key is removed only by the end of its lease or
+// by an explicit request, and never by one that the same connection sent before the call.
 //
-// Calls that fail leave no key, unless another call may hold the lock with it. A call needs a bounded
-// number of commands, and does not fail because of another call's cleanup.
+// Calls that fail leave no key, unless another call may hold the lock with it. A call needs a
+// bounded number of commands, and does not fail because of another call's cleanup.
 import type { LeaseId } from "../../base/brand.ts";
 import type { AppliedChange } from "./history.ts";
 import { check } from "./violation.ts";
@@ -14,7 +14,10 @@ const name = "locks";
 export const lockName = "q";
 const lockKeysFrom = `${lockName}/`;
 
-/** Commands of a call for each generation of its key: two to enter, and two claims of three attempts. */
+/**
+ * Commands of a call for each generation of its key: two to enter, and two claims of three
+ * attempts.
+ */
 const commandsMax = 8;
 
 /** A Lock call, or a request that removes its key. */
@@ -58,7 +61,10 @@ interface Waiter {
   /** The requests that may have deleted it. */
   causes: readonly LockRequest[];
   hasLeaseAfterDeletion: boolean;
-  /** Whether it was the first when calls through several members failed, so that none could delete it. */
+  /**
+   * Whether it was the first when calls through several members failed, so that none could delete
+   * it.
+   */
   mayBeHeld: boolean;
 }
 
@@ -179,7 +185,10 @@ export class LockChecker {
     }
   }
 
-  /** A lease outlasts its keys within the revision that deletes them, so it is examined after the turn. */
+  /**
+   * A lease outlasts its keys within the revision that deletes them, so it is examined after the
+   * turn.
+   */
   afterTurn({ revision, lessor }: LeaseState): void {
     if (this.#deleted.length === 0) return;
     for (const waiter of this.#deleted.filter(({ deleted }) => deleted <= revision)) {

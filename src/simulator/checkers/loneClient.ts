@@ -1,5 +1,5 @@
-// After the faults, the disks become slow or the members distant, and a single client sends a burst.
-// The cluster can finish it within a few round trips, so none of its writes may be rejected.
+// After the faults, the disks become slow or the members distant, and a single client sends a
+// burst. The cluster can finish it within a few round trips, so none of its writes may be rejected.
 import type { Prng } from "../../base/prng.ts";
 import type { SimCluster } from "../cluster.ts";
 import { checkConverges } from "./progress.ts";

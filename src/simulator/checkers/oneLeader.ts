@@ -1,5 +1,5 @@
-// Election safety: at most one leader per term, one vote per member and term, its own included, which is
-// durable before it counts; and terms that only rise.
+// Election safety: at most one leader per term, one vote per member and term, its own included,
+// which is durable before it counts; and terms that only rise.
 import { type MemberId, noMember, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
 import type { HardState } from "../../raft/types.ts";

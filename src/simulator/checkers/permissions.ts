@@ -33,7 +33,9 @@ export interface ReadAttempt {
   readonly rejection: string | undefined;
 }
 
-/** Increases with every change of permissions. Enabling authentication does not change the revision. */
+/**
+ * Increases with every change of permissions. Enabling authentication does not change the revision.
+ */
 export const authVersionOf = (auth: Pick<AuthState, "revision" | "isEnabled">): number =>
   auth.revision + Number(auth.isEnabled);
 

@@ -1,4 +1,5 @@
-// Liveness: once everything is healed, every request ends, every member serves, and all states agree.
+// Liveness: once everything is healed, every request ends, every member serves, and all states
+// agree.
 import { encodeCompactionRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
@@ -87,7 +88,8 @@ function checkNothingIsHeld(cluster: SimCluster): void {
   );
   for (const member of members) {
     const describe = (): string => `a request that has ended holds a revision at m${member.id}`;
-    // The hold of a response would expire during the wait. That of a corruption check ends with the check.
+    // The hold of a response would expire during the wait. That of a corruption check ends with the
+    // check.
     check(member.applier?.store.expireHolds(0) === 0, name, describe);
     waitFor(cluster, serveUs, describe, () => member.applier?.store.isCompactionHeld === false);
   }
@@ -204,7 +206,9 @@ function haveEqualAppliedIndex(members: readonly SimMember[]): boolean {
   return applied.every((index) => index !== undefined && index === applied[0]);
 }
 
-/** An automatic compaction can be applied between the hashes of two members, so they are repeated. */
+/**
+ * An automatic compaction can be applied between the hashes of two members, so they are repeated.
+ */
 const hashAttemptsMax = 3;
 
 function collectHashes(cluster: SimCluster, attempt = 1): ReadonlyMap<bigint, string> {

@@ -30,7 +30,9 @@ interface Prefix {
   readonly value: string | undefined;
 }
 
-/** @throws {Violation} when there is no order for the calls of this key, or none was found in time. */
+/**
+ * @throws {Violation} when there is no order for the calls of this key, or none was found in time.
+ */
 export function checkRegister(key: string, calls: readonly RegisterCall[]): void {
   const search = new Search(calls);
   const stuck = search.run();

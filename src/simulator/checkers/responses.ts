@@ -2,10 +2,10 @@
 // that revision was current between the call and its return.
 //
 // Revisions order all writes, and a read's header names the state that it saw. Sort the operations
-// by revision, with the reads of a revision after its write, in the order of their calls. This order
-// is legal if each response matches the state at its position. It respects real time if no operation
-// precedes one that had returned before it was called. `floor` is stricter: it is the highest revision
-// that any member had applied at the call, even if no client had seen it.
+// by revision, with the reads of a revision after its write, in the order of their calls. This
+// order is legal if each response matches the state at its position. It respects real time if no
+// operation precedes one that had returned before it was called. `floor` is stricter: it is the
+// highest revision that any member had applied at the call, even if no client had seen it.
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import type { RangeResponse, TxnResponse } from "../../protocol/proto/responses.ts";
 import {

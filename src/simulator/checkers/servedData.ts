@@ -1,5 +1,6 @@
-// From the first moment at which a member would serve clients, its state has every write that any member
-// had applied before its first start, and every entry that its log has recorded as committed.
+// From the first moment at which a member would serve clients, its state has every write that any
+// member had applied before its first start, and every entry that its log has recorded as
+// committed.
 
 import type { MemberId } from "../../base/brand.ts";
 import type { Member } from "../../member/member.ts";

@@ -1,5 +1,6 @@
-// Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients, the work
-// of other clients finishes within its bound at every healthy member. The idle cluster then sends little.
+// Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients,
+// the work of other clients finishes within its bound at every healthy member. The idle cluster
+// then sends little.
 import { LeaseId, noLease } from "../../base/brand.ts";
 import { errCompacted, errLeaseExists, errLeaseNotFound } from "../../base/errors.ts";
 import {
@@ -27,7 +28,9 @@ const name = "liveness";
 const holderTtlSec = 2;
 const waiterTtlSec = 600;
 
-/** A leader drops proposals while too much is uncommitted, and they are repeated after this time. */
+/**
+ * A leader drops proposals while too much is uncommitted, and they are repeated after this time.
+ */
 const resendUs = 2_000_000;
 
 type Work = "request" | "watcher" | "expiry" | "handover" | "compaction";
@@ -39,17 +42,22 @@ const boundsUs: Readonly<Record<Work, number>> = {
   watcher: 2_000_000,
   // The TTL and 1.5 election timeouts (src/docs/internals/leases.md).
   expiry: 1_000_000 * holderTtlSec + 1_500_000 + resendUs,
-  // The lock connection rejects some reads, and then delays the removal of the key by up to a second.
+  // The lock connection rejects some reads, and then delays the removal of the key by up to a
+  // second.
   handover: resendUs + 2_000_000,
-  // A slow watcher may delay it for 5 s, and again with a long message that begins meanwhile. The store
-  // then writes up to two batches.
+  // A slow watcher may delay it for 5 s, and again with a long message that begins meanwhile. The
+  // store then writes up to two batches.
   compaction: 12_000_000,
 };
 /** Without this limit, elections could extend the bounds for ever. */
 const electionsMax = 4;
-/** Per second. In each tick, a member may send a heartbeat and a probe of 2 KiB to each other one. */
+/**
+ * Per second. In each tick, a member may send a heartbeat and a probe of 2 KiB to each other one.
+ */
 const idleLinkBytesMax = 25_000;
-/** Per second, for each member that is behind. The leader repeats 32 KiB per tick (raft/backoff.ts). */
+/**
+ * Per second, for each member that is behind. The leader repeats 32 KiB per tick (raft/backoff.ts).
+ */
 const idleRepeatedBytesMax = 400_000;
 /** Long enough to include data that is repeated after a pause. */
 const idlePeriodSec = 3;
@@ -155,12 +163,15 @@ class ServiceCheck {
     this.#propose(CommandKind.leaseRevoke, encodeLeaseIdRequest(new Writer(), { id: waiterLease }));
   }
 
-  /** Even without previous values, the events of their deletion exceed the memory for one revision. */
+  /**
+   * Even without previous values, the events of their deletion exceed the memory for one revision.
+   */
   #putManyKeys(): void {
     const { features } = this.#cluster.config;
     if (features.largeDeletion === 0) return;
     const isByLease = features.largeDeletion === 2;
-    // The budget applies to revisions of more than 256 rows, unless the seed has lowered that number.
+    // The budget applies to revisions of more than 256 rows, unless the seed has lowered that
+    // number.
     const countMin = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
     const bytes = 1.1 * revisionBytesOf(features);
     const count = Math.max(countMin, Math.ceil(bytes / txnBytesMax));
@@ -253,7 +264,8 @@ class ServiceCheck {
   #put(requests: readonly PutRequest[]): void {
     const success = requests.map((request) => ({ kind: "put", request }) as const);
     const body = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    // With a small budget these are large writes, which compete with the flood for several slow batches.
+    // With a small budget these are large writes, which compete with the flood for several slow
+    // batches.
     const isStoreSlow = this.#cluster.members.some(({ disk }) => disk.isStoreSlow);
     this.#propose(CommandKind.txn, body, isStoreSlow ? 6 * slowStoreUs : 0);
   }

@@ -1,5 +1,5 @@
-// The time of a revision matches the leader's wall clock when it appended the write. It is the same on
-// all members, also after restarts and snapshots, and a lookup never contradicts it.
+// The time of a revision matches the leader's wall clock when it appended the write. It is the same
+// on all members, also after restarts and snapshots, and a lookup never contradicts it.
 import type { MemberId } from "../../base/brand.ts";
 import type { RaftStatus } from "../../raft/ready.ts";
 import { timestampIntervalMs } from "../../raft/timestamp.ts";

@@ -1,7 +1,8 @@
 // The error that a checker throws when an invariant is violated.
 //
 // Most checkers are files in checkers/. The other names in a report stand for these properties:
-// - agreement: no member reports a different history or state; after restores, see restores/restores.ts.
+// - agreement: no member reports a different history or state; after restores, see
+//   restores/restores.ts.
 // - call: each request gets one response in time.
 // - rangeGuard: a compare over a range has the correct result.
 // - maintenance: a physical compaction responds neither early nor late.

@@ -1,5 +1,6 @@
-// A watcher is cancelled as compacted, and a progress request is ignored, only if the client lagged:
-// it started in the past, it stopped reading, or its member needed a snapshot or completed a restore.
+// A watcher is cancelled as compacted, and a progress request is ignored, only if the client
+// lagged: it started in the past, it stopped reading, or its member needed a snapshot or completed
+// a restore.
 import type { WatchId } from "../../protocol/proto/watch.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "./violation.ts";

@@ -1,5 +1,5 @@
-// The watchers of a stream take turns: while one is behind and does not advance, the others fill the
-// stream with their backlogs only a limited number of times.
+// The watchers of a stream take turns: while one is behind and does not advance, the others fill
+// the stream with their backlogs only a limited number of times.
 import type { MemberId } from "../../base/brand.ts";
 import { Pace, type Watcher, type WatcherId } from "../../state/watch/stream.ts";
 import type { World } from "../world.ts";
@@ -7,7 +7,8 @@ import { check } from "./violation.ts";
 
 /**
  * A watcher passes through the queue at most twice: to try the index, and to read the history. Each
- * watcher in it may be overtaken by all others, and each turn may follow a message sent out of turn.
+ * watcher in it may be overtaken by all others, and each turn may follow a message sent out of
+ * turn.
  */
 const fillsMaxOf = (watchers: number): number => 2 * watchers * watchers * 2;
 

@@ -10,7 +10,9 @@ import type { SimMember } from "../simMember.ts";
 import { anyOf, type World } from "../world.ts";
 import { keysFrom } from "./operation.ts";
 
-/** Only the workload expects rejections. The other prefixes are those of leases, locks and users. */
+/**
+ * Only the workload expects rejections. The other prefixes are those of leases, locks and users.
+ */
 const tightPrefixes = [keysFrom, `${keysFrom}0`, `${keysFrom}1`];
 const loosePrefixes = ["n", "q/", "g/"];
 const looseBytes = 2 ** 40;

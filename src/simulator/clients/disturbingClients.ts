@@ -49,7 +49,10 @@ export class DisturbingClients {
     this.#repeat(burstGapUs, members, (member) => this.burst(member));
   }
 
-  /** Creates watchers until the member, which must have a budget, rejects one. They stay until the run ends. */
+  /**
+   * Creates watchers until the member, which must have a budget, rejects one. They stay until the
+   * run ends.
+   */
   fillWatchers(member: SimMember): void {
     const sink: WatchSink = {
       client: { user: "", address: "flooding client" },

@@ -1,4 +1,5 @@
-// A client that sends bursts of puts to one member, and a bystander whose put must not wait behind them.
+// A client that sends bursts of puts to one member, and a bystander whose put must not wait behind
+// them.
 import { defaultTiming } from "../../member/events.ts";
 import { check } from "../checkers/violation.ts";
 import type { SimMember } from "../simMember.ts";
@@ -10,7 +11,9 @@ const greedyClientId = -1;
 export const bystanderId = -2;
 const burstPuts = 60;
 const burstsMax = 3;
-/** The largest window of the simulator and the commands that may pass the queue, for two attempts. */
+/**
+ * The largest window of the simulator and the commands that may pass the queue, for two attempts.
+ */
 const overtakingPutsMax = 30;
 
 type SendPut = (
@@ -62,7 +65,8 @@ export class GreedyClient {
         member.ticks - ticks < defaultTiming.electionTicks;
       if (state !== "done" || !isUndisturbed) return;
       this.#world.sites.count("fairness.verified");
-      // The order of revisions counts, since a response can wait for its previous row to be fetched.
+      // The order of revisions counts, since a response can wait for its previous row to be
+      // fetched.
       const served = revisions.filter((revision) => revision < op.revision).length;
       check(
         served <= overtakingPutsMax,

@@ -1,5 +1,5 @@
-// Takes the place of a listener: sends a request through the server's handlers, so that the checkers
-// see the response or the error that a client gets.
+// Takes the place of a listener: sends a request through the server's handlers, so that the
+// checkers see the response or the error that a client gets.
 import { copyBytes, joinBytes, totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
@@ -25,7 +25,9 @@ import { check } from "../checkers/violation.ts";
 
 const name = "call";
 
-/** What a call waits for: memory for its response, or the client, which reads a part or a message. */
+/**
+ * What a call waits for: memory for its response, or the client, which reads a part or a message.
+ */
 export type Wait = "memory" | "part" | "drain";
 
 export interface HandlerRequest {
@@ -177,8 +179,8 @@ class SimCall implements UnaryCall, StreamCall {
 }
 
 /**
- * Rejects a read that follows a write, as a member does whose disk hangs or that has too many reads.
- * Few seeds would reach these states at the right moment.
+ * Rejects a read that follows a write, as a member does whose disk hangs or that has too many
+ * reads. Few seeds would reach these states at the right moment.
  */
 export const rejectRead = (read: ReadCompletion, variant: number): void =>
   read.onRejected(variant % 2 === 0 ? errNoLeader : errTooManyRequests);

@@ -1,6 +1,7 @@
-// A client that repeatedly acquires one lock. It cancels calls, repeats them with the same lease through
-// any member, and asks for the lock again before its release has been answered. It keeps its lease
-// alive, or lets it expire while it waits. Some of its keys are written while their calls are in progress.
+// A client that repeatedly acquires one lock. It cancels calls, repeats them with the same lease
+// through any member, and asks for the lock again before its release has been answered. It keeps
+// its lease alive, or lets it expire while it waits. Some of its keys are written while their calls
+// are in progress.
 
 import type { LeaseId, MemberId } from "../../base/brand.ts";
 import { encodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
@@ -160,7 +161,9 @@ export class LockClient {
     });
   }
 
-  /** The next call follows the response, or earlier: pipelined, or after the release is cancelled. */
+  /**
+   * The next call follows the response, or earlier: pipelined, or after the release is cancelled.
+   */
   #release(session: Session, member: SimMember): void {
     const { random } = this.#world;
     const first = this.#firstOnly();
@@ -214,12 +217,17 @@ export class LockClient {
     });
   }
 
-  /** Divides a time by up to 256, so that delays both shorter and longer than a commit are common. */
+  /**
+   * Divides a time by up to 256, so that delays both shorter and longer than a commit are common.
+   */
   #anyScale(us: number): number {
     return us >> this.#world.random.integer(9);
   }
 
-  /** Returns a function that runs only the first step that it is given, such as a response or a timeout. */
+  /**
+   * Returns a function that runs only the first step that it is given, such as a response or a
+   * timeout.
+   */
   #firstOnly(): (step: () => void) => void {
     let isOver = false;
     return (step) => {

@@ -40,7 +40,10 @@ const compareUsMax = 300_000;
 const writesPerCallMax = 20;
 const name = Buffer.from(lockName);
 
-/** Always true. A member checks it before it proposes the transaction, so later requests overtake that. */
+/**
+ * Always true. A member checks it before it proposes the transaction, so later requests overtake
+ * that.
+ */
 const longCompare: Compare = {
   result: CompareResult.less,
   target: CompareTarget.create,
@@ -88,7 +91,9 @@ export class LockConnection {
   readonly #parts: LockConnectionParts;
   readonly #writer = new Writer();
   readonly #queue: ObservedQueue;
-  /** While the queue runs a check or the callback of a read: what a call that has waited must know. */
+  /**
+   * While the queue runs a check or the callback of a read: what a call that has waited must know.
+   */
   #floor = 0;
   /** The key that is written directly before each of its commands, and how many more times. */
   #written = { lease: noLease, remaining: 0 };
@@ -134,7 +139,9 @@ export class LockConnection {
     });
   }
 
-  /** Lets the key be written ahead of the next commands for it, as continuous proclamations would. */
+  /**
+   * Lets the key be written ahead of the next commands for it, as continuous proclamations would.
+   */
   writeContinuously(lease: LeaseId): void {
     this.#written = { lease, remaining: writesPerCallMax };
   }
@@ -238,7 +245,10 @@ export class LockConnection {
     this.#floor = 0;
   }
 
-  /** Delays the cleanups of failed calls, as a partition does. Few seeds would have one at the right moment. */
+  /**
+   * Delays the cleanups of failed calls, as a partition does. Few seeds would have one at the right
+   * moment.
+   */
   #withLateCommands(service: MemberService): MemberService {
     const { random } = this.#world;
     return override(service, {

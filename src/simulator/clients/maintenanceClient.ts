@@ -19,7 +19,10 @@ const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one chunk of a download. */
 const readUsMax = 100_000;
-/** With the simulator's tiny steps, more scans of a long history would miss the deadline for progress. */
+/**
+ * With the simulator's tiny steps, more scans of a long history would miss the deadline for
+ * progress.
+ */
 const openScansMax = 3;
 
 type RequestKind = "defragment" | "download" | "compaction" | "usage";

@@ -50,7 +50,9 @@ export interface Operation {
   swapped: boolean;
 }
 
-/** All keys of the workload are in [keysFrom, keysTo). The marker, which "clear" puts, is outside. */
+/**
+ * All keys of the workload are in [keysFrom, keysTo). The marker, which "clear" puts, is outside.
+ */
 export const keysFrom = "k";
 export const keysTo = "l";
 export const markerKey = "m";

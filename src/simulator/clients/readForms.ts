@@ -1,4 +1,5 @@
-// The ways in which a client can read the same keys: by Range, Txn or RangeStream, and in any order.
+// The ways in which a client can read the same keys: by Range, Txn or RangeStream, and in any
+// order.
 import { joinBytes } from "../../base/bytes.ts";
 import { decodeRangeResponse, decodeTxnResponse } from "../../protocol/proto/decodeResponses.ts";
 import { encodeRangeRequest, encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";

@@ -26,7 +26,9 @@ const watchersMax = 3;
 /** A watcher that begins in the past begins at most so far back, and so far ahead in the future. */
 const pastRevisionsMax = 40;
 const futureRevisionsMax = 15;
-/** Between two actions of a client: it leaves its member, cancels a watcher, or requests progress. */
+/**
+ * Between two actions of a client: it leaves its member, cancels a watcher, or requests progress.
+ */
 const actionUsMax = 2_000_000;
 
 type Received =

@@ -1,4 +1,5 @@
-// Clients: each has one request at a time, at any member, and tries the next member when that fails.
+// Clients: each has one request at a time, at any member, and tries the next member when that
+// fails.
 
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace } from "../../base/errors.ts";

@@ -1,6 +1,6 @@
 // Faults that last, for pairs in a cluster of five voters. A pair leaves three voters that are
-// healthy and reach each other. Half of the seeds with five voters end with a pair. Large writes at a
-// healthy voter must then regain their normal latency within 16 s and three elections.
+// healthy and reach each other. Half of the seeds with five voters end with a pair. Large writes at
+// a healthy voter must then regain their normal latency within 16 s and three elections.
 
 import type { LastingFault } from "../seedConfig.ts";
 import type { SimMember } from "../simMember.ts";

@@ -77,7 +77,9 @@ export class PartialFaults {
     });
   }
 
-  /** A proxy closes one or all of the member's connections to each peer, and they soon open again. */
+  /**
+   * A proxy closes one or all of the member's connections to each peer, and they soon open again.
+   */
   reconnect(member: SimMember): void {
     const { queue, random } = this.#world;
     for (const peer of this.#peersOf(member)) {
@@ -104,8 +106,8 @@ export class PartialFaults {
   }
 
   /**
-   * Within 10 s: the member's store hangs, then the disks of the learners, and then its log becomes slow
-   * until its process is killed and restarted.
+   * Within 10 s: the member's store hangs, then the disks of the learners, and then its log becomes
+   * slow until its process is killed and restarted.
    */
   degrade(member: SimMember, all: readonly SimMember[]): void {
     const { queue, random } = this.#world;

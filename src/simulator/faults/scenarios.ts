@@ -103,7 +103,8 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     inject: ({ leader }) => leader.disk.delayStore(slowStoreUs),
   },
   leaderDegradesAndRestarts: {
-    // The leader may resign for its store and for its log, and regain its priority after each and the restart.
+    // The leader may resign for its store and for its log, and regain its priority after each and
+    // the restart.
     elections: 1,
     moreElections: 5,
     recoveryMs: 14_000,

@@ -4,8 +4,8 @@
 export type Result<T> = T | Promise<T>;
 
 /**
- * How the cluster is created: empty with etcd's flags, with --from-etcd and a snapshot, with `init` and
- * `join`, or by etcd, which runs on a host until it is converted or loses its disk.
+ * How the cluster is created: empty with etcd's flags, with --from-etcd and a snapshot, with `init`
+ * and `join`, or by etcd, which runs on a host until it is converted or loses its disk.
  */
 export type ClusterKind = "flags" | "import" | "init" | "conversion";
 
@@ -57,7 +57,9 @@ export interface Hosts {
   /** Takes the step that a member which has given way names for its next start, if it names one. */
   resume(host: number): Result<void>;
   save(host: number, file: SnapshotFile): Result<void>;
-  /** Writes to an empty disk. With `init` or `isGrown`, the member is the only one of its cluster. */
+  /**
+   * Writes to an empty disk. With `init` or `isGrown`, the member is the only one of its cluster.
+   */
   restore(host: number, file: SnapshotFile): Result<void>;
   /** Forces a copy of the disk on another address, writes to it if it serves, and discards it. */
   runClone(host: number): Result<void>;

@@ -1,5 +1,5 @@
-// What must hold after every sequence, stated only in terms of what clients observe and the operator did.
-// `Operator.observe` checks the other two invariants, which hold at every moment.
+// What must hold after every sequence, stated only in terms of what clients observe and the
+// operator did. `Operator.observe` checks the other two invariants, which hold at every moment.
 
 import { settled } from "./advice.ts";
 import {
@@ -63,7 +63,10 @@ function* findUnreportedConflict(operator: Operator): Steps<string | undefined> 
   return undefined;
 }
 
-/** After a force, former members of `init` that have given way accept no write while the forced one is down. */
+/**
+ * After a force, former members of `init` that have given way accept no write while the forced one
+ * is down.
+ */
 export function* checkFormerMembersStayDown(operator: Operator): Steps<boolean> {
   if (operator.hosts.kind !== "init") return false;
   const observations = yield* settled(operator);

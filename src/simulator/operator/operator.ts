@@ -4,7 +4,9 @@
 import { check } from "../checkers/violation.ts";
 import type { Hosts, Observation, Result, SnapshotFile } from "./hosts.ts";
 
-/** Yields each promise of the hosts, and expects its value. With simulated hosts it never yields. */
+/**
+ * Yields each promise of the hosts, and expects its value. With simulated hosts it never yields.
+ */
 export type Steps<T = void> = Generator<Promise<unknown>, T, unknown>;
 
 export function* resultOf<T>(result: Result<T>): Steps<T> {
@@ -191,8 +193,8 @@ export class Operator {
   }
 
   /**
-   * Without a force, a member that has served stops only if flags have created its data again, and only
-   * for a history to which clients have written.
+   * Without a force, a member that has served stops only if flags have created its data again, and
+   * only for a history to which clients have written.
    */
   #checkStopIsJustified(host: number): void {
     const { historyId, origin } = this.diskOf(host);

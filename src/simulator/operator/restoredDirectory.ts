@@ -1,5 +1,5 @@
-// Fills a simulated directory as restore/restore.ts does. Its log begins after the entries that have added
-// the members, so a member with an empty directory needs a snapshot.
+// Fills a simulated directory as restore/restore.ts does. Its log begins after the entries that
+// have added the members, so a member with an empty directory needs a snapshot.
 
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { Entry, HardState } from "../../raft/types.ts";

@@ -1,5 +1,6 @@
-// A seeded sequence of an operator's actions and mistakes. After it, all hosts are started, the rules of
-// src/docs/internals/consensus.md are checked, and the printed advice must lead to a healthy cluster.
+// A seeded sequence of an operator's actions and mistakes. After it, all hosts are started, the
+// rules of src/docs/internals/consensus.md are checked, and the printed advice must lead to a
+// healthy cluster.
 
 import type { Prng } from "../../base/prng.ts";
 import { followAdvice } from "./advice.ts";
@@ -21,8 +22,8 @@ export interface SequenceOptions {
 
 const actionsMax = 8;
 /**
- * A sequence begins with the first action of one list, and draws its other mistakes from the rest of that
- * list. Most rules do not apply after too many kinds of action.
+ * A sequence begins with the first action of one list, and draws its other mistakes from the rest
+ * of that list. Most rules do not apply after too many kinds of action.
  */
 const themes = [
   ["importTwo", "import", "wipe", "putBack"],
@@ -251,7 +252,9 @@ class Sequence {
     yield* this.#writeBeforeReturn(restored, absent, rule);
   }
 
-  /** The returning hosts must neither stop the recovered ones, nor be stopped if they have a quorum. */
+  /**
+   * The returning hosts must neither stop the recovered ones, nor be stopped if they have a quorum.
+   */
   *#writeBeforeReturn(
     recovered: readonly number[],
     absent: readonly number[],
@@ -307,7 +310,10 @@ class Sequence {
     this.#onChecked(rule);
   }
 
-  /** Two hosts that have kept their disks serve. `Operator.observe` checks that they have every write. */
+  /**
+   * Two hosts that have kept their disks serve. `Operator.observe` checks that they have every
+   * write.
+   */
   *#checkConvertedCluster(): Steps {
     const { operator } = this;
     const isForced = operator.startedDisks.some((disks) => [...disks].some((one) => one.isForced));
@@ -365,7 +371,10 @@ class Sequence {
     return true;
   }
 
-  /** Without a restore or a force, a host that has kept its disk prevails over those that lost theirs. */
+  /**
+   * Without a restore or a force, a host that has kept its disk prevails over those that lost
+   * theirs.
+   */
   *#checkFlagsReplaceNothing(): Steps {
     const { operator } = this;
     const survivors = allHosts.filter((host) => !operator.wipedHosts.has(host));
@@ -373,7 +382,8 @@ class Sequence {
     const hasDecided = started.some(
       ({ origin, isForced }) => isForced || (origin !== "first" && origin !== "empty"),
     );
-    // An empty cluster that has accepted writes cannot be told from one that was created on purpose.
+    // An empty cluster that has accepted writes cannot be told from one that was created on
+    // purpose.
     const hasNewWrites = operator.attemptedPuts.some(({ origin }) => origin === "empty");
     const isContested = this.#hosts.kind === "flags" && hasNewWrites;
     if (survivors.length === 0 || hasDecided || isContested) return;
@@ -417,7 +427,8 @@ class Sequence {
       (disk.origin === "right" && !operator.disks.includes(disk));
     const isDisturbed = operator.startedDisks.some((disks) => [...disks].some(disturbs));
     if (this.#hosts.kind === "init" || restored.length < 2 || isDisturbed) return;
-    // A member exits if it has met only members with other data, and tells the operator to restore those.
+    // A member exits if it has met only members with other data, and tells the operator to restore
+    // those.
     for (const host of restored) yield* operator.stop(host);
     for (const host of restored) yield* operator.start(host);
     yield* operator.expectSoon(restored, "the members with the right file serve", (all) =>

@@ -1,4 +1,5 @@
-// A model of the etcd cluster that is converted: a majority of running members appends each put to its logs.
+// A model of the etcd cluster that is converted: a majority of running members appends each put to
+// its logs.
 
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
 import { majorityOf } from "../../raft/quorum.ts";

@@ -1,5 +1,5 @@
-// Three simulated hosts with etcd's flags. They open connections as the server does: each member decides
-// on the other's handshake (member/agreement/handshakes.ts).
+// Three simulated hosts with etcd's flags. They open connections as the server does: each member
+// decides on the other's handshake (member/agreement/handshakes.ts).
 
 import { MemberId, noLease } from "../../base/brand.ts";
 import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";

@@ -1,5 +1,6 @@
-// A virtual machine that runs one member, and can return to an image of its disk or of its memory too.
-// The member is deterministic, so an image is the list of all its inputs, and a restore replays them.
+// A virtual machine that runs one member, and can return to an image of its disk or of its memory
+// too. The member is deterministic, so an image is the list of all its inputs, and a restore
+// replays them.
 
 import type { MemberId } from "../../base/brand.ts";
 import { silentLog } from "../../base/ports.ts";

@@ -1,5 +1,5 @@
-// A cluster of machines that can be restored, with a network and a client. Each put has a new key, so a
-// member's keys in the order of their creation are its history.
+// A cluster of machines that can be restored, with a network and a client. Each put has a new key,
+// so a member's keys in the order of their creation are its history.
 
 import { MemberId, noLease } from "../../base/brand.ts";
 import { emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
@@ -33,7 +33,10 @@ export class MachineCluster {
   /** Called after a machine has handled a tick or a frame. */
   afterEvent: (machine: Machine) => void = () => {};
   readonly #options: MachineClusterOptions;
-  /** The machines that are on, each with a token for this period. Frames of earlier periods are lost. */
+  /**
+   * The machines that are on, each with a token for this period. Frames of earlier periods are
+   * lost.
+   */
   readonly #periods = new Map<Machine, object>();
   #putCount = 0;
 

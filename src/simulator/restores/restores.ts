@@ -1,5 +1,6 @@
-// Restores any subset of a cluster's machines to earlier images, and starts them in any order. This loses
-// acknowledged writes, which the other checkers forbid, so it has a small cluster of its own. It checks:
+// Restores any subset of a cluster's machines to earlier images, and starts them in any order. This
+// loses acknowledged writes, which the other checkers forbid, so it has a small cluster of its own.
+// It checks:
 //
 // - A member with another history than the leader's serves no data, and counts for no quorum.
 // - Once a quorum accepts writes, no member that starts later stops it.

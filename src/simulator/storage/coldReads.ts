@@ -5,7 +5,9 @@ import type { Prng } from "../../base/prng.ts";
 import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import type { Sites } from "../faults/sites.ts";
 
-/** One read in so many waits for the disk, and one fetch in so many finds the store in memory again. */
+/**
+ * One read in so many waits for the disk, and one fetch in so many finds the store in memory again.
+ */
 const waitOneIn = 8;
 const warmOneIn = 16;
 /** Runs are short, so that a small store has several. */

@@ -86,8 +86,8 @@ export class SimDisk {
   }
 
   /**
-   * Puts rows into the store before the first start. They survive the loss of the store: the log of a
-   * real restore starts after its rows, so a member gets them back from a leader before it votes.
+   * Puts rows into the store before the first start. They survive the loss of the store: the log of
+   * a real restore starts after its rows, so a member gets them back from a leader before it votes.
    */
   preload(puts: readonly TableRow[]): void {
     this.#preloaded = puts;
@@ -120,7 +120,10 @@ export class SimDisk {
     };
   }
 
-  /** @returns what survived of unfinished writes. @throws {LogFault} when the log is not trusted. */
+  /**
+   * @returns what survived of unfinished writes.
+   * @throws {LogFault} when the log is not trusted.
+   */
   crash(): string {
     const { durable, onDurable } = this.#parts;
     this.#lastSyncEndsAtUs = 0;

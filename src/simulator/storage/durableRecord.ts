@@ -5,14 +5,18 @@ import type { LogWrite, RaftLog } from "../../storage/wal/log.ts";
 
 export class DurableRecord {
   wasRolledBack = false;
-  /** Whether a restart would find a repair floor. The write that removes it may not be synced yet. */
+  /**
+   * Whether a restart would find a repair floor. The write that removes it may not be synced yet.
+   */
   hasRepairFloor = false;
   /** Everything up to here is in a snapshot or in the store. */
   #base = 0;
   #baseTerm = Term(0);
   /** Terms of entries; position is index - base - 1. */
   #terms: Term[] = [];
-  /** Held and acknowledged once, then lost by damage: a leader may still count on it, and be right. */
+  /**
+   * Held and acknowledged once, then lost by damage: a leader may still count on it, and be right.
+   */
   #lost = new Map<number, Term>();
   #hardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
   #rolledBackPosition: RepairFloor | undefined;

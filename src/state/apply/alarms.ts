@@ -114,8 +114,8 @@ const withoutSpace: Gate = {
 };
 
 /**
- * Releases before 0.5.0 apply puts in nested transactions during an alarm, so every member must. Such
- * transactions are rejected before they enter the log instead.
+ * Releases before 0.5.0 apply puts in nested transactions during an alarm, so every member must.
+ * Such transactions are rejected before they enter the log instead.
  */
 function takesSpace(command: Command): boolean {
   if (command.kind === "txn") return hasPuts(command.request, { isDeep: false });

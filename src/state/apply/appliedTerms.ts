@@ -1,11 +1,12 @@
-// What a member remembers about applied entries after its log has discarded them, so that it can still
-// compare its history with a peer's (member/agreement). The rows are lists of f64 BE in Table.meta:
+// What a member remembers about applied entries after its log has discarded them, so that it can
+// still compare its history with a peer's (member/agreement). The rows are lists of f64 BE in
+// Table.meta:
 //
 //   "terms"      | term | first index | last index | mark | for each term, oldest first
 //   "checksums"  | index | term | checksum | for each entry in which a peer has differed
 //
-// Members may know different parts of one history, so applying a command must not depend on these rows.
-// Releases before 0.9.0 keep them and send them in snapshots, but add nothing.
+// Members may know different parts of one history, so applying a command must not depend on these
+// rows. Releases before 0.9.0 keep them and send them in snapshots, but add nothing.
 import { asBuffer } from "../../base/bytes.ts";
 import { noMark, termMarkOf } from "../../raft/termMark.ts";
 import type { Entry } from "../../raft/types.ts";

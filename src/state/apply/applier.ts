@@ -218,7 +218,9 @@ export class Applier {
     return this.restored && "restore";
   }
 
-  /** Whether clients have written since the cluster was created, imported, restored or converted. */
+  /**
+   * Whether clients have written since the cluster was created, imported, restored or converted.
+   */
   get hasClientWrites(): boolean {
     // The revision of a converted member rises with etcd's entries, which precede the history ID.
     if (isConverted(this.restored) && this.historyId === undefined) return false;
@@ -277,8 +279,8 @@ export class Applier {
   /**
    * Applies the next entry; ignores one at or below `applied`.
    *
-   * @returns one outcome per command if `needsOutcome`. Undefined otherwise, and if the batch was skipped
-   * because a newer one of the same origin was already applied.
+   * @returns one outcome per command if `needsOutcome`. Undefined otherwise, and if the batch was
+   *   skipped because a newer one of the same origin was already applied.
    */
   apply(entry: Entry, needsOutcome: boolean): readonly Outcome[] | undefined {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;

@@ -22,7 +22,10 @@ export const changedRowsMax = 16_384;
 
 export type Decide = (guard: Compare) => boolean;
 
-/** @returns undefined if the txn has no compare results. The function is valid until the store changes. */
+/**
+ * @returns undefined if the txn has no compare results. The function is valid until the store
+ *   changes.
+ */
 export function byCompareResults(store: Store, request: TxnRequest): Decide | undefined {
   const last = request.failure.at(-1);
   const results = last?.kind === "none" && last.findings && decodeCompareResults(last.findings);

@@ -1,11 +1,12 @@
-// Whether clients have changed the state since the cluster was created, imported, restored or converted.
-// Members of different histories use it to decide which one continues (member/agreement/verdict.ts).
+// Whether clients have changed the state since the cluster was created, imported, restored or
+// converted. Members of different histories use it to decide which one continues
+// (member/agreement/verdict.ts).
 //
 //   Table.meta  "baseline"  →  | revision f64 BE |
 //
-// The baseline is the revision that a restored cluster has reached without clients, through its opening
-// entry and expired leases. It is 0 after a client's change that has no revision. Releases before 0.11.0
-// do not maintain the row; then every change of the revision counts as a client's.
+// The baseline is the revision that a restored cluster has reached without clients, through its
+// opening entry and expired leases. It is 0 after a client's change that has no revision. Releases
+// before 0.11.0 do not maintain the row; then every change of the revision counts as a client's.
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import { CommandKind, forEachCommand } from "./command.ts";

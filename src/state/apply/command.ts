@@ -34,8 +34,8 @@ export const CommandKind = {
   memberPublish: 9,
   alarm: 10,
   /**
-   * Any other command together with its caller; see authenticatedCommand.ts. This and the next kind need
-   * batches of version 2.
+   * Any other command together with its caller; see authenticatedCommand.ts. This and the next kind
+   * need batches of version 2.
    */
   authenticated: 11,
   /** A change of users, roles or tokens; see state/auth/changes.ts. */
@@ -50,8 +50,8 @@ export const CommandKind = {
   /** The same command with a higher revision. It needs a batch of version 3. */
   raiseRevision: 15,
   /**
-   * Raises the feature level (base/features.ts) to the body's one byte. The commands of a feature follow
-   * it in the log, so a release that stops here never sees them.
+   * Raises the feature level (base/features.ts) to the body's one byte. The commands of a feature
+   * follow it in the log, so a release that stops here never sees them.
    */
   raiseLevel: 16,
   /** These three need the feature "settings"; see state/config. */

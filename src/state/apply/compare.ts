@@ -1,4 +1,5 @@
-// Evaluates the compares of a txn: attributes of keys against operands (src/docs/reference/semantics.md, Txn).
+// Evaluates the compares of a txn: attributes of keys against operands
+// (src/docs/reference/semantics.md, Txn).
 
 import { noLease } from "../../base/brand.ts";
 import { compareBytes, emptyBytes } from "../../base/bytes.ts";
@@ -119,7 +120,10 @@ export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
   return verdict(guard.result, ordered);
 }
 
-/** The compares of a txn, then those nested in its branches. Compare results in the log have this order. */
+/**
+ * The compares of a txn, then those nested in its branches. Compare results in the log have this
+ * order.
+ */
 export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
   for (const guard of request.compare) guards.push(guard);
   for (const op of [...request.success, ...request.failure]) {

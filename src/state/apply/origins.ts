@@ -4,8 +4,8 @@
 //
 //   key  | kind | "/" | member u64 BE |      value  | incarnation u48 BE | sequence u48 BE |
 //
-// Every release stores these rows and sends them in snapshots. The records in originRecords/ use that: they
-// are the origins of empty batches, with reserved values.
+// Every release stores these rows and sends them in snapshots. The records in originRecords/ use
+// that: they are the origins of empty batches, with reserved values.
 import { MemberId } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";

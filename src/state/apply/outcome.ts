@@ -45,7 +45,10 @@ export interface PutOutcome {
   readonly kind: "put";
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
-  /** In a txn that has read much already, or in a cold store: the previous row, in place of `prevRow`. */
+  /**
+   * In a txn that has read much already, or in a cold store: the previous row, in place of
+   * `prevRow`.
+   */
   readonly held?: HeldRows;
 }
 

@@ -1,14 +1,16 @@
-// Completes a restore. Members are restored separately, so their first leader announces the revision
-// that it was restored to, and the revision from which the cluster continues.
+// Completes a restore. Members are restored separately, so their first leader announces the
+// revision that it was restored to, and the revision from which the cluster continues.
 //
 //   Table.meta  "restored"  →  | revision f64 | whether to raise it u8 |
 //   command                    | restored revision f64 | new revision f64 |        all big endian
 //
-// If settings or quotas were restored, both end with their digest, a u32. Members with different quotas
-// would reject different writes, and a release before 0.7.0 restores the same file without them.
+// If settings or quotas were restored, both end with their digest, a u32. Members with different
+// quotas would reject different writes, and a release before 0.7.0 restores the same file without
+// them.
 //
-// Since 0.9.0, the row "fingerprint" (f64) identifies the restored data. Members compare it before they
-// vote (member/agreement). It is a separate row, because earlier releases would reject a longer digest.
+// Since 0.9.0, the row "fingerprint" (f64) identifies the restored data. Members compare it before
+// they vote (member/agreement). It is a separate row, because earlier releases would reject a
+// longer digest.
 import { asBuffer, copyBytes, utf8Bytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { earliestPlausibleMs } from "../../base/time/plausibleTime.ts";
@@ -36,8 +38,8 @@ export interface RestoredState {
 }
 
 /**
- * The record of a member that was converted from etcd in place. Such members begin at different revisions,
- * so it has one that no store has, and no leader announces it.
+ * The record of a member that was converted from etcd in place. Such members begin at different
+ * revisions, so it has one that no store has, and no leader announces it.
  */
 export const convertedState: RestoredState = { revision: 0, isProvisional: false };
 
@@ -51,7 +53,10 @@ export interface RestoreCompletion {
   readonly configDigest?: number | undefined;
 }
 
-/** This member was restored from another file, or with another bump or release, than the first leader. */
+/**
+ * This member was restored from another file, or with another bump or release, than the first
+ * leader.
+ */
 export class RestoreMismatchError extends Error {
   override readonly name = "RestoreMismatchError";
 }
@@ -79,8 +84,8 @@ export const provisionalRevision = (fileRevision: number): number =>
   fileRevision + (fileRevision < clockRevisionMin ? fixedBump : 1);
 
 /**
- * Microseconds since 2020. This exceeds every revision of a cluster that was restored earlier, unless
- * that has averaged a million writes per second since.
+ * Microseconds since 2020. This exceeds every revision of a cluster that was restored earlier,
+ * unless that has averaged a million writes per second since.
  */
 export const clockRevision = (timeMs: number): number =>
   Math.floor(timeMs - earliestPlausibleMs) * 1_000;

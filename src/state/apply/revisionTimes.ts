@@ -1,6 +1,7 @@
-// When each revision was written, by the clocks of the leaders. If a timestamp is earlier than a previous
-// one, either clock may have been wrong. Both are therefore kept, in different series, and a lookup
-// decides which to believe. Releases 0.4.0 and 0.4.1 read only the first series, whose times ascend.
+// When each revision was written, by the clocks of the leaders. If a timestamp is earlier than a
+// previous one, either clock may have been wrong. Both are therefore kept, in different series, and
+// a lookup decides which to believe. Releases 0.4.0 and 0.4.1 read only the first series, whose
+// times ascend.
 //
 // Snapshots between members include the rows of the series (spanSeries.ts), whereas hashes and
 // snapshot files do not.
@@ -134,7 +135,10 @@ function neighbours(
   };
 }
 
-/** A lookup relies on the last span before a time and the first one after it. Nothing may contradict them. */
+/**
+ * A lookup relies on the last span before a time and the first one after it. Nothing may contradict
+ * them.
+ */
 function conflictAround(befores: readonly Span[], afters: readonly Span[]): TimeLookup | undefined {
   const all = [...befores, ...afters];
   for (const span of [...befores.slice(-1), ...afters.slice(0, 1)]) {

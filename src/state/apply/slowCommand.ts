@@ -63,8 +63,8 @@ export function requestTextOf({ kind, body }: SlowCommand): string {
 }
 
 /**
- * For longer responses, only the size of the rows is logged, since encoding them just to measure them
- * would be expensive.
+ * For longer responses, only the size of the rows is logged, since encoding them just to measure
+ * them would be expensive.
  */
 const encodedBytesMax = 1_048_576;
 

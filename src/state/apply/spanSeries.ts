@@ -1,5 +1,6 @@
 // Spans of revisions whose times ascend. The revisions that follow one timestamp in the log
-// (raft/timestamp.ts) form a span. The rows of the series NAME in Table.meta, with numbers as f64 BE:
+// (raft/timestamp.ts) form a span. The rows of the series NAME in Table.meta, with numbers as f64
+// BE:
 //
 //   "NAME/" | first revision  →  (first revision | last revision | time)…   one or more spans
 //   "NAME"                    →  applied index | time      the timestamp in force at that index
@@ -11,7 +12,9 @@ import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import type { Store } from "../mvcc/store.ts";
 
-/** A timestamp this far before the newest span gets that span's time. An earlier one does not fit. */
+/**
+ * A timestamp this far before the newest span gets that span's time. An earlier one does not fit.
+ */
 export const clockSkewMsMax = 1_000;
 /** Most rows of compacted spans that one batch deletes. */
 export const deletedRowsMax = 2_000;

@@ -171,7 +171,8 @@ function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome 
       return { kind: "txn", revision: noRevision, succeeded: step.plan.succeeded, results };
     }
     case "none":
-      // The listeners reject an empty operation. In the log it carries compare results, and does nothing.
+      // The listeners reject an empty operation. In the log it carries compare results, and does
+      // nothing.
       return undefined;
   }
 }

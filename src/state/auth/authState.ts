@@ -142,7 +142,10 @@ export class AuthState implements AuthTables {
     return this.#bytes;
   }
 
-  /** It omits tokens, and password hashes, to which the members of an etcd may have given different salts. */
+  /**
+   * It omits tokens, and password hashes, to which the members of an etcd may have given different
+   * salts.
+   */
   get digest(): number {
     return recordDigest(this.#digest, this.#revision, this.#isEnabled);
   }

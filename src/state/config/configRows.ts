@@ -1,5 +1,5 @@
-// The rows of settings and quotas in Table.meta. Snapshot files have the "config/" rows in the bucket
-// "quorlet", which etcd ignores. The use of quotas is counted again after a restore.
+// The rows of settings and quotas in Table.meta. Snapshot files have the "config/" rows in the
+// bucket "quorlet", which etcd ignores. The use of quotas is counted again after a restore.
 //
 //   "config/setting/" name    →  the value in UTF-8 (protocol/config/values.ts)
 //   "config/quota/" prefix    →  | most bytes | most keys |                  Infinity: no limit

@@ -22,14 +22,20 @@ export interface EtcdMeta {
   readonly authRevision: number;
 }
 
-/** A row of the bucket `key`. Its value is a key-value, or empty if the row only raises the revision. */
+/**
+ * A row of the bucket `key`. Its value is a key-value, or empty if the row only raises the
+ * revision.
+ */
 export interface EtcdChange extends BoltEntry {
   readonly revision: number;
   readonly subRevision: number;
   readonly isDeletion: boolean;
 }
 
-/** Every method throws a `BoltFileError` if the file is damaged. Only one iteration may run at a time. */
+/**
+ * Every method throws a `BoltFileError` if the file is damaged. Only one iteration may run at a
+ * time.
+ */
 export class EtcdDatabase {
   readonly file: BoltFile;
   readonly meta: EtcdMeta;

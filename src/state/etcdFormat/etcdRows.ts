@@ -1,5 +1,5 @@
-// Turns what etcd's own file holds into the rows of a store, with which the members of a new cluster
-// begin. The counterpart of etcdFile.ts, which names the buckets.
+// Turns what etcd's own file holds into the rows of a store, with which the members of a new
+// cluster begin. The counterpart of etcdFile.ts, which names the buckets.
 
 import { LogIndex, type MemberId, noLease, Term } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
@@ -51,8 +51,8 @@ export interface NewCluster {
   readonly members: readonly MemberAttributes[];
   readonly continuation?: Continuation | undefined;
   /**
-   * Added to the revision; everything before counts as compacted then. 0: the revision stays, and so
-   * does the history. "auto": the first leader chooses the revision (restoredState.ts).
+   * Added to the revision; everything before counts as compacted then. 0: the revision stays, and
+   * so does the history. "auto": the first leader chooses the revision (restoredState.ts).
    */
   readonly bumpRevision: number | "auto";
   /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
@@ -95,7 +95,8 @@ export class EtcdRows {
     this.#meta = database.meta;
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
-    // etcd's bump adds an empty row, and schedules a compaction at it. The last finished one remains.
+    // etcd's bump adds an empty row, and schedules a compaction at it. The last finished one
+    // remains.
     const { compacted, sweptRevision } = database.meta;
     const last = cluster.isRestoredByEtcd ? database.lastChange() : undefined;
     const isBumped = last?.value.length === 0 && last.revision === compacted;
@@ -118,8 +119,8 @@ export class EtcdRows {
   }
 
   /**
-   * Distinguishes states by keys, history, leases, alarms and the revision of users. It leaves out what
-   * differs among the members of one etcd, such as salts. Final after the last row.
+   * Distinguishes states by keys, history, leases, alarms and the revision of users. It leaves out
+   * what differs among the members of one etcd, such as salts. Final after the last row.
    */
   get fingerprint(): string {
     const facts = [this.#snapshotCompacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
@@ -191,7 +192,9 @@ export class EtcdRows {
     };
   }
 
-  /** Only the settings and quotas that still exist decide which releases can run the new cluster. */
+  /**
+   * Only the settings and quotas that still exist decide which releases can run the new cluster.
+   */
   #configRow({ key, value }: EngineRow): TableRow {
     const row = readConfigRow(key, value);
     if (row === undefined) {

@@ -111,7 +111,9 @@ export class Lessor {
     return this.#leases.size;
   }
 
-  /** Of the IDs and TTLs. Members that were imported from etcd may differ in the remaining times. */
+  /**
+   * Of the IDs and TTLs. Members that were imported from etcd may differ in the remaining times.
+   */
   get digest(): number {
     return this.#digest >>> 0;
   }
@@ -196,7 +198,10 @@ export class Lessor {
     return lease;
   }
 
-  /** The keys of a lease (latin1), sorted. With `countMax`, they are an arbitrary subset. Empty for an unknown lease. */
+  /**
+   * The keys of a lease (latin1), sorted. With `countMax`, they are an arbitrary subset. Empty for
+   * an unknown lease.
+   */
   keysOf(id: LeaseId, countMax?: number): readonly string[] {
     return this.unsortedKeysOf(id, countMax).toSorted();
   }
@@ -207,7 +212,9 @@ export class Lessor {
     return Array.from({ length: Math.min(count, countMax) }, (_, i) => at(i));
   }
 
-  /** Whether a set contains all attached keys. Those of a large lease are read once for each set. */
+  /**
+   * Whether a set contains all attached keys. Those of a large lease are read once for each set.
+   */
   isWithin(id: LeaseId, filter: KeyFilter): boolean {
     const known = this.#coverage.get(id);
     if (known?.includes(filter)) return true;

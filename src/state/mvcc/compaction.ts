@@ -44,7 +44,9 @@ export class Compaction {
     return undefined;
   }
 
-  /** Raises the floor; reads below it fail from now on. `rejection` must have returned undefined. */
+  /**
+   * Raises the floor; reads below it fail from now on. `rejection` must have returned undefined.
+   */
   start(revision: number): void {
     this.#state.compacted = revision;
     this.#state.quotas.onCompacted();

@@ -11,7 +11,9 @@ export interface SlotList {
 export interface DeletedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
-  /** The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave. */
+  /**
+   * The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave.
+   */
   pendingDeletion: DeletedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
   offsetInDeletion: number;

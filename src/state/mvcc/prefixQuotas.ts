@@ -1,5 +1,5 @@
-// The quotas of prefixes, and what each prefix uses. Writes add to the use as they are applied. Members
-// remove compacted rows at different times, so only a count from the log lowers it
+// The quotas of prefixes, and what each prefix uses. Writes add to the use as they are applied.
+// Members remove compacted rows at different times, so only a count from the log lowers it
 // (docs/internals/storage.md#quotas-of-prefixes). All members therefore have the same numbers.
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
@@ -19,8 +19,8 @@ const pageDataBytes = pageBytes - pageHeadBytes;
 const summedKeysMax = 10_000;
 
 /**
- * The space that a row with so many bytes of key and value can take in the store. A small row may leave
- * up to its own size empty in the previous page, and a large one has pages of its own.
+ * The space that a row with so many bytes of key and value can take in the store. A small row may
+ * leave up to its own size empty in the previous page, and a large one has pages of its own.
  */
 function storedBytesOf(dataBytes: number): number {
   const bytes = dataBytes + rowOverheadBytes;
@@ -44,12 +44,16 @@ export class PrefixQuota {
   rows = 0;
   dataBytes = 0;
   usedBytes = 0;
-  /** The epoch of the last event that requires a count, and of the last one that a count includes. */
+  /**
+   * The epoch of the last event that requires a count, and of the last one that a count includes.
+   */
   staleEpoch = 0;
   countedEpoch = 0;
   /** The charge of the last write that lacked space, until the next count. It is not replicated. */
   rejectedBytes = 0;
-  /** Whether the use lacks the rows from before the quota, until the first count. It is not stored. */
+  /**
+   * Whether the use lacks the rows from before the quota, until the first count. It is not stored.
+   */
   isNew = false;
 
   constructor(prefix: string) {
@@ -125,7 +129,9 @@ export class PrefixQuotas {
     return this.#index.countAlive(range);
   }
 
-  /** Finds the lowest revision whose compaction frees space in a prefix; Infinity if there is none. */
+  /**
+   * Finds the lowest revision whose compaction frees space in a prefix; Infinity if there is none.
+   */
   *firstObsolete({ range }: PrefixQuota, keysPerStep: number): Task<number> {
     const index = this.#index;
     let revision = Number.POSITIVE_INFINITY;

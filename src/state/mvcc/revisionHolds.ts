@@ -44,7 +44,8 @@ export class RevisionHolds {
   }
 
   /**
-   * Counts one tick, and ends the responses whose clients have delayed a compaction for `ticksMax` in all.
+   * Counts one tick, and ends the responses whose clients have delayed a compaction for `ticksMax`
+   * in all.
    * @param needed returns the revision up to which the compaction cannot wait. Later holds stay.
    * @returns their number.
    */

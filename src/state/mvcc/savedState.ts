@@ -5,10 +5,10 @@
 //   | u8     | applied  | term  | revision | compacted | swept | digest |    safe integers as f64 BE
 //
 // Every release can read version 1. Version 2 is used once users or roles were changed, so that a
-// release without authentication rejects the store instead of serving it to all clients. While the rows
-// of a long change are written, the version is 3, or 4 with users: then the rows after the revision do
-// not belong to this state and are removed when the store is opened. With a feature level above 0,
-// the version is 4 higher, and the level follows as one more byte.
+// release without authentication rejects the store instead of serving it to all clients. While the
+// rows of a long change are written, the version is 3, or 4 with users: then the rows after the
+// revision do not belong to this state and are removed when the store is opened. With a feature
+// level above 0, the version is 4 higher, and the level follows as one more byte.
 
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";

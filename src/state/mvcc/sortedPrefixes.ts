@@ -1,5 +1,5 @@
-// A sorted list of prefixes, none of which begins with another. Every put searches it, so the prefixes
-// are adjacent in one array: with an array for each, cache misses took most of the time.
+// A sorted list of prefixes, none of which begins with another. Every put searches it, so the
+// prefixes are adjacent in one array: with an array for each, cache misses took most of the time.
 import type { ByteSpan } from "../../base/bytes.ts";
 
 export class SortedPrefixes {
@@ -7,7 +7,10 @@ export class SortedPrefixes {
   /** Where each prefix begins, and where the last one ends. */
   readonly #offsets = [0];
 
-  /** @returns 0 if the key has the prefix at a position; otherwise whether it sorts before or after those that do. */
+  /**
+   * @returns 0 if the key has the prefix at a position; otherwise whether it sorts before or after
+   *   those that do.
+   */
   compare({ bytes, from, to }: ByteSpan, position: number): number {
     if (position + 1 >= this.#offsets.length) return -1;
     const prefixes = this.#bytes;

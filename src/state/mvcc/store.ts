@@ -46,11 +46,13 @@ export interface StoreOptions {
   readonly cacheBytesMax?: number | undefined;
   readonly longDeletes?: LongDeleteBounds | undefined;
   /**
-   * While more bytes than this wait for the engine, copies of values are lazy (rowCopy.ts). They are
-   * then written in batches of this size.
+   * While more bytes than this wait for the engine, copies of values are lazy (rowCopy.ts). They
+   * are then written in batches of this size.
    */
   readonly copyBytesMax?: () => number;
-  /** False saves the work for `stateHash`, which only tests and the simulator use. Default: true. */
+  /**
+   * False saves the work for `stateHash`, which only tests and the simulator use. Default: true.
+   */
   readonly hasDigest?: boolean;
   /** Most keys in a chunk of the sorted index. */
   readonly keysPerIndexChunk?: number | undefined;
@@ -100,7 +102,10 @@ export class Store {
    * deleted before anything is written.
    */
   #uncommittedRevisions: number[];
-  /** The highest compacted revision for which a client has requested a physical compaction. It is not stored. */
+  /**
+   * The highest compacted revision for which a client has requested a physical compaction. It is
+   * not stored.
+   */
   physicalRevision = 0;
   /** `swept` in the engine, and in the batch in progress. */
   #sweptRevisionInEngine: number;
@@ -271,7 +276,9 @@ export class Store {
     return rejection;
   }
 
-  /** Skips to a higher revision and compacts there. It must precede the first write after a restore. */
+  /**
+   * Skips to a higher revision and compacts there. It must precede the first write after a restore.
+   */
   raiseRevision(revision: number): void {
     const state = this.#state;
     state.rows.recent.skipTo(revision + 1);
@@ -313,8 +320,8 @@ export class Store {
   }
 
   /**
-   * Enters some more tombstones of long deletions into the index: a step, and one for each put since
-   * the last call, so that writers cannot outrun it.
+   * Enters some more tombstones of long deletions into the index: a step, and one for each put
+   * since the last call, so that writers cannot outrun it.
    *
    * @returns whether there are more.
    */

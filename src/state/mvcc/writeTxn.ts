@@ -69,8 +69,8 @@ export class WriteTxn {
   }
 
   /**
-   * Puts a key again with its present value. While much waits for the engine, the value is not copied
-   * before its row is written.
+   * Puts a key again with its present value. While much waits for the engine, the value is not
+   * copied before its row is written.
    */
   copy(key: Uint8Array, { modified, sub: fromSub }: KeyVersion, lease: LeaseId): void {
     const state = this.#state;

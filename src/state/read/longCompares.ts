@@ -1,5 +1,6 @@
-// Checks the compares of a txn in steps before it is proposed (src/docs/internals/background-work.md). Each step reads the
-// present state and first checks the keys that were put since the last one, so it holds no revision.
+// Checks the compares of a txn in steps before it is proposed
+// (src/docs/internals/background-work.md). Each step reads the present state and first checks the
+// keys that were put since the last one, so it holds no revision.
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/collections/intervals.ts";
@@ -77,7 +78,8 @@ export class LongCompares {
   }
 
   /**
-   * Call it in every turn, or as soon as its rows are fetched: it also reads all changes since the last call.
+   * Call it in every turn, or as soon as its rows are fetched: it also reads all changes since the
+   * last call.
    * @param store the present store. After a snapshot it is another one, and checking starts again.
    * @returns the compare results for the present revision, after the last step.
    */

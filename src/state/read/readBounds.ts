@@ -14,7 +14,9 @@ export interface ReadBounds {
   /** A read that exceeds this starts again in steps. */
   readonly singleStepBytesMax: number;
   readonly step: StepBounds;
-  /** The rows of a longer response are measured and dropped; see responseRows.ts. Default: no limit. */
+  /**
+   * The rows of a longer response are measured and dropped; see responseRows.ts. Default: no limit.
+   */
   readonly keptBytesMax?: number;
   /** The memory for sorting the results of one response. Default: no limit. */
   readonly sortBytesMax?: number;

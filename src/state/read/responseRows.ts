@@ -1,5 +1,6 @@
-// The rows of one operation in a long response. gRPC sends the length of a message first, so all of them
-// are read to measure it. If they cannot be kept, they are read again as fast as the client receives them.
+// The rows of one operation in a long response. gRPC sends the length of a message first, so all of
+// them are read to measure it. If they cannot be kept, they are read again as fast as the client
+// receives them.
 import { assert } from "../../base/assert.ts";
 import { errLeaderChanged } from "../../base/errors.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";

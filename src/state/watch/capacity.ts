@@ -21,7 +21,10 @@ export const defaultWatchLimits: WatchLimits = {
 /** The memory of a watcher, and without its keys of a range that watchers share. */
 const watcherBytes = 200;
 const rangeBytes = 400;
-/** Finding the newest watchers visits all of a stream, so at least this part of a client's is cancelled. */
+/**
+ * Finding the newest watchers visits all of a stream, so at least this part of a client's is
+ * cancelled.
+ */
 const evictedShareMin = 1 / 64;
 
 /** The streams of one connection. */
@@ -49,7 +52,10 @@ export class WatchCapacity {
     this.#evict = evict;
   }
 
-  /** @returns whether the stream may add a watcher, after heavier clients have lost some if necessary. */
+  /**
+   * @returns whether the stream may add a watcher, after heavier clients have lost some if
+   *   necessary.
+   */
   makeSpace(stream: WatchStream, interval: Interval): boolean {
     if (stream.idCount >= this.#limits.watchersPerStreamMax) return false;
     while (this.#isFull(interval)) {

@@ -1,6 +1,7 @@
-// Serves the watchers that are behind. Streams that accept messages take turns, and so do the watchers
-// of each stream. A turn reads one chunk from the watcher's next revision: from the key index if that
-// is cheap, and otherwise from the history. Every other watcher that needs the chunk receives it too.
+// Serves the watchers that are behind. Streams that accept messages take turns, and so do the
+// watchers of each stream. A turn reads one chunk from the watcher's next revision: from the key
+// index if that is cheap, and otherwise from the history. Every other watcher that needs the chunk
+// receives it too.
 //
 // A stream that accepts no messages leaves the queue until it drains. If a chunk fills a stream out
 // of turn, that stream's first watcher is served next. Each source has its own queue, so the index
@@ -72,7 +73,9 @@ export class CatchUp {
   readonly #historyQueue = new FairQueue<WatchStream>(1, () => 1);
   /** The streams that are in a queue or have their turn. */
   readonly #scheduled = new Set<WatchStream>();
-  /** Watchers that the index could not serve. They do not try it again before they have caught up. */
+  /**
+   * Watchers that the index could not serve. They do not try it again before they have caught up.
+   */
   readonly #historyReaders = new Set<Watcher>();
   #scan: Scan | undefined;
   /**

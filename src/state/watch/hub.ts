@@ -50,13 +50,18 @@ export interface WatchHubOptions extends ProgressOptions {
   readonly store: Store;
   readonly encode: EncodeEvent;
   readonly limits?: Partial<WatchLimits>;
-  /** The events of long revisions that exceed `bufferedResponseBytes` are read again for each watcher. */
+  /**
+   * The events of long revisions that exceed `bufferedResponseBytes` are read again for each
+   * watcher.
+   */
   readonly memoryLimits?: Pick<MemoryLimits, "watcherBytes" | "bufferedResponseBytes">;
   /** A lower limit for those events. Default: the hub's own. */
   readonly keptBytesMax?: number;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
-  /** Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits. */
+  /**
+   * Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits.
+   */
   readonly bytesAtOnceMax?: number;
   /** How long a client that does not read its deferred events may delay a compaction. */
   readonly stalledTicksMax?: number;
@@ -68,7 +73,10 @@ export interface WatchHubOptions extends ProgressOptions {
 }
 
 export class WatchHub implements WatchStreamHost {
-  /** Called before each delivery, which can be in the middle of a turn: the owner calls `reauthorize` if permissions have changed. */
+  /**
+   * Called before each delivery, which can be in the middle of a turn: the owner calls
+   * `reauthorize` if permissions have changed.
+   */
   beforeSending: () => void = () => {};
   /** Without the first store, whose index must be freed when a snapshot replaces it. */
   readonly #options: Omit<WatchHubOptions, "store">;
@@ -301,7 +309,8 @@ export class WatchHub implements WatchStreamHost {
   }
 
   /**
-   * A progress message never overtakes an event, so none is sent while a watcher is behind. Otherwise:
+   * A progress message never overtakes an event, so none is sent while a watcher is behind.
+   * Otherwise:
    * 1. A put of revision 5 is applied, but its event has not been sent.
    * 2. The client receives progress up to revision 5, and loses its connection.
    * 3. It resumes from revision 6, and never receives the put.
@@ -505,7 +514,9 @@ export class WatchHub implements WatchStreamHost {
     this.drained(stream);
   }
 
-  /** The client is not at fault if memory is short, so a live watcher's events count as deferred. */
+  /**
+   * The client is not at fault if memory is short, so a live watcher's events count as deferred.
+   */
   #postponeIfShort({ stream, pace }: Watcher, { bytes }: EventMessage): void {
     if (stream.sink.mustPostpone?.(bytes) !== true) return;
     stream.stalled = true;

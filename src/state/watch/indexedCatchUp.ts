@@ -1,5 +1,5 @@
-// A lagging watcher of a few keys finds its events in the key index. Its cost then follows the events
-// that it receives, and not the length of the history.
+// A lagging watcher of a few keys finds its events in the key index. Its cost then follows the
+// events that it receives, and not the length of the history.
 import { unreachable } from "../../base/assert.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { KeyBounds } from "../mvcc/index/sortedKeys.ts";
@@ -149,8 +149,9 @@ export class IndexReader {
 export const costOfBytes = (bytes: number): number => bytes / 128;
 
 /**
- * Whether the interval is one key that has no change from this revision on, so that its watcher has nothing to
- * catch up on. That is usual for a client that reads a key and then watches it, as each waiter for a lock does.
+ * Whether the interval is one key that has no change from this revision on, so that its watcher has
+ * nothing to catch up on. That is usual for a client that reads a key and then watches it, as each
+ * waiter for a lock does.
  */
 export function isUnchangedKey(store: Store, interval: Interval, from: number): boolean {
   if (!isOneKey(interval) || from <= store.compactedRevision) return false;

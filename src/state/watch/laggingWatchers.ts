@@ -15,7 +15,9 @@ export class LaggingWatchers<Watcher extends ListNode<Watcher>> {
   isFirstOverdue = false;
   size = 0;
   #last: Watcher | undefined = undefined;
-  /** The watcher that was first before new ones were put in front of it, and how many those were. */
+  /**
+   * The watcher that was first before new ones were put in front of it, and how many those were.
+   */
   #overtaken: { readonly watcher: Watcher; times: number } | undefined = undefined;
 
   has(watcher: Watcher): boolean {

@@ -1,6 +1,6 @@
-// Sends long messages part by part, as fast as their clients read them. The parts come from memory if
-// the message has kept them, and are otherwise read from the history again. A stream receives nothing
-// else meanwhile, so it counts as stalled until the last part.
+// Sends long messages part by part, as fast as their clients read them. The parts come from memory
+// if the message has kept them, and are otherwise read from the history again. A stream receives
+// nothing else meanwhile, so it counts as stalled until the last part.
 import { FairQueue } from "../../base/collections/fairQueue.ts";
 import type { Store } from "../mvcc/store.ts";
 import { eventOfStored } from "./event.ts";
@@ -11,7 +11,9 @@ import type { EventMessage } from "./message.ts";
 import { RevisionRows } from "./revisionRows.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
 
-/** The work of one round, in rows of history: 512 rows that are read again, or 16 MiB from memory. */
+/**
+ * The work of one round, in rows of history: 512 rows that are read again, or 16 MiB from memory.
+ */
 const roundCostMax = 8_192;
 const keptBytesPerRow = 2_048;
 

@@ -1,5 +1,5 @@
-// The events of a long revision for the watchers of one range with the same options. It always knows
-// the length of its fragments, and keeps the encoded events only while the memory allows it.
+// The events of a long revision for the watchers of one range with the same options. It always
+// knows the length of its fragments, and keeps the encoded events only while the memory allows it.
 import { joinBytes } from "../../base/bytes.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { EventCoding } from "./event.ts";

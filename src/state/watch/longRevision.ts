@@ -1,5 +1,5 @@
-// Reads a revision with very many or large changes, in several steps, and builds its message for every
-// lagging watcher. One reading serves all ranges, however many there are.
+// Reads a revision with very many or large changes, in several steps, and builds its message for
+// every lagging watcher. One reading serves all ranges, however many there are.
 import { Revision } from "../../base/brand.ts";
 import type { RangeTree } from "../../base/collections/rangeTree.ts";
 import type { Store } from "../mvcc/store.ts";
@@ -119,8 +119,8 @@ export class LongRevision {
   }
 
   /**
-   * Drops the events of earlier revisions first, because their clients may have stopped reading. Then it
-   * drops those of the longer messages, which frees at least half of the rest.
+   * Drops the events of earlier revisions first, because their clients may have stopped reading.
+   * Then it drops those of the longer messages, which frees at least half of the rest.
    */
   #limitMemory(): void {
     const { memory, keptBytesMax } = this.#options;

@@ -138,7 +138,10 @@ function cut(
   return messages;
 }
 
-/** Fragments stay below the limit; a longer event gets one of its own. @param bytes of the last fragment. */
+/**
+ * Fragments stay below the limit; a longer event gets one of its own.
+ * @param bytes of the last fragment.
+ */
 export const startsFragment = (event: Uint8Array, bytes: number, coding: EventCoding): boolean =>
   bytes > 0 && bytes + event.length >= coding.fragmentBytesMax;
 

@@ -6,7 +6,9 @@ import { rowOfStored } from "../mvcc/rows/row.ts";
 import type { ListRow, RowCursor } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 
-/** Previous key-values that are fetched at once. More could leave the memory before they are read. */
+/**
+ * Previous key-values that are fetched at once. More could leave the memory before they are read.
+ */
 const listedBytesMax = 4 * runBytes;
 const firstListedRowsMax = 16;
 
@@ -34,7 +36,9 @@ export class RevisionRows {
   /** Its positions are the rows of the revision, at which previous key-values are read. */
   readonly #cursor: RowCursor;
   #sub: number;
-  /** Follows the size of the last rows, since that of a previous key-value is not known in advance. */
+  /**
+   * Follows the size of the last rows, since that of a previous key-value is not known in advance.
+   */
   #listedRowsMax = firstListedRowsMax;
 
   /** The caller must keep the revision from being compacted. */

@@ -1,5 +1,6 @@
-// One client stream with its watchers, and the interface to its client. A live watcher gets each change as
-// it is applied. Of a watcher that is behind, the hub keeps only the revision that it needs next.
+// One client stream with its watchers, and the interface to its client. A live watcher gets each
+// change as it is applied. Of a watcher that is behind, the hub keeps only the revision that it
+// needs next.
 
 import type { Client, ClientKey } from "../../base/collections/fairQueue.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
@@ -31,8 +32,8 @@ export interface WatchSink {
    */
   onProgress(id: WatcherId | undefined, revision: number): boolean;
   /**
-   * The watcher was cancelled, because the caller may no longer see its keys, or because of a limit.
-   * A revision that has begun is still completed, unless the error is `errWatchInterrupted`.
+   * The watcher was cancelled, because the caller may no longer see its keys, or because of a
+   * limit. A revision that has begun is still completed, unless the error is `errWatchInterrupted`.
    */
   onDenied(id: WatcherId, error: EtcdError): void;
   /** The member stops; nothing more follows. */
@@ -130,7 +131,9 @@ export class WatchStream {
     return true;
   }
 
-  /** Requests one progress message, which follows any deferred events. Ignored if the client lags. */
+  /**
+   * Requests one progress message, which follows any deferred events. Ignored if the client lags.
+   */
   requestProgress(): void {
     this.#host.requestProgress(this);
   }

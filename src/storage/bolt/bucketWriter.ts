@@ -42,7 +42,8 @@ export class BucketWriter {
 
   /**
    * Copies a row.
-   * @throws {AssertionFailure} unless its key is greater than all before, with 1 to `keyBytesMax` bytes.
+   * @throws {AssertionFailure} unless its key is greater than all before, with 1 to `keyBytesMax`
+   *   bytes.
    */
   add(key: Uint8Array, value: Uint8Array, flag: LeafFlag = LeafFlag.row): void {
     if (key.length === 0 || key.length > keyBytesMax) unreachable(`a key of ${key.length} bytes`);

@@ -37,7 +37,9 @@ export class DbFileWriter implements PageSink {
   #open: { readonly name: Uint8Array; readonly writer: BucketWriter } | undefined;
   #nextPage = firstPage;
 
-  /** @param put receives the pages in the order of the file. Without it, the file is only measured. */
+  /**
+   * @param put receives the pages in the order of the file. Without it, the file is only measured.
+   */
   constructor(put?: PutPages) {
     this.isMeasuring = put === undefined;
     this.#put = put;

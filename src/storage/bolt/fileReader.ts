@@ -73,7 +73,8 @@ export class BoltFile {
   }
 
   /**
-   * Yields the names of the buckets in order, with their rows. Only one iteration may run at a time.
+   * Yields the names of the buckets in order, with their rows. Only one iteration may run at a
+   * time.
    * @param options.descending reverses the order of each bucket's rows.
    * @throws {BoltFileError} also during the iteration.
    */

@@ -1,7 +1,8 @@
 // Protects the log if the lock is missing or lost: its file was deleted, it expired on NFS, or the
-// other process ignores it. Each start of a member rewrites its identity and then waits for `leaseMs`
-// before it reads the log. Whatever was durable within that time after a successful check is
-// therefore found by the other process; after a failed one, this process must neither write nor respond.
+// other process ignores it. Each start of a member rewrites its identity and then waits for
+// `leaseMs` before it reads the log. Whatever was durable within that time after a successful check
+// is therefore found by the other process; after a failed one, this process must neither write nor
+// respond.
 import fs from "node:fs";
 import path from "node:path";
 import type { Clock } from "../../base/ports.ts";
@@ -9,7 +10,9 @@ import { systemClock } from "../../base/system.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { identityName } from "./identityFile.ts";
 
-/** How long a check stays valid. Never raise it: a release that waits less may take over the log. */
+/**
+ * How long a check stays valid. Never raise it: a release that waits less may take over the log.
+ */
 export const leaseMs = 20;
 
 export class IncarnationGuard {
@@ -29,7 +32,10 @@ export class IncarnationGuard {
     this.#incarnation = incarnation;
   }
 
-  /** Blocks until the last check of an earlier incarnation has expired. Call it before reading the log. */
+  /**
+   * Blocks until the last check of an earlier incarnation has expired. Call it before reading the
+   * log.
+   */
   waitForPredecessor(): void {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, leaseMs);
   }

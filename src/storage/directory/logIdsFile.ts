@@ -1,5 +1,5 @@
-// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a frame of
-// the peer is handled, so that a peer with another log is also recognized after a restart.
+// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a
+// frame of the peer is handled, so that a peer with another log is also recognized after a restart.
 import fs from "node:fs";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";

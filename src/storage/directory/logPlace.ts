@@ -1,6 +1,7 @@
-// A member's log on a separate disk. The data directory names its directory; a note in that directory
-// names the member and the last incarnation that used it. A directory that is not mounted, belongs to
-// another member or holds an old copy is therefore rejected, and never replaced by an empty log.
+// A member's log on a separate disk. The data directory names its directory; a note in that
+// directory names the member and the last incarnation that used it. A directory that is not
+// mounted, belongs to another member or holds an old copy is therefore rejected, and never replaced
+// by an empty log.
 //
 //   <directory>
 //     owner.json           member, log ID (`birth`) and incarnation
@@ -75,7 +76,8 @@ async function hasLog(directory: string, { backend, owner, lock }: LogMove): Pro
 }
 
 /**
- * The directory was moved, or its disk is mounted elsewhere: accept it only if the last start used it.
+ * The directory was moved, or its disk is mounted elsewhere: accept it only if the last start used
+ * it.
  */
 async function adoptMoved({
   from,

@@ -13,8 +13,8 @@ import { DataDirError } from "./dataDirError.ts";
 export type DataFormat = 1 | 2;
 const dataFormats: readonly DataFormat[] = [1, 2];
 /**
- * With a feature level above 0, the file's `format` is this plus the level, so that every earlier release
- * rejects the directory. The format of the stores is then in `storeFormat`.
+ * With a feature level above 0, the file's `format` is this plus the level, so that every earlier
+ * release rejects the directory. The format of the stores is then in `storeFormat`.
  */
 const levelFormatBase = 2;
 /** Identifies a directory as a Quorlet data directory. */

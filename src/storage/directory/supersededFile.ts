@@ -1,5 +1,5 @@
-// A file beside log and store, which records that the member has given way to another history of its
-// cluster. It contains the name of the peer that reported that history.
+// A file beside log and store, which records that the member has given way to another history of
+// its cluster. It contains the name of the peer that reported that history.
 import fs from "node:fs";
 import path from "node:path";
 import { errorCode } from "../../base/builtins.ts";

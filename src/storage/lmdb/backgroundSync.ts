@@ -1,5 +1,6 @@
-// Syncs a store that is being built while its next batches are written. Its rows need not be durable
-// before it is complete, but a single sync at the end would occupy the disk and delay the log.
+// Syncs a store that is being built while its next batches are written. Its rows need not be
+// durable before it is complete, but a single sync at the end would occupy the disk and delay the
+// log.
 import { syncFileAsync } from "../syncDirectory.ts";
 
 /** Written bytes after which the next sync starts. */

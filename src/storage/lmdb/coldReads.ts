@@ -34,19 +34,24 @@ const scanBytesPerSample = 65_536;
 const scanBytesPerRow = 2_048;
 const scanWaitMsMin = 0.5;
 /**
- * A slow read may be a pause of the thread, and the process also reads its code and the file system's
- * metadata. So a second wait must follow, with a disk read during that very read. It must follow within
- * 256 reads per page of 4 kB, because waits are rarer if the kernel reads ahead.
+ * A slow read may be a pause of the thread, and the process also reads its code and the file
+ * system's metadata. So a second wait must follow, with a disk read during that very read. It must
+ * follow within 256 reads per page of 4 kB, because waits are rarer if the kernel reads ahead.
  */
 const readsPerBlock = 32;
 /** Other systems than Linux count only page faults, so each increase is at least one page. */
 const blocksMin = 8;
 const checkedReadsMax = 8_192;
 const secondWaitMsMax = 5_000;
-/** The store counts as in memory again after so many fetched rows, or so long without a disk read. */
+/**
+ * The store counts as in memory again after so many fetched rows, or so long without a disk read.
+ */
 export const warmRowsMin = 4_096;
 const warmMsMin = 20_000;
-/** A disk read cancels so many fetched rows. Occasional reads of other files do not keep a store cold. */
+/**
+ * A disk read cancels so many fetched rows. Occasional reads of other files do not keep a store
+ * cold.
+ */
 const rowsPerDiskRead = warmRowsMin / 2;
 /** A run counts as so many rows. */
 const rowsPerRun = 128;
@@ -112,7 +117,9 @@ export class LmdbColdReads implements ColdReads {
     return result;
   }
 
-  /** The same for consecutive rows. `waitCount` grows during the scan, so that its visitor can stop. */
+  /**
+   * The same for consecutive rows. `waitCount` grows during the scan, so that its visitor can stop.
+   */
   timedScan<T>(scan: (onRow: (value: Uint8Array) => true) => T): T {
     let startMs = this.#start();
     let bytes = 0;

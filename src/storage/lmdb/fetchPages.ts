@@ -1,5 +1,5 @@
-// Reads the pages of some rows of the key table, so that the system caches them. No row is returned,
-// so a commit that changes the file meanwhile can only make it read the wrong pages.
+// Reads the pages of some rows of the key table, so that the system caches them. No row is
+// returned, so a commit that changes the file meanwhile can only make it read the wrong pages.
 //
 // All buffers are reused. V8 lets each thread discard 32 MiB of them before it collects any.
 import fs from "node:fs";

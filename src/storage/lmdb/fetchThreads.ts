@@ -1,6 +1,7 @@
 // The threads that read pages of a store into the page cache. They are not libuv's, which the log
-// needs. They start one after the other, since each start takes a processor for tens of milliseconds,
-// and end when idle. Piscina would double that time, and block the member's thread while it loads.
+// needs. They start one after the other, since each start takes a processor for tens of
+// milliseconds, and end when idle. Piscina would double that time, and block the member's thread
+// while it loads.
 import { Worker } from "node:worker_threads";
 import { systemClock } from "../../base/system.ts";
 import { workerFile } from "../../base/workerFile.ts";
@@ -9,7 +10,10 @@ import type { FetchResult, FetchTask } from "./fetchPages.ts";
 
 /** Also the time without new threads after one has failed. */
 const idleMs = 30_000;
-/** A thread takes 9 MiB. Beyond the first ones, one starts per interval, since a preload may soon end the need. */
+/**
+ * A thread takes 9 MiB. Beyond the first ones, one starts per interval, since a preload may soon
+ * end the need.
+ */
 const threadsMin = 2;
 const startIntervalMs = 2_000;
 const memoryBytesPerThread = 128 << 20;
@@ -19,7 +23,9 @@ type Done = (result: FetchResult) => void;
 export class FetchThreads {
   readonly #storeFile: string;
   readonly #script: URL;
-  /** Its length is limited by the callers: `parallelFetchesMax`, and one for each sequential reader. */
+  /**
+   * Its length is limited by the callers: `parallelFetchesMax`, and one for each sequential reader.
+   */
   readonly #waiting: { readonly task: FetchTask; readonly done: Done }[] = [];
   /** Each thread, and the callback of its task. */
   readonly #threads = new Map<Worker, Done | undefined>();

@@ -22,7 +22,9 @@ export interface LmdbAddon {
 export interface EnvOptions {
   readonly directory: string;
   readonly mapBytes: number;
-  /** Transactions do not sync. A power failure can damage the file until the caller has synced it. */
+  /**
+   * Transactions do not sync. A power failure can damage the file until the caller has synced it.
+   */
   readonly noSync?: boolean;
 }
 

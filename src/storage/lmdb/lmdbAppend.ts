@@ -3,12 +3,12 @@
 // When a new last row does not fit, LMDB moves the row before it to the new page as well, so every
 // page stays one row short. MDB_APPEND prevents that, but fails for a row that is not last.
 //
-// The package lmdb creates a promise for each appended row, and keeps it until the next full garbage
-// collection. Of the key table, only the rows that start a page are therefore appended.
+// The package lmdb creates a promise for each appended row, and keeps it until the next full
+// garbage collection. Of the key table, only the rows that start a page are therefore appended.
 //
 // node-lmdb takes the flag only for a whole transaction, and a member's batches also overwrite its
-// saved state. There, an empty row is put last in each full page. LMDB moves this spacer instead, and
-// the same transaction deletes it:
+// saved state. There, an empty row is put last in each full page. LMDB moves this spacer instead,
+// and the same transaction deletes it:
 //
 //   | A B C spacer | + D   →   | A B C |  | spacer D |   →   | A B C |  | D E F |
 //
@@ -130,7 +130,9 @@ function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow
 const rowBytes = (leaf: LastLeaf, { from, keyBytes, to }: PackedRow): number =>
   leafBytes(leaf, keyBytes, to - from);
 
-/** The space that a row takes in a leaf. Data that would take over half of it get their own pages. */
+/**
+ * The space that a row takes in a leaf. Data that would take over half of it get their own pages.
+ */
 function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number {
   const headBytes = offsetBytes + nodeHeadBytes + keyBytes;
   const isInline = 2 * (headBytes + dataBytes) <= leaf.capacityBytes;

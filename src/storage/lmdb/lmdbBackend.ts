@@ -5,8 +5,8 @@
 //   <member>/store.incoming-N/data.mdb, lock.mdb
 //   <member>/store.incoming-N/complete.json      index and term of the moment; written when all rows are
 //
-// A commit or a replacement is one rename of data.mdb. After a crash, `incomingOutcome` decides what
-// happens to an incoming store.
+// A commit or a replacement is one rename of data.mdb. After a crash, `incomingOutcome` decides
+// what happens to an incoming store.
 import fs from "node:fs";
 import path from "node:path";
 import { assert } from "../../base/assert.ts";
@@ -77,7 +77,8 @@ export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
     const chosen = { ...options, engine: addon.name };
     const engine = new LmdbEngine({ ...chosen, isChecked });
     try {
-      // LMDB does not sync the name of its file, and the log is compacted once the store has its rows.
+      // LMDB does not sync the name of its file, and the log is compacted once the store has its
+      // rows.
       syncDirectory(directory);
       syncDirectory(path.dirname(directory));
     } catch (error) {

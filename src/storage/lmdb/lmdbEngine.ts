@@ -55,7 +55,10 @@ export interface LmdbOptions {
   readonly owner?: StoreOwner;
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
   readonly isChecked?: boolean;
-  /** Closed while a batch is in progress: the thread must not be terminated then (src/docs/internals/runtime.md). */
+  /**
+   * Closed while a batch is in progress: the thread must not be terminated then
+   * (src/docs/internals/runtime.md).
+   */
   readonly gate?: ThreadGate;
   readonly cold?: ColdReadsOptions;
 }

@@ -28,8 +28,9 @@ export class LmdbFile {
   }
 
   /**
-   * As `trees().lastLeaf`, but reads only pages that recent batches wrote, and not their neighbours,
-   * which may be on disk. @throws if the file cannot be read.
+   * As `trees().lastLeaf`, but reads only pages that recent batches wrote, and not their
+   * neighbours, which may be on disk.
+   * @throws if the file cannot be read.
    */
   lastLeaf(table: Table): LastLeaf | undefined {
     this.#reader ??= new PageReader(fs.openSync(this.#path, "r"));

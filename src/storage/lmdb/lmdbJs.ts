@@ -70,8 +70,9 @@ interface LmdbJs {
 }
 
 /**
- * lmdb looks for its files at the URL of `document`, which is wrong under jsdom. Without a document, it
- * builds a URL from its path but does not escape # and %. So it gets the right URL during the load.
+ * lmdb looks for its files at the URL of `document`, which is wrong under jsdom. Without a
+ * document, it builds a URL from its path but does not escape # and %. So it gets the right URL
+ * during the load.
  */
 function loadLmdb(): LmdbJs {
   const document = Object.getOwnPropertyDescriptor(globalThis, "document");

@@ -23,7 +23,10 @@ import type { DataVersion } from "./lmdbAddon.ts";
 /** LMDB's limit for the depth of a tree. */
 export const depthMax = 32;
 
-/** Far above the largest row or list of free pages. A damaged length can exceed what Node reads at once. */
+/**
+ * Far above the largest row or list of free pages. A damaged length can exceed what Node reads at
+ * once.
+ */
 export const dataBytesMax = 1 << 30;
 
 /** All 16 bits of a page's flags: LMDB clears its others (dirty, loose, keep) when it writes. */

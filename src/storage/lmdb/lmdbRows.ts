@@ -20,7 +20,9 @@ export function framedBytes(batch: EngineBatch): number {
   return bytes;
 }
 
-/** Copies the rows that are not packed yet into reused memory. Each call invalidates earlier copies. */
+/**
+ * Copies the rows that are not packed yet into reused memory. Each call invalidates earlier copies.
+ */
 export class RowPacker {
   #arena = newArena(arenaBytesMin);
   #length = 0;

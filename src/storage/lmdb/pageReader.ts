@@ -1,8 +1,8 @@
 // Reads the pages of a file through a small cache of blocks.
 //
-// A tree that was written in order is read in order, one block per system call. In a fragmented file,
-// consecutive pages of a tree lie in different blocks. A block that has left the cache is therefore
-// read again only for consecutive pages: otherwise each page would cost a whole block.
+// A tree that was written in order is read in order, one block per system call. In a fragmented
+// file, consecutive pages of a tree lie in different blocks. A block that has left the cache is
+// therefore read again only for consecutive pages: otherwise each page would cost a whole block.
 import fs from "node:fs";
 
 const blockBytes = 64 * 1024;
@@ -27,7 +27,10 @@ export class PageReader {
   /** The end of the last read that bypassed the cache. */
   #directEnd = -1;
 
-  /** @param options.isScattered reads only the requested bytes, since their neighbours may be on disk. */
+  /**
+   * @param options.isScattered reads only the requested bytes, since their neighbours may be on
+   *   disk.
+   */
   constructor(fd: number, { isScattered } = { isScattered: false }) {
     this.fd = fd;
     this.#isScattered = isScattered;
@@ -39,7 +42,10 @@ export class PageReader {
     return bytes.subarray(0, this.readInto(bytes, offset, count));
   }
 
-  /** Fills the first `count` bytes of `target`. @returns their number, less at the end of the file. */
+  /**
+   * Fills the first `count` bytes of `target`.
+   * @returns their number, less at the end of the file.
+   */
   readInto(target: Buffer, offset: number, count: number): number {
     if (this.#isScattered || 2 * count > blockBytes) {
       return this.#readFile(target, 0, offset, count);

@@ -1,7 +1,8 @@
 // Reads a cold store that fits in memory into the page cache. One large read brings in hundreds of
 // pages, which would each cost a request to the disk if they were fetched on demand.
 //
-// It has one read at a time in libuv's pool, which leaves the other threads to the log and the store.
+// It has one read at a time in libuv's pool, which leaves the other threads to the log and the
+// store.
 import fs from "node:fs/promises";
 import { freemem } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
@@ -14,7 +15,9 @@ const readBytes = 1 << 20;
 const pacing = { intervalMsMax: 8, intervalFactor: 0.97, slowReadMs: 20 };
 /** The other half of a member's memory is for its index, its queues and the log. */
 const memoryShareMax = 0.5;
-/** A store may be evicted again and again. Loading it then takes a tenth of the disk's time at most. */
+/**
+ * A store may be evicted again and again. Loading it then takes a tenth of the disk's time at most.
+ */
 const pausePerLoadTime = 9;
 const pauseMsMin = 1_000;
 

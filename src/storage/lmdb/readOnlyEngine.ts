@@ -1,5 +1,5 @@
-// An Engine for inspection, which reads the pages of a store that no process is writing. Unlike LMDB,
-// it needs no lock file, and it reads the files of both packages.
+// An Engine for inspection, which reads the pages of a store that no process is writing. Unlike
+// LMDB, it needs no lock file, and it reads the files of both packages.
 import fs from "node:fs";
 import { unreachable } from "../../base/assert.ts";
 import { copyBytes, equalBytes, precedes } from "../../base/bytes.ts";

@@ -66,7 +66,10 @@ export class FsLogDisk implements LogDisk {
     syncDirectory(directory);
   }
 
-  /** From now on, the thread does not wait for the device. Call it after recovery, which needs to block. */
+  /**
+   * From now on, the thread does not wait for the device. Call it after recovery, which needs to
+   * block.
+   */
   runInBackground(log: Log): void {
     this.#log = log;
     this.isBackground = true;

@@ -1,7 +1,7 @@
 // Decides which parts of a segment are filled with zeros before the log appends to them.
 //
-// The first write to a block changes the file's metadata, which its sync must write too. Zeros avoid
-// that, but double the written bytes, so they are worthwhile only while syncs are small.
+// The first write to a block changes the file's metadata, which its sync must write too. Zeros
+// avoid that, but double the written bytes, so they are worthwhile only while syncs are small.
 
 /** From about this size, zeros delay a single writer as much as the journal of ext4 does. */
 const defaultLargeSyncBytes = 128 << 10;
@@ -36,7 +36,10 @@ export class FillPolicy {
     this.#unfilledTo = file.isUnfilled ? file.bytes : 0;
   }
 
-  /** @returns the number of zeros to write after this append, in a segment that was prepared for large syncs. */
+  /**
+   * @returns the number of zeros to write after this append, in a segment that was prepared for
+   *   large syncs.
+   */
   onAppend(offset: number, bytes: number, isDuringSync: boolean): number {
     if (isDuringSync) this.#concurrentSyncsLeft = concurrentSyncs;
     this.#unsyncedBytes += bytes;

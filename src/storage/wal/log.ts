@@ -60,15 +60,17 @@ export interface RaftLog extends LogReader {
    */
   restart(base: SnapshotMeta, floor: RepairFloor): void;
   /**
-   * The disk has no space for the next segment. What is left of the present one is for votes and for what is on its
-   * way; without it the log would fail.
+   * The disk has no space for the next segment. What is left of the present one is for votes and
+   * for what is on its way; without it the log would fail.
    */
   readonly isOutOfSpace: boolean;
   /** Whether entries with so much data still have a place. */
   hasSpace(bytes: number): boolean;
   /** After ENOSPC, checks in the background whether space is available again. */
   checkSpace(): void;
-  /** Writes held-back changes, then releases everything. A save in progress still gets its `done`. */
+  /**
+   * Writes held-back changes, then releases everything. A save in progress still gets its `done`.
+   */
   close(): void;
 }
 

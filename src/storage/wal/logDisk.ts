@@ -13,13 +13,14 @@ export interface LogDisk {
   /** @throws {Error} if the file cannot be read. */
   open(name: string): SegmentFile;
   /**
-   * Creates a file with `head`, which reads as zeros up to `bytes`. Contents and name are durable on
-   * return. Uses the spare file if its length fits, which avoids long writes.
+   * Creates a file with `head`, which reads as zeros up to `bytes`. Contents and name are durable
+   * on return. Uses the spare file if its length fits, which avoids long writes.
    * @throws {Error} with code ENOSPC if the disk is full; then nothing was created.
    */
   create(name: string, head: Uint8Array, bytes: number): SegmentFile;
   /**
-   * Creates the spare file in the background if there is none of this length. `done` is called in a later turn.
+   * Creates the spare file in the background if there is none of this length. `done` is called in a
+   * later turn.
    * @param needsZeros if false, the disk may reserve the space without writing to it.
    */
   prepare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void;
@@ -49,7 +50,9 @@ export interface SegmentFile {
    * @throws {Error} unless all were written.
    */
   write(from: Uint8Array, count: number, offset: number): void;
-  /** The same for consecutive parts. They never change, so the file may keep them instead of a copy. */
+  /**
+   * The same for consecutive parts. They never change, so the file may keep them instead of a copy.
+   */
   writeParts(parts: readonly Uint8Array[], offset: number): void;
   /**
    * Makes all writes so far durable; blocks.

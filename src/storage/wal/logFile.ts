@@ -352,8 +352,8 @@ export class LogFile {
     return Math.min(this.#options.segmentBytesMax, doubled);
   }
 
-  // Prepare the next segment early, to have it ready under load and to notice a full disk in time. A
-  // log that stays within half of its first segment needs none.
+  // Prepare the next segment early, to have it ready under load and to notice a full disk in time.
+  // A log that stays within half of its first segment needs none.
   #prepareNext(): void {
     const { sequence, file } = this.#active;
     if (this.#lastPreparedAfterSegment === sequence) return;

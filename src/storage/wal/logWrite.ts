@@ -4,7 +4,9 @@ import { LogIndex } from "../../base/brand.ts";
 import type { HardState, LogReader } from "../../raft/types.ts";
 import type { LogWrite } from "./log.ts";
 
-/** @throws {AssertionFailure} unless the entries follow the log, or the snapshot in the same save. */
+/**
+ * @throws {AssertionFailure} unless the entries follow the log, or the snapshot in the same save.
+ */
 export function checkEntries(write: LogWrite, log: LogReader): void {
   const first = write.entries[0];
   if (first === undefined) return;

@@ -1,5 +1,5 @@
-// Native checksums, which a thread loads when it opens a log, a store, a snapshot or a backup. A member
-// that keeps everything in memory does not load them.
+// Native checksums, which a thread loads when it opens a log, a store, a snapshot or a backup. A
+// member that keeps everything in memory does not load them.
 import { createRequire } from "node:module";
 import { type NativeCrc32c, speedUpCrc32c } from "../../base/crc.ts";
 

@@ -49,7 +49,10 @@ export function openRaftLog(options: RaftLogOptions): DiskRaftLog {
 
 type Done = (error?: Error) => void;
 
-/** Of the last segment on a full disk: hundreds of votes, and the heads of the entries that still come. */
+/**
+ * Of the last segment on a full disk: hundreds of votes, and the heads of the entries that still
+ * come.
+ */
 const reservedBytesMax = 256 * 1024;
 
 export class DiskRaftLog implements RaftLog {
@@ -213,7 +216,8 @@ export class DiskRaftLog implements RaftLog {
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
     const batchOffset = this.#file.write(this.#batch, this.#state.summary(entries.at(-1)));
-    // Entries of a failed write are not on disk, but Raft may read them until it learns of the error.
+    // Entries of a failed write are not on disk, but Raft may read them until it learns of the
+    // error.
     if (batchOffset === undefined) this.#recent.keepAll();
     this.#hasUnwrittenHardState = false;
     let offset = (batchOffset ?? 0) + entriesOffset;

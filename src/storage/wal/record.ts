@@ -182,7 +182,9 @@ const bufferBytesMin = 8 * 1024;
 /** Below this size, copying an entry costs less than writing it as a part of its own. */
 const defaultUncopiedBytesMin = 32 * 1024;
 
-/** Builds batches one after the other in its own buffer. The data of large entries is not copied. */
+/**
+ * Builds batches one after the other in its own buffer. The data of large entries is not copied.
+ */
 export class RecordBuilder {
   /** The batch so far, without the data of large entries. Valid up to `#end`. */
   bytes = new Uint8Array(bufferBytesMin);

@@ -4,12 +4,17 @@
 
 /** The pause after each file. */
 export const removalPauseMs = 150;
-/** With more files than this waiting, there are no pauses, so that deletion keeps up with the log. */
+/**
+ * With more files than this waiting, there are no pauses, so that deletion keeps up with the log.
+ */
 export const pacedRemovalsMax = 20;
 
 export class RemovalQueue {
   readonly #remove: (name: string) => Promise<void>;
-  /** The first one is being deleted. They go in order, so that a crash leaves no gap between segments. */
+  /**
+   * The first one is being deleted. They go in order, so that a crash leaves no gap between
+   * segments.
+   */
   readonly #names: string[] = [];
   #running = Promise.resolve();
   #isUrgent = false;

@@ -63,8 +63,8 @@ export function segmentSeed(head: Uint8Array): number {
 }
 
 /**
- * Replaces damaged fields by their copy, or a damaged copy by the fields. Otherwise, a second damage
- * would leave neither. A segment that was written without a copy stays as it is.
+ * Replaces damaged fields by their copy, or a damaged copy by the fields. Otherwise, a second
+ * damage would leave neither. A segment that was written without a copy stays as it is.
  * @returns true if `head` was changed.
  */
 export function repairSegmentHead(head: Uint8Array): boolean {

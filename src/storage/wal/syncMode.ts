@@ -1,7 +1,7 @@
 // Chooses where to sync: on the event loop if the disk is fast, on libuv's pool if it is slow.
-// On busy processors a thread that has synced waits for its next time slice, so a fast disk has slow
-// syncs too. The pool would add two changes of threads to each. Fast syncs in between tell such a
-// disk from a slow one.
+// On busy processors a thread that has synced waits for its next time slice, so a fast disk has
+// slow syncs too. The pool would add two changes of threads to each. Fast syncs in between tell
+// such a disk from a slow one.
 
 /** `auto` measures; the others are fixed. */
 export type SyncChoice = "auto" | "inline" | "pooled";

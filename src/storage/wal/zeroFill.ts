@@ -1,7 +1,8 @@
 // Fills a new segment with zeros, so that the syncs of its appends need not write metadata.
 //
-// Linux can cache a write as one unit (a folio) of up to 2 MiB, and ext4 then visits all of its blocks
-// for each append and each sync. The zeros are therefore written in small pieces while the appends are small.
+// Linux can cache a write as one unit (a folio) of up to 2 MiB, and ext4 then visits all of its
+// blocks for each append and each sync. The zeros are therefore written in small pieces while the
+// appends are small.
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { writeAll, writeAsync } from "./fsSegmentFile.ts";
@@ -9,7 +10,10 @@ import { writeAll, writeAsync } from "./fsSegmentFile.ts";
 export const pieceBytesMin = 128 << 10;
 /** A spare file is synced after this many bytes, so that other syncs do not wait for all of it. */
 export const pieceBytesMax = 4 << 20;
-/** Each piece takes a turn. To stay ahead of the log, it is this many times as long as the longest append. */
+/**
+ * Each piece takes a turn. To stay ahead of the log, it is this many times as long as the longest
+ * append.
+ */
 const leadFactor = 16;
 const zeros = Buffer.alloc(pieceBytesMax);
 

@@ -121,7 +121,8 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
       }
       if (reportedTerms.has(term)) return [];
       reportedTerms.add(term);
-      // The causes of an election have the time at which they were seen, which may be after its end.
+      // The causes of an election have the time at which they were seen, which may be after its
+      // end.
       const electedMs = electedAtMs.get(term);
       const atMs = electedMs && Math.max(electedMs, latestMs);
       return {

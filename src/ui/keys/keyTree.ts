@@ -51,7 +51,9 @@ export class KeyTree {
     }
   }
 
-  /** Loads the open folders up to a key, unless that would take more than `revealedRowsMax` rows. */
+  /**
+   * Loads the open folders up to a key, unless that would take more than `revealedRowsMax` rows.
+   */
   async loadUpTo(key: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.rows.value.length < revealedRowsMax) {
       const rest = this.rows.value.find(

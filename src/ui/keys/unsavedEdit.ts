@@ -1,4 +1,5 @@
-// The edit that has not been saved. It outlives its editor, which a request to log in again removes.
+// The edit that has not been saved. It outlives its editor, which a request to log in again
+// removes.
 import { signal } from "@preact/signals";
 import type { Draft } from "../text/valueText.ts";
 import type { Seen } from "./guardedWrite.ts";

@@ -12,11 +12,14 @@ export function hrefOf(view: string, subject: string): string {
   return `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
 }
 
-/** @param mayLeave is called before the route changes. If it returns false, the address is restored. */
+/**
+ * @param mayLeave is called before the route changes. If it returns false, the address is restored.
+ */
 export function useRoute(mayLeave: () => boolean): Route {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    // A hashchange cannot be cancelled. Each history entry stores its position, so that it can be undone.
+    // A hashchange cannot be cancelled. Each history entry stores its position, so that it can be
+    // undone.
     let shown = { hash, position: -1 };
     const onChange = (): void => {
       const position: number = history.state ?? shown.position + 1;
@@ -37,7 +40,9 @@ export function useRoute(mayLeave: () => boolean): Route {
   return routeOf(hash);
 }
 
-/** Makes the browser ask before it reloads, closes or leaves the page while `isNeeded` returns true. */
+/**
+ * Makes the browser ask before it reloads, closes or leaves the page while `isNeeded` returns true.
+ */
 export function useUnloadWarning(isNeeded: () => boolean): void {
   useLayoutEffect(() => {
     const onUnload = (event: Event): void => {

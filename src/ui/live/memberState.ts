@@ -1,4 +1,5 @@
-// The state of a member: from its own samples, or else from those of the members that the page reaches.
+// The state of a member: from its own samples, or else from those of the members that the page
+// reaches.
 import type { ActivitySample } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 

@@ -12,7 +12,9 @@ import { numberText } from "../text/numbers.ts";
 import { type Playback, usePlayback } from "./playback.ts";
 
 const speeds = [0.01, 0.05, 0.2, 1, 3];
-/** Travel time of a tour message at normal speed, so that it arrives before its response is sent. */
+/**
+ * Travel time of a tour message at normal speed, so that it arrives before its response is sent.
+ */
 const travelMs = 300;
 const tracedStepsMax = 30;
 

@@ -1,4 +1,5 @@
-// Runs the simulator in a worker of the browser. Its code is loaded only now, and no member computes.
+// Runs the simulator in a worker of the browser. Its code is loaded only now, and no member
+// computes.
 import type { Recording, RunName } from "../../server/inspect/scene.ts";
 
 interface ScriptPolicy {

@@ -1,5 +1,5 @@
-// Causes on one member of a cluster that the benchmark did not start: the faults of `quorlet fault`, and
-// slow hardware under one process.
+// Causes on one member of a cluster that the benchmark did not start: the faults of
+// `quorlet fault`, and slow hardware under one process.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
@@ -16,7 +16,10 @@ const roles = ["leader", "follower"] as const;
 type Role = (typeof roles)[number];
 
 interface Fault {
-  /** Commands of `quorlet fault`. MEMBER has the role, PEER has the other one, and PROXY leads to all. */
+  /**
+   * Commands of `quorlet fault`. MEMBER has the role, PEER has the other one, and PROXY leads to
+   * all.
+   */
   readonly commands: string;
   readonly causes: Case["causes"];
   /** Injected during the measurement, because the benchmark could not start otherwise. */

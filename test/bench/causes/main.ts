@@ -1,5 +1,6 @@
-// Plants each cause of a limit in a real cluster, and checks that `bench --explain` names it. The results
-// depend on timing, so this needs an idle machine and is not part of CI. Arguments select cases by name.
+// Plants each cause of a limit in a real cluster, and checks that `bench --explain` names it. The
+// results depend on timing, so this needs an idle machine and is not part of CI. Arguments select
+// cases by name.
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";

@@ -8,7 +8,9 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 
 type Server = ConstructorParameters<typeof ClusterIdentity>[0];
 
-/** Like release 0.9.1, its Hello has no history ID. Both servers report the same cluster ID there. */
+/**
+ * Like release 0.9.1, its Hello has no history ID. Both servers report the same cluster ID there.
+ */
 function earlierRelease({ endpoints }: Cluster): Server & Disposable {
   const connection = new ClusterConnection({
     endpoints,

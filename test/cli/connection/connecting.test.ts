@@ -134,7 +134,9 @@ test("commands honour an explicit timeout, and a failed snapshot leaves no file"
   assert.deepEqual(readdirSync(folder), []);
 });
 
-/** At the default cost, a busy machine can hash for longer than a timeout or the rest of a lease. */
+/**
+ * At the default cost, a busy machine can hash for longer than a timeout or the rest of a lease.
+ */
 const fastLogins = ["--bcrypt-cost=4"];
 
 test("concurrent calls wait for the login, and streams log in again", async (t) => {

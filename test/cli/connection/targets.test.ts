@@ -14,7 +14,9 @@ import { ownCtl } from "../testEnvironment.ts";
 
 const denied = { "grpc-status": 7, "grpc-message": "etcdserver: permission denied" };
 
-/** A gRPC server that records each method and token. If `respond` returns nothing, the call fails. */
+/**
+ * A gRPC server that records each method and token. If `respond` returns nothing, the call fails.
+ */
 async function mockMember(
   t: TestContext,
   respond: (method: string, stream: ServerHttp2Stream) => Uint8Array | undefined,

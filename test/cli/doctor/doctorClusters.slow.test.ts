@@ -59,7 +59,9 @@ test("doctor names the voters for which the members of a new cluster wait", asyn
   }, "both members");
 });
 
-/** Writes until doctor reports the problem, because a member notices a disk fault at its next write. */
+/**
+ * Writes until doctor reports the problem, because a member notices a disk fault at its next write.
+ */
 async function reportsDiskFault(cluster: Cluster, expected: RegExp): Promise<void> {
   const client = cluster.client();
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];

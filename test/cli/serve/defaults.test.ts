@@ -1,5 +1,5 @@
-// An empty setting, or its default in any spelling, has no effect, whatever its source. The exception
-// is that it overrides a setting of the cluster.
+// An empty setting, or its default in any spelling, has no effect, whatever its source. The
+// exception is that it overrides a setting of the cluster.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";

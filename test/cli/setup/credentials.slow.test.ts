@@ -50,7 +50,9 @@ function grpcClient({ ca, key, cert }: Credentials): WireClient {
   return client;
 }
 
-/** @returns the open connection after an HTTP response; undefined if the member closes it instead. */
+/**
+ * @returns the open connection after an HTTP response; undefined if the member closes it instead.
+ */
 function open(
   tls: ConnectionOptions,
   path = "/version",

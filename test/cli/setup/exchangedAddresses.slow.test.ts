@@ -1,4 +1,5 @@
-// Members that move to an address with which another member is listed. The tests build on each other.
+// Members that move to an address with which another member is listed. The tests build on each
+// other.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";

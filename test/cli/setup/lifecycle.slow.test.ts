@@ -1,4 +1,5 @@
-// Interrupted joins, restarts, departures, rotation and recovery of a cluster on the loopback interface.
+// Interrupted joins, restarts, departures, rotation and recovery of a cluster on the loopback
+// interface.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,4 +1,5 @@
-// The rules for renewing and issuing client certificates over the client port. The tests build on each other.
+// The rules for renewing and issuing client certificates over the client port. The tests build on
+// each other.
 import assert from "node:assert/strict";
 import { createPublicKey, sign, X509Certificate } from "node:crypto";
 import { cpSync, existsSync, rmSync } from "node:fs";

@@ -1,4 +1,5 @@
-// `init --production`, `credentials --prefix`, a client's directory, and finding this host's member.
+// `init --production`, `credentials --prefix`, a client's directory, and finding this host's
+// member.
 import assert from "node:assert/strict";
 import { existsSync, renameSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -196,7 +197,8 @@ test("a command finds this host's member only at the default endpoint", {
   const revoke =
     'eval "$($Q credentials env missing)"; ETCD_DATA_DIR=/none $Q credentials revoke app';
   await fails(inShell("sh", "-c", revoke), /a login has failed in this shell/);
-  // A login is repeated with the variables of its first attempt, but only if they selected its cluster.
+  // A login is repeated with the variables of its first attempt, but only if they selected its
+  // cluster.
   const logIn = `eval "$($Q credentials root --out ${join(tempDir(), "root")} --ttl=$TTL)"`;
   const retry = (first: string): Child =>
     inShell(

@@ -22,7 +22,9 @@ const skip =
   (python === undefined && noPythonReason) ||
   noGo;
 
-/** Does the same as `failover` of the Go client. This client leaves it to its user to watch again. */
+/**
+ * Does the same as `failover` of the Go client. This client leaves it to its user to watch again.
+ */
 const pythonScript = `
 import etcd3, queue, sys, time
 port, folder = sys.argv[1:]

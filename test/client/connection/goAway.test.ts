@@ -14,7 +14,10 @@ import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { bytes, echo, put, text, watchPath, world } from "../fakeMember.ts";
 
-/** A member whose clock stands still. It leaves the call "slow" open, and responds to others with its name. */
+/**
+ * A member whose clock stands still. It leaves the call "slow" open, and responds to others with
+ * its name.
+ */
 function member(name: string) {
   const state = { open: [] as UnaryCall[], streams: 0, nowMs: 0 };
   const server = new BatchServer({

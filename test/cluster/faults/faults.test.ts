@@ -64,7 +64,8 @@ test("a paused leader is replaced, does not respond, and becomes a follower when
 test("a timed pause ends automatically", () =>
   play(async ({ cluster, leader, at }) => {
     cluster.faults.pause(leader, 1);
-    // The leader is replaced only if it was really paused; with slow elections this may take several attempts.
+    // The leader is replaced only if it was really paused; with slow elections this may take
+    // several attempts.
     let pauses = 0;
     for (; leaderOf(cluster, leader) === undefined; pauses++) {
       cluster.faults.pause(leader, 600);

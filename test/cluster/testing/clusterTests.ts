@@ -1,5 +1,5 @@
-// Per-test clusters: fault injection, authentication, and the output for a failed test. The tests run in a
-// random order, and each cluster must begin with nothing of an earlier one.
+// Per-test clusters: fault injection, authentication, and the output for a failed test. The tests
+// run in a random order, and each cluster must begin with nothing of an earlier one.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";

@@ -16,7 +16,9 @@ export interface ObservedKeyValue {
   readonly version: number;
 }
 
-/** Times are microseconds since the round began; `floor` is the highest revision heard of by then. */
+/**
+ * Times are microseconds since the round began; `floor` is the highest revision heard of by then.
+ */
 export interface Call extends Operation {
   readonly action: CallAction;
   /** Whom it was asked of. */

@@ -12,11 +12,16 @@ const from = Number(process.env.QUORLET_SEED ?? 1);
 const roundsWanted = Number(process.env.QUORLET_CHAOS_ROUNDS ?? scaled(20));
 /** Each in a process of its own. */
 const clusters = 2;
-/** Under three seconds a round are usual; on a slow machine fewer rounds run, and the test says how many. */
+/**
+ * Under three seconds a round are usual; on a slow machine fewer rounds run, and the test says how
+ * many.
+ */
 const msMax = scaled(145_000);
 /** With fewer the machine is too slow for this to mean anything. */
 const roundsMin = 2;
-/** In every other one stores are built anew; a slow machine may not get that far in some of them. */
+/**
+ * In every other one stores are built anew; a slow machine may not get that far in some of them.
+ */
 const rebuildsFromRounds = 20;
 
 test(`${roundsWanted} rounds of faults from seed ${from} violate no invariant`, async (t) => {

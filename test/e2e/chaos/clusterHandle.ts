@@ -1,5 +1,5 @@
-// The cluster under test as its tester sees it: a process that obeys, can be killed, and starts again
-// on what it left on disk.
+// The cluster under test as its tester sees it: a process that obeys, can be killed, and starts
+// again on what it left on disk.
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
@@ -24,7 +24,9 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** Each by another package than the one before: what that wrote when it was killed is written anew. */
+/**
+ * Each by another package than the one before: what that wrote when it was killed is written anew.
+ */
 const engineForStart = (incarnation: number): StoreEngine =>
   engines.at(-1 - (incarnation % engines.length)) ?? "auto";
 
@@ -78,7 +80,10 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
     return this.#lines.join("\n");
   }
 
-  /** @returns whom it met. @throws when it cannot be carried out, also when the process ends first. */
+  /**
+   * @returns whom it met.
+   * @throws when it cannot be carried out, also when the process ends first.
+   */
   order(order: ControlCommand): Promise<string> {
     const child = this.#process;
     if (child === undefined || this.#addresses.length === 0) {

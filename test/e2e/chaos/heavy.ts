@@ -1,4 +1,5 @@
-// Sends the benchmark's heavy calls to random members instead of injecting faults. Each must succeed.
+// Sends the benchmark's heavy calls to random members instead of injecting faults. Each must
+// succeed.
 import { makeHeavyCall } from "../../../bench/interference/heavyCall.ts";
 import {
   type HeavyRequest,

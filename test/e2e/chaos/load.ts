@@ -1,4 +1,5 @@
-// Clients of one round: each has one request at a time, at any member, and goes elsewhere when that fails.
+// Clients of one round: each has one request at a time, at any member, and goes elsewhere when that
+// fails.
 import { setTimeout as wait } from "node:timers/promises";
 import { StatusCode } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";

@@ -1,4 +1,5 @@
-// What the test process and the process of the cluster say to each other, over the channel of a fork.
+// What the test process and the process of the cluster say to each other, over the channel of a
+// fork.
 import type { PartitionDirection } from "../../../src/cluster/faults/faults.ts";
 
 /** Fast enough for an election within a round, slow enough for a starved machine. */
@@ -15,7 +16,10 @@ export type ControlCommand =
   /** A member that is down starts again. */
   | { readonly kind: "restart"; readonly target: Target }
   | { readonly kind: "pause"; readonly target: Target; readonly ms: number }
-  /** `peers` undefined: all others. "oneWay" drops what the target sends, and "deaf" what it receives. */
+  /**
+   * `peers` undefined: all others. "oneWay" drops what the target sends, and "deaf" what it
+   * receives.
+   */
   | {
       readonly kind: "cut";
       readonly target: Target;
@@ -23,11 +27,16 @@ export type ControlCommand =
       readonly direction: PartitionDirection | "deaf";
     }
   | { readonly kind: "healLinks" }
-  /** One more member, a thread with an empty log. Done at once: it comes when the cluster lets it. */
+  /**
+   * One more member, a thread with an empty log. Done at once: it comes when the cluster lets it.
+   */
   | { readonly kind: "join"; readonly learner: boolean }
   /** The member that came last is to go. Done at once. */
   | { readonly kind: "part" }
-  /** Heals all faults, restarts stopped members and promotes learners. Completes when all members serve. */
+  /**
+   * Heals all faults, restarts stopped members and promotes learners. Completes when all members
+   * serve.
+   */
   | { readonly kind: "heal" }
   /** Removes all but those that were there from the beginning. */
   | { readonly kind: "shrink" };

@@ -1,4 +1,5 @@
-// What the tester asks the members when a round is over: do they serve, where are they, what do they hold.
+// What the tester asks the members when a round is over: do they serve, where are they, what do
+// they hold.
 import { setTimeout as wait } from "node:timers/promises";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import { check } from "../../../src/simulator/checkers/violation.ts";
@@ -16,7 +17,10 @@ import type { MemberIds } from "./checkers/members.ts";
 import { GrpcSession } from "./grpcSession.ts";
 import type { Reachable } from "./reachable.ts";
 
-/** Time from the end of the faults until a member responds. Far above any election, for a busy machine. */
+/**
+ * Time from the end of the faults until a member responds. Far above any election, for a busy
+ * machine.
+ */
 const serveMsMax = 60_000;
 /** One try of that. */
 const tryMsMax = 10_000;
@@ -102,8 +106,8 @@ export class Probe {
 
   /**
    * Each member supplies part of the history, so diverged members produce an inconsistent one. One
-   * request per member at a time, because the responses total about 50 MB and would time out on a busy
-   * machine.
+   * request per member at a time, because the responses total about 50 MB and would time out on a
+   * busy machine.
    */
   async history(space: KeySpace, revisions: { from: number; last: number }): Promise<History> {
     const { from, last } = revisions;

@@ -48,8 +48,8 @@ export interface RunResult {
 }
 
 /**
- * Shares the rounds among so many clusters, side by side: most of a round is waiting. All of them end with
- * the first failure.
+ * Shares the rounds among so many clusters, side by side: most of a round is waiting. All of them
+ * end with the first failure.
  */
 export async function runSideBySide(options: RunOptions, clusters: number): Promise<RunResult> {
   const { from, rounds, onRound } = options;

@@ -1,5 +1,5 @@
-// What is asked of every history, whatever befell the cluster: it went on, kept its promises, and all members
-// hold the same.
+// What is asked of every history, whatever befell the cluster: it went on, kept its promises, and
+// all members hold the same.
 import { setTimeout as wait } from "node:timers/promises";
 import { checkRegisters } from "../../../src/simulator/checkers/registerCalls.ts";
 import { check } from "../../../src/simulator/checkers/violation.ts";

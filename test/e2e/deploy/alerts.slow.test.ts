@@ -1,4 +1,5 @@
-// The alert rules read what members report: a rule over a metric or label that is not there never fires.
+// The alert rules read what members report: a rule over a metric or label that is not there never
+// fires.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -1,4 +1,5 @@
-// The members of compose.yml as the image starts them: its command, a link by etcd's name, and their variables.
+// The members of compose.yml as the image starts them: its command, a link by etcd's name, and
+// their variables.
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

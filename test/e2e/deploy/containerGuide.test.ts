@@ -1,4 +1,5 @@
-// The commands of guide/containers.md that handle credentials. Shell functions stand in for kubectl and docker.
+// The commands of guide/containers.md that handle credentials. Shell functions stand in for kubectl
+// and docker.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";

@@ -1,5 +1,5 @@
-// Prometheus evaluates the conditions of etcd's monitoring mixin, and our own rules, over real scrapes. What happened
-// between two scrapes is taken to happen in each minute of half an hour.
+// Prometheus evaluates the conditions of etcd's monitoring mixin, and our own rules, over real
+// scrapes. What happened between two scrapes is taken to happen in each minute of half an hour.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -25,7 +25,10 @@ const calls = (codes: string): string =>
   `sum by (grpc_method) (rate(grpc_server_handled_total{grpc_code=~"${codes}"}[5m]))`;
 const p99 = (name: string): string => `histogram_quantile(0.99, rate(${name}_seconds_bucket[5m]))`;
 
-/** What each alert reads, and when it fires. Times depend on the machine: they only have to be numbers. */
+/**
+ * What each alert reads, and when it fires. Times depend on the machine: they only have to be
+ * numbers.
+ */
 const mixin: Readonly<Record<string, readonly [reads: string, fires?: string]>> = {
   etcdMembersDown: ["rate(etcd_network_peer_sent_failures_total[2m])", "> 0.01"],
   etcdNoLeader: ["etcd_server_has_leader", "== 0"],
@@ -93,7 +96,10 @@ async function scrape(endpoint: string): Promise<Page> {
   return parseMetrics(await (await fetch(`http://${endpoint}/metrics`)).text());
 }
 
-/** Two scrapes, between which a put has reached the store. @throws unless the member leads all the while. */
+/**
+ * Two scrapes, between which a put has reached the store.
+ * @throws unless the member leads all the while.
+ */
 async function scrapeActiveLeader(endpoint: string) {
   const before = await scrape(endpoint);
   assert.equal(numberOf(before, "etcd_server_is_leader"), 1);
@@ -113,7 +119,10 @@ async function scrapeActiveLeader(endpoint: string) {
   return { endpoint, before, healthy };
 }
 
-/** A test in the form of `promtool test rules`: these expressions have some result, and those have none. */
+/**
+ * A test in the form of `promtool test rules`: these expressions have some result, and those have
+ * none.
+ */
 function promTest(
   [before, now]: readonly [Page, Page],
   { some, none }: Readonly<Record<"some" | "none", readonly string[]>>,

@@ -1,4 +1,5 @@
-// The unit is one that systemd takes: a key that it does not know would be passed over, with a line in the journal.
+// The unit is one that systemd takes: a key that it does not know would be passed over, with a line
+// in the journal.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,5 @@
-// Service discovery: services register their address while they run, and callers keep a current list.
+// Service discovery: services register their address while they run, and callers keep a current
+// list.
 import type { Client, LiveView, Registration } from "../../../src/quorlet.ts";
 
 export const announce = (client: Client, service: string, address: string): Promise<Registration> =>

@@ -29,7 +29,10 @@ async function output(command: string, args: readonly string[], env = {}): Promi
   return (await promisify(execFile)(command, args, options)).stdout;
 }
 
-/** Runs the lines that begin with "$". The others are their output, in which "…" stands for any text. */
+/**
+ * Runs the lines that begin with "$". The others are their output, in which "…" stands for any
+ * text.
+ */
 async function checkSession(session: string, env = {}): Promise<void> {
   const commands = session.match(/(?<=^\$ ).*/gm) ?? [];
   // A response of the JSON API does not end with a line break.

@@ -1,5 +1,5 @@
-// The example of a test suite: its first test shares the run's cluster with all others, the second one moves the clock
-// of a cluster of its own.
+// The example of a test suite: its first test shares the run's cluster with all others, the second
+// one moves the clock of a cluster of its own.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keySpace, testCluster } from "../../../src/testing.ts";

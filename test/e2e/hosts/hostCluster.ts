@@ -56,7 +56,9 @@ export class HostCluster implements Reachable, AsyncDisposable {
     ];
   }
 
-  /** Where clients are sent, whether the process runs or not. Undefined for a host without a member. */
+  /**
+   * Where clients are sent, whether the process runs or not. Undefined for a host without a member.
+   */
   get endpoints(): readonly (string | undefined)[] {
     return this.#hosts.map(({ endpoint }, i) =>
       this.occupiedHosts.includes(i + 1) ? endpoint : undefined,

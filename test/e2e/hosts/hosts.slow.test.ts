@@ -1,5 +1,5 @@
-// Clusters on several hosts: network namespaces where permitted, otherwise loopback addresses with proxies
-// between them. QUORLET_SEED selects the faults, QUORLET_HOSTS_BLOWS sets their number, and
+// Clusters on several hosts: network namespaces where permitted, otherwise loopback addresses with
+// proxies between them. QUORLET_SEED selects the faults, QUORLET_HOSTS_BLOWS sets their number, and
 // QUORLET_HOSTS=loopback skips the namespaces.
 
 import { suite, test } from "node:test";

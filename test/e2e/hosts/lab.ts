@@ -1,6 +1,7 @@
-// Several hosts on this machine: a network namespace each, joined by veth pairs to one bridge, on which the
-// tester sits as well. Links can be cut in one direction, lose packets, and, where the kernel has netem,
-// take time. Cuts and losses are filters at the host's end of its pair, so any kernel with bpf has them.
+// Several hosts on this machine: a network namespace each, joined by veth pairs to one bridge, on
+// which the tester sits as well. Links can be cut in one direction, lose packets, and, where the
+// kernel has netem, take time. Cuts and losses are filters at the host's end of its pair, so any
+// kernel with bpf has them.
 //
 //   q<pid>n1 [eth0 10.A.B.1] ---- q<pid>v1 \
 //   q<pid>n2 [eth0 10.A.B.2] ---- q<pid>v2 -- q<pid>br [10.A.B.254], the test

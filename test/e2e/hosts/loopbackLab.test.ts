@@ -1,5 +1,5 @@
-// Tests of the loopback lab. A partition blocks one direction between two hosts only, and the blocked data
-// arrives after healing, as with TCP.
+// Tests of the loopback lab. A partition blocks one direction between two hosts only, and the
+// blocked data arrives after healing, as with TCP.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

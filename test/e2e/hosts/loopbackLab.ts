@@ -1,5 +1,6 @@
-// Hosts where network namespaces may not be made: an address of the loopback each, and before each peer
-// port a proxy that cuts, loses and delays. It knows the caller by the URL that the handshake names.
+// Hosts where network namespaces may not be made: an address of the loopback each, and before each
+// peer port a proxy that cuts, loses and delays. It knows the caller by the URL that the handshake
+// names.
 //
 //   host 1 listens at 127.A.B.1, is called at 127.A.B.101 ---- proxy ---- host 2 calls
 import { freePorts } from "../../../bench/harness/ports.ts";

@@ -1,5 +1,5 @@
-// Containers that share one volume, as during a rolling update. Each has its own network, but the same
-// member name and directory. The serving one is killed repeatedly while clients write.
+// Containers that share one volume, as during a rolling update. Each has its own network, but the
+// same member name and directory. The serving one is killed repeatedly while clients write.
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

@@ -1,4 +1,5 @@
-// Faults that leave a healthy majority of real processes. Each lasts until the cluster has recovered.
+// Faults that leave a healthy majority of real processes. Each lasts until the cluster has
+// recovered.
 import assert from "node:assert/strict";
 import { setTimeout as wait } from "node:timers/promises";
 import type { HostCluster } from "./hostCluster.ts";
@@ -89,7 +90,9 @@ async function leaderReplaced(context: Context, meanwhile?: () => Promise<void>)
 const largeWriteCommitted = (context: Context, host: number): Promise<void> =>
   until(`h${host} commits a write`, () => largeWrite(context, host));
 
-/** Deletes a long key that does not exist, which is replicated but adds no revision to the history. */
+/**
+ * Deletes a long key that does not exist, which is replicated but adds no revision to the history.
+ */
 function largeWrite({ cluster }: Context, host: number): Promise<boolean> {
   const deleted = cluster.call(host, "KV/DeleteRange", { key: Buffer.alloc(4_000, "~") });
   return deleted.then(Boolean, () => false);

@@ -16,7 +16,8 @@ export interface ScenarioParts {
 }
 
 /**
- * On five hosts, the cluster grows, suffers faults, restarts host by host, loses a disk and shrinks.
+ * On five hosts, the cluster grows, suffers faults, restarts host by host, loses a disk and
+ * shrinks.
  * @param parts.faultCount every eight faults include each kind once; one takes about two seconds.
  */
 export async function runFullLifecycle(

@@ -1,4 +1,5 @@
-// Runs the simulator's sequences of an operator's actions with real processes. Requires Linux, etcd and a build.
+// Runs the simulator's sequences of an operator's actions with real processes. Requires Linux, etcd
+// and a build.
 //   npm run test:operator -- --from 1 --sequences 36
 // The seed selects the kind of cluster and the actions, but not the timing.
 import { parseArgs } from "node:util";

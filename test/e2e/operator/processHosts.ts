@@ -29,7 +29,9 @@ const electionMs = 500;
 const startMsMax = 60_000;
 const spare = allHosts.length;
 
-/** What a member must print for each exit. The text includes the advice that the sequence follows. */
+/**
+ * What a member must print for each exit. The text includes the advice that the sequence follows.
+ */
 const exitTexts: readonly (readonly [Exit, RegExp])[] = [
   ["removed", /was removed from (the|its) cluster/],
   ["lostLog", /different data directory.*remove this member from the cluster and add it again/],

@@ -1,4 +1,5 @@
-// The package as a project gets it: what it holds, every way of importing it, and the examples of the documents.
+// The package as a project gets it: what it holds, every way of importing it, and the examples of
+// the documents.
 import assert from "node:assert/strict";
 import { isAscii } from "node:buffer";
 import { execFile } from "node:child_process";

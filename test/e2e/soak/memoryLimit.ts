@@ -28,7 +28,9 @@ export function memoryLimitOf(name: BudgetName): MemoryLimit {
   }
 }
 
-/** Bytes in the queues of all TCP sockets, by local port. cgroup v2 charges them, but v1 does not. */
+/**
+ * Bytes in the queues of all TCP sockets, by local port. cgroup v2 charges them, but v1 does not.
+ */
 export function socketBytesByPort(): ReadonlyMap<number, number> {
   const bytes = new Map<number, number>();
   // The fields are the local port, the state (established) and the lengths of both queues.

@@ -1,5 +1,6 @@
 // The ordinary clients, which are the columns of the table. Each has one operation that must finish
-// within the deadline, whatever else happens. They use the typed client, with both voters' addresses.
+// within the deadline, whatever else happens. They use the typed client, with both voters'
+// addresses.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,5 +1,6 @@
-// The cluster of the production guide on loopback: two voters and an arbiter from `init` and `join`,
-// with TLS, users, quotas, retention, an access log, an encrypted backup and a renewal daemon.
+// The cluster of the production guide on loopback: two voters and an arbiter from `init` and
+// `join`, with TLS, users, quotas, retention, an access log, an encrypted backup and a renewal
+// daemon.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,7 +30,10 @@ const settings = {
 } as const;
 export const quotaPrefixes = ["/app/", "/team/"] as const;
 export const quota = { bytes: "500MB", keys: 100_000 } as const;
-/** The daemon renews after two thirds of this, so it runs during most rows and survives 20 s without service. */
+/**
+ * The daemon renews after two thirds of this, so it runs during most rows and survives 20 s without
+ * service.
+ */
 const daemonCertificateTtl = "60s";
 const readWrite = 2;
 /** JSON requests cannot use the user of a certificate. */

@@ -122,7 +122,10 @@ export class Trial {
     loop().catch((error) => this.#fail("own", error));
   }
 
-  /** Waits for one of the row's own results. @param failure what has not happened by the deadline. */
+  /**
+   * Waits for one of the row's own results.
+   * @param failure what has not happened by the deadline.
+   */
   expect<T>(failure: string, operation: Promise<T>, ms = this.deadlineMs): Promise<T> {
     return within(
       ms,
@@ -159,7 +162,9 @@ export class Trial {
     return revision;
   }
 
-  /** For clients that must wait for hundreds of megabytes, or for a slow disk or link several times. */
+  /**
+   * For clients that must wait for hundreds of megabytes, or for a slow disk or link several times.
+   */
   allowMoreTime(...names: readonly ClientName[]): void {
     for (const name of names) this.#delayed.add(name);
   }
@@ -261,7 +266,9 @@ export class Trial {
     });
   }
 
-  /** After the loss of a member, the other cells say nothing about the disturbance, so the row ends. */
+  /**
+   * After the loss of a member, the other cells say nothing about the disturbance, so the row ends.
+   */
   #watchMembers(): void {
     const sockets = socketBytesByPort();
     for (const { name, shouldRun, child, ports, memoryBytes } of this.cluster.members) {

@@ -1,4 +1,5 @@
-// Users over the wire: what etcd's advisories were about, tokens on all members, names of certificates.
+// Users over the wire: what etcd's advisories were about, tokens on all members, names of
+// certificates.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { request as httpsRequest } from "node:https";

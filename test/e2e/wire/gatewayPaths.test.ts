@@ -1,4 +1,5 @@
-// Every path of the JSON gateway with right and wrong requests, beside a real etcd, in the order of a story.
+// Every path of the JSON gateway with right and wrong requests, beside a real etcd, in the order of
+// a story.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
@@ -13,8 +14,9 @@ const waitMsMax = 30_000;
 
 const snapshot = "/v3/maintenance/snapshot";
 /**
- * No row can be right where there is but one member, for which test/e2e/wire/members/membership.slow.test.ts stands, and
- * none where there are no users and roles, nor can be.
+ * No row can be right where there is but one member, for which
+ * test/e2e/wire/members/membership.slow.test.ts stands, and none where there are no users and
+ * roles, nor can be.
  */
 const errorOnlyPaths = [
   "/v3/cluster/member/promote",
@@ -363,8 +365,8 @@ test("every gateway path responds to valid and invalid requests as etcd does", {
       sides.map((side) => within(`${row[0]} ${row[1]} of ${side.name}`, side.runStep(row))),
     );
     assert.ok(wanted && got);
-    // etcd responds to a membership change before Raft counts it as applied, and until then drops the
-    // next one. Listing the alarms goes through the log, so it completes only afterwards.
+    // etcd responds to a membership change before Raft counts it as applied, and until then drops
+    // the next one. Listing the alarms goes through the log, so it completes only afterwards.
     if (row[0].startsWith("/v3/cluster/member/")) {
       await Promise.all(sides.map((side) => side.runStep(["/v3/maintenance/alarm", "{}"])));
     }

@@ -68,7 +68,9 @@ function textOf(reply: Response): string {
 const send = async (client: WireClient, call: Call): Promise<string> =>
   textOf(await responseOf(client, call));
 
-/** A leader that comes gives each lease this much more than it had, at most: both have it from etcd. */
+/**
+ * A leader that comes gives each lease this much more than it had, at most: both have it from etcd.
+ */
 const leaderExtensionSec = 1;
 
 /** One of the two compared servers. Remaining TTLs are checked against its own timing. */

@@ -1,4 +1,5 @@
-// A member with a small memory budget serves requests and responses that are larger than its shares.
+// A member with a small memory budget serves requests and responses that are larger than its
+// shares.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { request as httpRequest } from "node:http";
@@ -12,7 +13,9 @@ import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
 import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
 
-/** Together, the values exceed the 16 MiB for unread responses and the 4.5 MiB for queued writes. */
+/**
+ * Together, the values exceed the 16 MiB for unread responses and the 4.5 MiB for queued writes.
+ */
 const keys = Array.from({ length: 200 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);
 const valueFor = (key: string): string => key.repeat(20_000);
 const rangeRequest = Buffer.from("\x0a\x02k/\x12\x02k0", "latin1");

@@ -1,5 +1,5 @@
-// Every family in /metrics changes under load, or when members are added, paused or killed. Constant
-// families have a reason here or in server/metrics/constantFamilies.ts.
+// Every family in /metrics changes under load, or when members are added, paused or killed.
+// Constant families have a reason here or in server/metrics/constantFamilies.ts.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -281,7 +281,9 @@ async function slowWatcher(
   mad.close();
 }
 
-/** It is given a snapshot, for the log no longer begins at the beginning, is promoted, and leads. */
+/**
+ * It is given a snapshot, for the log no longer begins at the beginning, is promoted, and leads.
+ */
 async function newMember(pages: Pages, cluster: Cluster, gateway: GatewayClient): Promise<void> {
   const added = await cluster.addMember({ learner: true });
   await retryTransient(async () => {

@@ -1,5 +1,5 @@
-// Membership flags, tested with processes: automatic promotion of learners, changes that etcd's strict
-// check would reject, and forcing a new cluster when all other members are lost.
+// Membership flags, tested with processes: automatic promotion of learners, changes that etcd's
+// strict check would reject, and forcing a new cluster when all other members are lost.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// Ranges of any length by `client.scan`: streamed by members of Quorlet, in pages by an etcd that has no streams.
+// Ranges of any length by `client.scan`: streamed by members of Quorlet, in pages by an etcd that
+// has no streams.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, Cluster, connect, op } from "../../../src/quorlet.ts";

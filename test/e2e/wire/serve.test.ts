@@ -1,5 +1,5 @@
-// `quorlet` in place of `etcd`: the command lines of a usual compose file, as three processes on three
-// addresses of this host, with TLS for clients, driven by the stock etcdctl.
+// `quorlet` in place of `etcd`: the command lines of a usual compose file, as three processes on
+// three addresses of this host, with TLS for clients, driven by the stock etcdctl.
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

@@ -1,5 +1,6 @@
-// How people start etcd: command lines, variables and files as compose files, manifests and packages of public
-// projects have them, written anew. Each starts Quorlet as it is, and a put is served.
+// How people start etcd: command lines, variables and files as compose files, manifests and
+// packages of public projects have them, written anew. Each starts Quorlet as it is, and a put is
+// served.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

@@ -1,4 +1,5 @@
-// Three teams with stock clients share a cluster. One floods its prefix, and the others do not notice.
+// Three teams with stock clients share a cluster. One floods its prefix, and the others do not
+// notice.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
@@ -9,7 +10,10 @@ import { retryTransient } from "../../support/turns.ts";
 
 const teams = ["a", "b", "c"];
 const writersPerMember = 8;
-/** If a renewal is answered after the lock's release, etcd3 leaves a timer that delays the exit this long. */
+/**
+ * If a renewal is answered after the lock's release, etcd3 leaves a timer that delays the exit this
+ * long.
+ */
 const lockTtlSec = 30;
 
 test("a team that floods its prefix during failovers causes no error for the others", async (t) => {
@@ -40,7 +44,9 @@ test("a team that floods its prefix during failovers causes no error for the oth
   };
   const history: { team: string; revision: string; value: string }[] = [];
 
-  /** The other teams use the two members that survive, since a crash fails the calls of any client. */
+  /**
+   * The other teams use the two members that survive, since a crash fails the calls of any client.
+   */
   async function flood(keyOf: (n: number) => string, value: string): Promise<void> {
     const leader = await cluster.leader();
     const followers = cluster.members.filter(({ name }) => name !== leader.name);

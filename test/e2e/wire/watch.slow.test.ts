@@ -1,4 +1,5 @@
-// Watch streams over the wire: odd requests beside a real etcd, slow and hostile clients, the end of a member.
+// Watch streams over the wire: odd requests beside a real etcd, slow and hostile clients, the end
+// of a member.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";

@@ -1,5 +1,5 @@
-// Tests each rule of the history comparison separately. After a real restore, several rules find the difference,
-// so here the test writes the frames that one member receives from its peers.
+// Tests each rule of the history comparison separately. After a real restore, several rules find
+// the difference, so here the test writes the frames that one member receives from its peers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

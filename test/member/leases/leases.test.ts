@@ -1,4 +1,5 @@
-// Leases of three members in one thread: renewals from anywhere, expiry, changes of leader, checkpoints.
+// Leases of three members in one thread: renewals from anywhere, expiry, changes of leader,
+// checkpoints.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, type MemberId, noLease } from "../../../src/base/brand.ts";

@@ -1,5 +1,5 @@
-// The leader's decision on every change of every small membership. The expectations count the voters
-// that are left after the change, and do not repeat the formulas of changeRequest.ts.
+// The leader's decision on every change of every small membership. The expectations count the
+// voters that are left after the change, and do not repeat the formulas of changeRequest.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// Members that come and go while a local cluster works: through leaders and followers, once, in order.
+// Members that come and go while a local cluster works: through leaders and followers, once, in
+// order.
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { MemberId } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// The rules by which a log discards entries, one by one: bytes, peers, and what the store holds durably.
+// The rules by which a log discards entries, one by one: bytes, peers, and what the store holds
+// durably.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";

@@ -47,7 +47,9 @@ function writer(wakeIn?: () => void) {
     wakeIn,
     isAwaited: () => state.isAwaited,
   });
-  /** Milliseconds until a batch leaves, tried each of them; those before are to have been too early. */
+  /**
+   * Milliseconds until a batch leaves, tried each of them; those before are to have been too early.
+   */
   const leavesAfter = (rows: number): number => {
     const { taken } = writer;
     state.rows = rows;

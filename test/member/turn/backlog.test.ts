@@ -1,5 +1,5 @@
-// Back pressure: the changes that wait for the store take bounded memory, whatever the log contains, and
-// a leader with a slow store keeps serving.
+// Back pressure: the changes that wait for the store take bounded memory, whatever the log
+// contains, and a leader with a slow store keeps serving.
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LeaseId, type MemberId } from "../../../src/base/brand.ts";
@@ -67,7 +67,10 @@ class Cluster extends LocalCluster {
     this.settle();
   }
 
-  /** @param address undefined for a command that ignores the write window, as those of older members may. */
+  /**
+   * @param address undefined for a command that ignores the write window, as those of older members
+   *   may.
+   */
   send(member: Member, kind: CommandKind, body: Uint8Array, address?: string, key?: string) {
     const sent = { result: "waiting" };
     member.service.propose(kind, body, {

@@ -1,5 +1,5 @@
-// What a member holds back, and for how long: near peers answer before it is noticed, far ones are not
-// waited for.
+// What a member holds back, and for how long: near peers answer before it is noticed, far ones are
+// not waited for.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, Term } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// How connections begin, wait and end: deadlines, first bytes, shutdown; and node:http2 as a client.
+// How connections begin, wait and end: deadlines, first bytes, shutdown; and node:http2 as a
+// client.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";

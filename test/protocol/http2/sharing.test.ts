@@ -58,7 +58,8 @@ for (const bytes of [60_000, 100_000]) {
     const message = grpcMessage(pattern(bytes));
     const calls = Array.from({ length: flood.calls }, () => request(session, "/test.T/Refuse"));
     const errors = calls.map(async (call) => (await once(call, "response"))[0]["grpc-status"]);
-    // The last byte is withheld, because Node 26 would complete each request before it sends the next.
+    // The last byte is withheld, because Node 26 would complete each request before it sends the
+    // next.
     for (const call of calls) call.write(message.subarray(0, -1));
     while (session.remoteSettings.initialWindowSize !== reducedWindowBytes) {
       await once(session, "remoteSettings");

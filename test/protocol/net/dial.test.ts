@@ -1,4 +1,5 @@
-// The dialler against sockets whose connection attempts the test completes, fails or leaves pending.
+// The dialler against sockets whose connection attempts the test completes, fails or leaves
+// pending.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, isIP, Socket } from "node:net";

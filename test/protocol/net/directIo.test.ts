@@ -9,7 +9,9 @@ import { readDirectly, writeDirectly } from "../../../src/protocol/net/directIo.
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-/** @returns both ends of a connection, after the first chunk has switched `socket` to direct reads. */
+/**
+ * @returns both ends of a connection, after the first chunk has switched `socket` to direct reads.
+ */
 async function connectPair(t: TestContext, isTls: boolean) {
   const host = "127.0.0.1";
   const { cert, key } = makeCertificate([host], Date.now(), 1);

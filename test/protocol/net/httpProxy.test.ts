@@ -31,7 +31,9 @@ const errorOf = (attempt: Promise<unknown>): Promise<NodeJS.ErrnoException> =>
     (error) => error,
   );
 
-/** @returns the address of a server that calls `respond` with the first bytes of each connection. */
+/**
+ * @returns the address of a server that calls `respond` with the first bytes of each connection.
+ */
 async function listen(t: TestContext, respond: (socket: Socket, text: string) => void) {
   const server = createServer((socket) => {
     t.after(() => socket.destroy());

@@ -62,7 +62,8 @@ test("the fast path leaves puts with other fields to the decoder", () => {
     const message = encodePutRequest(new Writer(), { ...put, ...change });
     assert.equal(readWithin(message, Buffer.alloc(3)), false, Object.keys(change).join());
   }
-  // A later field of the same number counts; a length of four bytes, the last of them without meaning.
+  // A later field of the same number counts; a length of four bytes, the last of them without
+  // meaning.
   for (const hex of ["0a016b1201760a0178", "0a016b1284808000aaaaaaaa", "0a816b12", "0a016b", ""]) {
     assert.equal(readWithin(Buffer.from(hex, "hex"), Buffer.alloc(0)), false, hex);
   }

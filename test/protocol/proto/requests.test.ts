@@ -1,4 +1,5 @@
-// The hand-written request codecs against protobufjs, which reads src/protocol/proto/definitions/*.proto.
+// The hand-written request codecs against protobufjs, which reads
+// src/protocol/proto/definitions/*.proto.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

@@ -184,7 +184,9 @@ export class LockstepNetwork {
     return clients;
   }
 
-  /** All clients send at once, and the member does all that it can without hearing from them again. */
+  /**
+   * All clients send at once, and the member does all that it can without hearing from them again.
+   */
   async roundTrip(): Promise<void> {
     for (const client of this.#clients) {
       for (const frame of client.takeOutput()) client.socket.push(frame);

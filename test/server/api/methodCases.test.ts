@@ -1,4 +1,5 @@
-// Sends each request of methodCases.ts as each kind of caller, and each read to members without a quorum.
+// Sends each request of methodCases.ts as each kind of caller, and each read to members without a
+// quorum.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isWrite, methodProperties } from "../../../src/protocol/methods.ts";

@@ -1,9 +1,13 @@
-// Requests for every method and option, with the permission that each needs and the consistency of each
-// read. The expectations are independent of `protocol/methods.ts`. securedServer.ts creates their data.
+// Requests for every method and option, with the permission that each needs and the consistency of
+// each read. The expectations are independent of `protocol/methods.ts`. securedServer.ts creates
+// their data.
 import type { MethodPath } from "../../../src/protocol/methods.ts";
 import { usageDefaults } from "../../../src/protocol/usage/report.ts";
 
-/** `read`, `write` and `readWrite` concern the key `p/key`; with `All`, also other keys with the prefix `p/`. */
+/**
+ * `read`, `write` and `readWrite` concern the key `p/key`; with `All`, also other keys with the
+ * prefix `p/`.
+ */
 export type Need =
   | ("nothing" | "user" | "root" | "beingTheReader")
   | `${"read" | "write" | "readWrite"}${"" | "All"}`;
@@ -22,7 +26,9 @@ export type MethodCase = readonly [need: Need, fields: Fields, expected?: Expect
 const linearizable = { consistency: "linearizable" } as const;
 const local = { consistency: "local" } as const;
 
-/** Leases without keys, with `p/key`, with `p/hidden`, and with the key of the election's leader. */
+/**
+ * Leases without keys, with `p/key`, with `p/hidden`, and with the key of the election's leader.
+ */
 export const leases = { empty: 1, ofKey: 2, ofHidden: 3, ofLeader: 4 } as const;
 export const leader = { name: "p/e", key: "p/e/4", rev: 2, lease: leases.ofLeader } as const;
 

@@ -1,5 +1,5 @@
-// No limit delays or rejects an ordinary load while its account is less than half used. The tests count
-// round trips, writes to the socket, responses and bytes.
+// No limit delays or rejects an ordinary load while its account is less than half used. The tests
+// count round trips, writes to the socket, responses and bytes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
@@ -54,7 +54,9 @@ const distantWrites = [
   { count: 1, bytes: 1_000_000, roundTrips: 2 },
 ] as const;
 
-/** A new connection may need a second round trip once, in which it shows that it has much to send. */
+/**
+ * A new connection may need a second round trip once, in which it shows that it has much to send.
+ */
 async function assertDistantClients(network: LockstepNetwork): Promise<void> {
   for (const { count, bytes, roundTrips } of distantWrites) {
     const clients = await network.connect(1);

@@ -1,4 +1,5 @@
-// A cluster of `init` whose membership, written by a release before 0.4.0, has a peer URL without TLS.
+// A cluster of `init` whose membership, written by a release before 0.4.0, has a peer URL without
+// TLS.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

@@ -1,4 +1,5 @@
-// HTTP/1.1 on the one port with raw sockets: deadlines, bounds, hosts and origins, what is no request.
+// HTTP/1.1 on the one port with raw sockets: deadlines, bounds, hosts and origins, what is no
+// request.
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";

@@ -1,4 +1,5 @@
-// Long responses as JSON: the same text in parts as at once, over every HTTP, a part a turn, as the client reads.
+// Long responses as JSON: the same text in parts as at once, over every HTTP, a part a turn, as the
+// client reads.
 import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { type TestContext, test } from "node:test";

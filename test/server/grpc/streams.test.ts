@@ -243,7 +243,8 @@ test("a backlog above the limit ends the stream with RESOURCE_EXHAUSTED", async 
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("1000"));
-  // Without a bound the stream would wait for window: what is asked behind it is answered in any case.
+  // Without a bound the stream would wait for window: what is asked behind it is answered in any
+  // case.
   peer.call(3, "/test.T/Echo", "behind");
   assert.equal((await peer.heads(3)).get(1)?.get("grpc-status"), "8");
   assert.deepEqual(listener.seen.events, ["cancel"]);

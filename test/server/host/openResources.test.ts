@@ -1,4 +1,5 @@
-// A thread must notice each kind of resource that is still open, even if it does not keep the thread alive.
+// A thread must notice each kind of resource that is still open, even if it does not keep the
+// thread alive.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";

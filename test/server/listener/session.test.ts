@@ -1,4 +1,5 @@
-// Long responses of a client that talks in batches: as fast as it takes them, and no more than it may have.
+// Long responses of a client that talks in batches: as fast as it takes them, and no more than it
+// may have.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {

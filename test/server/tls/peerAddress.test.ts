@@ -1,4 +1,5 @@
-// From where a peer's certificate is good: the rows are what etcd 3.5 answers to the same certificates.
+// From where a peer's certificate is good: the rows are what etcd 3.5 answers to the same
+// certificates.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";

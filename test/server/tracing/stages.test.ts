@@ -1,4 +1,5 @@
-// Inspect.Stages on members with a virtual clock. test/bench/explainRun.slow.test.ts covers users and TLS.
+// Inspect.Stages on members with a virtual clock. test/bench/explainRun.slow.test.ts covers users
+// and TLS.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

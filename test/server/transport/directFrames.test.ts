@@ -1,4 +1,5 @@
-// Frames reach their receiver in order, however the sender masks and fragments them and the network splits them.
+// Frames reach their receiver in order, however the sender masks and fragments them and the network
+// splits them.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, type Socket } from "node:net";

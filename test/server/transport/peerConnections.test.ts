@@ -1,5 +1,5 @@
-// The two connections of a pair of members, who opens them, which protocol they speak, and what is said
-// about those that are rejected.
+// The two connections of a pair of members, who opens them, which protocol they speak, and what is
+// said about those that are rejected.
 import assert from "node:assert/strict";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";

@@ -1,5 +1,5 @@
-// Defects that remove the key of a lock's holder, leave that of a failed call, or starve a call. They
-// have no focus, so ordinary seeds must find them.
+// Defects that remove the key of a lock's holder, leave that of a failed call, or starve a call.
+// They have no focus, so ordinary seeds must find them.
 import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
@@ -7,7 +7,10 @@ const file = "src/server/api/locks/waiter.ts";
 const claim = "src/server/api/locks/claim.ts";
 const claims = "src/server/api/locks/claims.ts";
 
-/** On members with this role, a call that may have overtaken a release accepts the key that it finds. */
+/**
+ * On members with this role, a call that may have overtaken a release accepts the key that it
+ * finds.
+ */
 const ignoresReleases = (role: string): Patch => ({
   file,
   find: "if (earlier !== undefined && !earlier.haveSucceeded) {",

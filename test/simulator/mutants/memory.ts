@@ -1,4 +1,5 @@
-// Defects of a member with a small memory budget. Ordinary seeds must find them, so none has a focus.
+// Defects of a member with a small memory budget. Ordinary seeds must find them, so none has a
+// focus.
 import type { Mutant } from "./mutant.ts";
 
 const trap = "own";

@@ -1,4 +1,5 @@
-// Defects in settings and the quotas of prefixes. Ordinary seeds must find them, so none has a focus.
+// Defects in settings and the quotas of prefixes. Ordinary seeds must find them, so none has a
+// focus.
 import type { Mutant } from "./mutant.ts";
 
 const trap = "own";

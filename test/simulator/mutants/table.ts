@@ -2,8 +2,10 @@
 import { allMutants } from "./all.ts";
 import { type Detection, findMutant } from "./search.ts";
 
-/** @param only parts of names or traps, separated by "|".
- * @returns the number of missed mutants and other failures. */
+/**
+ * @param only parts of names or traps, separated by "|".
+ * @returns the number of missed mutants and other failures.
+ */
 export async function printTable({
   jobs,
   only,

@@ -1,4 +1,5 @@
-// Alarms: what they stand before, and what a restart keeps. Expected responses were observed at etcd 3.5.30.
+// Alarms: what they stand before, and what a restart keeps. Expected responses were observed at
+// etcd 3.5.30.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, Term } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// Commands on leases: outcomes, keys, what an old proposal of a leader may still do, what a restart keeps.
+// Commands on leases: outcomes, keys, what an old proposal of a leader may still do, what a restart
+// keeps.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, LogIndex, Term } from "../../../src/base/brand.ts";

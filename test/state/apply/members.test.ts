@@ -1,4 +1,5 @@
-// The replicated table of members: what changes make of it, what survives a crash, what is forgotten.
+// The replicated table of members: what changes make of it, what survives a crash, what is
+// forgotten.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

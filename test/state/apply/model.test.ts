@@ -38,7 +38,9 @@ const readBounds = {
   singleStepBytesMax: 1_000,
   step: { keys: 2, rows: 1, bytes: 1_000 },
 };
-/** What happens to both. Revisions are chosen relative to the current one, so that they often fit. */
+/**
+ * What happens to both. Revisions are chosen relative to the current one, so that they often fit.
+ */
 type Act =
   | { readonly kind: "put"; readonly request: PutRequest }
   | { readonly kind: "delete"; readonly request: ReturnType<typeof deleteOf> }

@@ -169,7 +169,10 @@ for (const [who, [caller, expected, ...changes]] of Object.entries(callers)) {
   });
 }
 
-/** For ann and bob: the readable keys, the writable keys, the password, and whether a token is valid. */
+/**
+ * For ann and bob: the readable keys, the writable keys, the password, and whether a token is
+ * valid.
+ */
 function summaryOf(state: AuthState): string {
   const describe = (user: string): string => {
     const access = new Access(() => state, named(user), isWithin);

@@ -94,7 +94,8 @@ test("watchers that fall behind again and again do not starve one with a backlog
   const { sink, stream } = openSlow(harness);
   stream.create(spec("old", { start: 2 }));
   for (const key of "abc") stream.create(spec(key));
-  // It needs four passes through a queue of four watchers, each of which may be overtaken three times.
+  // It needs four passes through a queue of four watchers, each of which may be overtaken three
+  // times.
   for (let i = 0; i < 4 * 4 * (1 + 3); i++) {
     harness.settle();
     for (const key of "abc") harness.put(key);

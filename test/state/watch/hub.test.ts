@@ -1,5 +1,6 @@
-// The hub by its rules: starts, ids, filters, progress, slow streams, compaction, bounds. Rules are of
-// etcd's documentation of the Watch service; numbers behind # are issues of etcd that must not return.
+// The hub by its rules: starts, ids, filters, progress, slow streams, compaction, bounds. Rules are
+// of etcd's documentation of the Watch service; numbers behind # are issues of etcd that must not
+// return.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

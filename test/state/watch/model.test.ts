@@ -254,7 +254,8 @@ class Model {
     const whole = !watcher.over && record.compacted === undefined;
     const expected = whole ? all : all.slice(0, sent.length);
     assert.deepEqual(sent.map(bare), expected.map(bare), `watcher ${id} of ${watcher.target}`);
-    // A watcher that is cancelled had a revision still to come that is compacted, and no part of it.
+    // A watcher that is cancelled had a revision still to come that is compacted, and no part of
+    // it.
     if (record.compacted !== undefined) {
       const last = sent.at(-1)?.revision ?? watcher.first - 1;
       assert.ok(last < record.compacted, `cancelled at ${record.compacted}, sent to ${last}`);

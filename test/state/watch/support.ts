@@ -1,4 +1,5 @@
-// A store with a hub over it, streams whose client may stop reading, and what each watcher was sent.
+// A store with a hub over it, streams whose client may stop reading, and what each watcher was
+// sent.
 
 import assert from "node:assert/strict";
 import { LogIndex, noLease, Term } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// The lock of a data directory as containers meet it: other networks, processes and mounts, the same files.
+// The lock of a data directory as containers meet it: other networks, processes and mounts, the
+// same files.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";

@@ -1,4 +1,5 @@
-// If two processes open one log despite the locks, the first acknowledges nothing that the second may miss.
+// If two processes open one log despite the locks, the first acknowledges nothing that the second
+// may miss.
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";

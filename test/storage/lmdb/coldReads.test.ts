@@ -21,7 +21,9 @@ type DetectorOptions = Partial<ColdReadsOptions & { countPerPage: number; file: 
 
 const defaults: ColdReadsOptions = { mode: "auto", memoryBytes: 0 };
 
-/** A detector with a simulated clock and disk. `read` and `fetch` return whether the store is cold. */
+/**
+ * A detector with a simulated clock and disk. `read` and `fetch` return whether the store is cold.
+ */
 function detector(
   t: TestContext,
   { countPerPage = 8, file = "missing.mdb", ...options }: DetectorOptions = {},

@@ -1,5 +1,6 @@
-// LMDB makes a file of the system's pages: 4 KiB on most machines, 16 KiB on Apple chips and on a Raspberry
-// Pi 5. It keeps the page size that it finds, so an empty file with larger pages simulates such a machine.
+// LMDB makes a file of the system's pages: 4 KiB on most machines, 16 KiB on Apple chips and on a
+// Raspberry Pi 5. It keeps the page size that it finds, so an empty file with larger pages
+// simulates such a machine.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";

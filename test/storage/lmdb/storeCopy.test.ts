@@ -52,7 +52,10 @@ function watched(incoming: IncomingStore): { incoming: IncomingStore; settled():
   };
 }
 
-/** Turns as a member makes them: a batch that `next` gives, unless the store rests, and beside it the copy's. */
+/**
+ * Turns as a member makes them: a batch that `next` gives, unless the store rests, and beside it
+ * the copy's.
+ */
 async function copied(
   backend: LmdbBackend,
   next: () => EngineBatch | undefined,
@@ -148,7 +151,8 @@ for (const seed of [1, 2, 3]) {
       let appended = 6_000;
       let batches = 0;
       await copied(backend, () => {
-        // As a member does: history grows at its end, is removed anywhere; other tables change anywhere.
+        // As a member does: history grows at its end, is removed anywhere; other tables change
+        // anywhere.
         const grown = random.integer(3 * copyRowsMax);
         const puts = [
           ...numbered(appended, appended + grown, random.integer(90)),

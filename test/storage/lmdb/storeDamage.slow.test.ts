@@ -104,8 +104,8 @@ const faults: Readonly<Record<string, Fault>> = {
   "a shorter file": (image, random) => image.subarray(0, random.integer(image.length)),
 };
 
-// An undamaged rest may be damage to free pages; then every row must be as it was. What passed and is
-// not whole would be followed by LMDB out of its map, and end this process.
+// An undamaged rest may be damage to free pages; then every row must be as it was. What passed and
+// is not whole would be followed by LMDB out of its map, and end this process.
 for (const [name, fault] of Object.entries(faults)) {
   onEachEngine(`damage is found or harmless: ${name}`, async (engine) => {
     const random = new Prng(seed);

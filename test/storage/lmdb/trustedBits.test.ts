@@ -1,5 +1,5 @@
-// What LMDB takes on trust and acts on before it reads a row: kinds of pages, kinds of rows, names of
-// tables. One bit of it may end the process, or hide a table; a start finds each.
+// What LMDB takes on trust and acts on before it reads a row: kinds of pages, kinds of rows, names
+// of tables. One bit of it may end the process, or hide a table; a start finds each.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";

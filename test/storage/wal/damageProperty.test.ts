@@ -103,7 +103,8 @@ const faults: Readonly<Record<string, Fault>> = {
   },
   "lost sectors": (disk, random) => {
     const { name, offset } = placeIn(disk, random);
-    // Losing the last batch with its seal is undetectable: src/docs/internals/consensus.md, Log repair.
+    // Losing the last batch with its seal is undetectable: src/docs/internals/consensus.md, Log
+    // repair.
     const { current } = disk.files.get(name) ?? assert.fail();
     const seal = sectorOf(current.findLastIndex((byte) => byte !== 0));
     const at = Math.min(sectorOf(offset), seal);

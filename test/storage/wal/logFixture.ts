@@ -1,4 +1,5 @@
-// What the log tests share: entries, options with every port faked, and a readable picture of a log.
+// What the log tests share: entries, options with every port faked, and a readable picture of a
+// log.
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { crc32c } from "../../../src/base/crc.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";

@@ -1,5 +1,5 @@
-// Random saves, truncations and crashes: what was acknowledged is never lost, and what comes back is
-// always what the log was after one of its saves.
+// Random saves, truncations and crashes: what was acknowledged is never lost, and what comes back
+// is always what the log was after one of its saves.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";

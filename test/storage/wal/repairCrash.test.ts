@@ -1,5 +1,5 @@
-// The power is cut between any two steps of setting a damaged log aside, also several times in a row: the
-// next start still knows the member's repair floor and vote.
+// The power is cut between any two steps of setting a damaged log aside, also several times in a
+// row: the next start still knows the member's repair floor and vote.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// One script of etcdctl commands, and its transcript without what may differ from cluster to cluster.
+// One script of etcdctl commands, and its transcript without what may differ from cluster to
+// cluster.
 import { type EtcdctlBinary, type EtcdctlResponse, etcdctl } from "./etcdctl.ts";
 
 /** The defaults, 2 s and 5 s, can expire on a loaded machine. */
@@ -58,7 +59,9 @@ const steps: readonly Step[] = [
   { args: ["defrag", "--cluster"], formats: ["simple"], everywhere: true },
 ];
 
-/** Every format once, in turn by member; then what shows the most is asked of the others as well. */
+/**
+ * Every format once, in turn by member; then what shows the most is asked of the others as well.
+ */
 const passes: readonly { readonly format: string; readonly member: number }[] = [
   { format: "simple", member: 0 },
   { format: "json", member: 1 },

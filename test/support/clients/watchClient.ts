@@ -1,4 +1,5 @@
-// A Watch stream through the reference Node client: requests as fields, responses as protobufjs reads them.
+// A Watch stream through the reference Node client: requests as fields, responses as protobufjs
+// reads them.
 import assert from "node:assert/strict";
 import { Client, type ClientDuplexStream, credentials, Metadata } from "@grpc/grpc-js";
 import { decodeMessage, encodeMessage } from "../messages.ts";

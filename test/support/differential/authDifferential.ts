@@ -80,7 +80,10 @@ const beginning: readonly AuthCall[] = [
   authCall("AuthEnable", {}),
 ];
 
-/** etcd may keep a permission beside the one that is to replace it: see src/docs/reference/differences.md. */
+/**
+ * etcd may keep a permission beside the one that is to replace it: see
+ * src/docs/reference/differences.md.
+ */
 function revocationBefore({ path, fields }: AuthCall): AuthCall | undefined {
   if (!path.endsWith("/RoleGrantPermission")) return undefined;
   const { name: role, perm } = fields as { name: string; perm: object };

@@ -1,14 +1,15 @@
 // Responses of two gateways as texts that are equal when the gateways agree.
 import type { GatewayResponse } from "../clients/gatewayClient.ts";
 
-// etcd's protobuf library varies the space after "proto:" between builds, to discourage comparisons.
+// etcd's protobuf library varies the space after "proto:" between builds, to discourage
+// comparisons.
 /** A complete response. */
 export function canonical({ status, contentType, text }: GatewayResponse): string {
   return `${status} ${contentType} ${canonicalText(text).replaceAll("proto:\u00a0", "proto: ")}`;
 }
 
-// IDs and terms differ between clusters. Quorlet repeats an error's message in a second field, and adds
-// the fields of older builds to stream errors. Only Quorlet has the fields of etcd 3.6.
+// IDs and terms differ between clusters. Quorlet repeats an error's message in a second field, and
+// adds the fields of older builds to stream errors. Only Quorlet has the fields of etcd 3.6.
 /** A body, or a line of one. */
 export function canonicalText(text: string): string {
   let value: unknown;

@@ -105,7 +105,8 @@ async function hashOf(client: WireClient, { revision }: { revision: number }): P
   // With next to no keys, etcd's hash may depend on how far its compaction has come.
   const count = read.kind === "ok" ? decodeMessage("RangeResponse", read.message).count : 0;
   if (Number(count ?? 0) < hashedKeysMin) return "too few keys";
-  // Name the revision: after a compaction at 0, etcd responds to 0 with the hash of that compaction.
+  // Name the revision: after a compaction at 0, etcd responds to 0 with the hash of that
+  // compaction.
   const request = encodeMessage("HashKVRequest", { revision });
   const response = await client.call("/etcdserverpb.Maintenance/HashKV", request);
   if (response.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${response.text}`);

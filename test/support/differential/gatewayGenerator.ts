@@ -1,5 +1,5 @@
-// Random JSON requests for the key-value paths: mostly right, in every spelling that the dialect knows,
-// now and then broken in a random place.
+// Random JSON requests for the key-value paths: mostly right, in every spelling that the dialect
+// knows, now and then broken in a random place.
 import type { Prng } from "../../../src/base/prng.ts";
 import type { GatewayRequest } from "../clients/gatewayClient.ts";
 

@@ -26,8 +26,8 @@ const sortAttribute: Readonly<Record<number, string>> = {
 };
 
 /**
- * A response as canonical text. It ignores the member ID, the term and the order of sort ties (with a
- * limit, also which of the last ties were omitted).
+ * A response as canonical text. It ignores the member ID, the term and the order of sort ties (with
+ * a limit, also which of the last ties were omitted).
  */
 export function canonicalResponse(request: KvRequest, reply: WireResponse): string {
   if (reply.kind === "error") return `error ${reply.code} ${reply.text}`;
@@ -49,7 +49,9 @@ export function isPlainlySame(request: KvRequest, one: WireResponse, other: Wire
   return head(one.message, a) === head(other.message, b);
 }
 
-/** Headers are field 1 of every response, and shorter than 128 bytes; 0 when none stands in front. */
+/**
+ * Headers are field 1 of every response, and shorter than 128 bytes; 0 when none stands in front.
+ */
 function headerEnd(message: Buffer): number {
   const length = message[0] === 0x0a ? (message[1] ?? 128) : 128;
   return length < 128 && length + 2 <= message.length ? length + 2 : 0;
@@ -62,7 +64,9 @@ export function revisionIn(request: KvRequest, reply: WireResponse): number | un
   return Number(asFields(header).revision ?? 0);
 }
 
-/** @returns what is wrong with the bytes of a response: unknown fields, zeros that were written out. */
+/**
+ * @returns what is wrong with the bytes of a response: unknown fields, zeros that were written out.
+ */
 export function encodingFault(method: KvMethod, reply: WireResponse): string | undefined {
   if (reply.kind === "error") return undefined;
   const type = messageType(responseTypeOf[method]);

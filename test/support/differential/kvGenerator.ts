@@ -1,4 +1,5 @@
-// Random KV requests from one seed: few keys, so that they meet; every field, so that none is forgotten.
+// Random KV requests from one seed: few keys, so that they meet; every field, so that none is
+// forgotten.
 import { Prng } from "../../../src/base/prng.ts";
 import { decodeMessage, encodeMessage } from "../messages.ts";
 

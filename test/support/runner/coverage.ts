@@ -1,4 +1,5 @@
-// The coverage report of a test run. V8 counts in every process and thread, and c8 maps the counts to the source.
+// The coverage report of a test run. V8 counts in every process and thread, and c8 maps the counts
+// to the source.
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";

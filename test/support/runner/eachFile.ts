@@ -13,7 +13,8 @@ if (isMainThread && process.env.NODE_TEST_CONTEXT !== undefined) {
   const path = testFileOf(process.argv[1] ?? "");
   process.on("exit", (exitCode) => noteCost({ path, exitCode }));
   (await import("./hangDetector.ts")).detectHangsOf(path);
-  // The flag invalidates the bytecode of Node's own modules, so the common ones are loaded before it.
+  // The flag invalidates the bytecode of Node's own modules, so the common ones are loaded before
+  // it.
   for (const name of ["assert/strict", "child_process", "crypto", "net", "worker_threads"]) {
     process.getBuiltinModule(`node:${name}`);
   }

@@ -1,4 +1,5 @@
-// Shortens the error of a failed test for the summary, so that even the end of a log shows the cause.
+// Shortens the error of a failed test for the summary, so that even the end of a log shows the
+// cause.
 
 const headLines = 4;
 const tailLines = 12;

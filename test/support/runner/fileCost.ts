@@ -42,7 +42,8 @@ export function noteCost(
 /** 0 on systems without /proc. */
 function childrenCpuSec(): number {
   try {
-    // After the name, which may contain spaces: state is the third, the children's times are 16th and 17th.
+    // After the name, which may contain spaces: state is the third, the children's times are 16th
+    // and 17th.
     const fields = readFileSync("/proc/self/stat", "latin1").split(") ").at(-1)?.split(" ") ?? [];
     return (Number(fields[13]) + Number(fields[14])) / clockTicksPerSec;
   } catch {

@@ -1,4 +1,5 @@
-// Ends a test process in which no test has started or finished for too long, and names the running tests.
+// Ends a test process in which no test has started or finished for too long, and names the running
+// tests.
 
 import { writeSync } from "node:fs";
 import { afterEach, beforeEach } from "node:test";

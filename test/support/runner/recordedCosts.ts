@@ -5,7 +5,9 @@ import type { FileCost } from "./fileCost.ts";
 const recordFile = ".build/test-costs.json";
 const quickCpuSecMax = 2;
 const quickWallSecMax = 5;
-/** Modules whose tests start no cluster of processes. They decide for files that have no record yet. */
+/**
+ * Modules whose tests start no cluster of processes. They decide for files that have no record yet.
+ */
 const usuallyQuick =
   /^test\/(base|protocol|raft|state|storage|member|server\/(api|grpc)|cli\/serve)\//;
 

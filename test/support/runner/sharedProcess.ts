@@ -1,5 +1,5 @@
-// Runs several test files of a module in one process. Starting Node, loading the module and compiling
-// its code cost more than the tests of a typical file.
+// Runs several test files of a module in one process. Starting Node, loading the module and
+// compiling its code cost more than the tests of a typical file.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,10 @@ import { runnable } from "../paths.ts";
 import { costSoFar, noteCost } from "./fileCost.ts";
 import { detectHangsOf } from "./hangDetector.ts";
 
-/** Modules whose ordinary tests are mostly short, and the simulator, which needs seconds to reach its speed. */
+/**
+ * Modules whose ordinary tests are mostly short, and the simulator, which needs seconds to reach
+ * its speed.
+ */
 const sharingModule =
   /^test\/((base|member|protocol|raft|server|state|storage)(?!.*\.slow\.)|simulator)\//;
 /** A file whose text matches one of these gets its own process. */
@@ -53,7 +56,8 @@ export function writeGroupProgram(paths: readonly string[]): string {
 }
 
 /**
- * Each file becomes a suite, which limits the scope of its hooks. It is loaded after the previous one has finished.
+ * Each file becomes a suite, which limits the scope of its hooks. It is loaded after the previous
+ * one has finished.
  * @public The program of a group calls this.
  */
 export async function runGroup(paths: readonly string[]): Promise<void> {

@@ -9,7 +9,10 @@ export interface Skip {
 
 export const expectedSkipsVariable = "QUORLET_EXPECTED_SKIPS";
 
-/** @param expected lines, each with a test file or the start of a reason. Undefined allows every skip. */
+/**
+ * @param expected lines, each with a test file or the start of a reason. Undefined allows every
+ *   skip.
+ */
 export function unexpectedSkips(
   skips: readonly Skip[],
   expected: string | undefined,

@@ -1,5 +1,5 @@
-// Applies source maps to printed stack traces. Unlike --enable-source-maps, this costs nothing while
-// tests pass, and lets member threads start from cached bytecode.
+// Applies source maps to printed stack traces. Unlike --enable-source-maps, this costs nothing
+// while tests pass, and lets member threads start from cached bytecode.
 
 import { existsSync, readFileSync } from "node:fs";
 import { SourceMap } from "node:module";

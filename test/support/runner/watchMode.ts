@@ -11,7 +11,10 @@ const settleMs = 200;
 /** Swap files and backup copies of editors. */
 const ignoredFile = /^\.|~$/;
 
-/** Runs until the process is interrupted. @param steps arguments for Node. A step that fails ends the round. */
+/**
+ * Runs until the process is interrupted.
+ * @param steps arguments for Node. A step that fails ends the round.
+ */
 export async function repeatOnChange(steps: readonly (readonly string[])[]): Promise<never> {
   for (;;) {
     const controller = new AbortController();
@@ -27,7 +30,10 @@ export async function repeatOnChange(steps: readonly (readonly string[])[]): Pro
   }
 }
 
-/** Watches each directory. On Linux, the `recursive` option of Node 20 loses a file once an editor has replaced it. */
+/**
+ * Watches each directory. On Linux, the `recursive` option of Node 20 loses a file once an editor
+ * has replaced it.
+ */
 function nextChange(signal: AbortSignal): Promise<string> {
   const subdirectories = watchedDirectories
     .flatMap((root) => readdirSync(root, { recursive: true, withFileTypes: true }))

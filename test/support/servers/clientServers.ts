@@ -1,4 +1,5 @@
-// Where the typed client's own tests run: beside the members in one process, and over gRPC against a real etcd.
+// Where the typed client's own tests run: beside the members in one process, and over gRPC against
+// a real etcd.
 
 import assert from "node:assert/strict";
 import { after, before, describe } from "node:test";

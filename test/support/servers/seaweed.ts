@@ -1,4 +1,5 @@
-// A real S3 server on this machine: SeaweedFS, from the program $QUORLET_WEED or `weed` on the path.
+// A real S3 server on this machine: SeaweedFS, from the program $QUORLET_WEED or `weed` on the
+// path.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";

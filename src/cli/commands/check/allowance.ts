@@ -1,4 +1,5 @@
-// Counts the writes of a load test, and stops them at its limits. It is plain data that all threads share.
+// Counts the writes of a load test, and stops them at its limits. It is plain data that all threads
+// share.
 import { type Footprint, footprintOf, type Resource, resources } from "./footprint.ts";
 
 const compact = "compact the history";

@@ -1,4 +1,5 @@
-// What writes take from a cluster, by the server's own rules. Sizes are upper estimates, also for etcd.
+// What writes take from a cluster, by the server's own rules. Sizes are upper estimates, also for
+// etcd.
 import { storedLeaseBytes } from "../../../member/store/capacity.ts";
 import { attachmentBytes, leaseBytes } from "../../../member/store/memoryAlarm.ts";
 import { slotBytes } from "../../../state/mvcc/index/index.ts";
@@ -17,7 +18,9 @@ export const resources = [
 export type Resource = (typeof resources)[number];
 export type Footprint = Readonly<Record<Resource, number>>;
 
-/** A key's first change allocates the shortest run of history. Later ones need no more on average. */
+/**
+ * A key's first change allocates the shortest run of history. Later ones need no more on average.
+ */
 const indexedChangeBytes = runPlacesMin * Float64Array.BYTES_PER_ELEMENT;
 
 export const footprintOf = (amountOf: (resource: Resource) => number): Footprint => ({
@@ -62,7 +65,9 @@ export const leaseFootprint: Footprint = {
   indexBytes: leaseBytes,
 };
 
-/** The part that a cluster reports before the keys are deleted. Only a prefix is charged in advance. */
+/**
+ * The part that a cluster reports before the keys are deleted. Only a prefix is charged in advance.
+ */
 export const beforeDeletion = (all: Footprint): Footprint => ({
   ...all,
   storeBytes: all.storeBytes - all.deletionBytes,

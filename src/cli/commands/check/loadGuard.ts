@@ -1,5 +1,6 @@
-// Keeps a load test below every threshold of a cluster that holds the user's data. It checks the plan
-// beforehand, and then lets the allowance follow the members, which also limits a run of unknown size.
+// Keeps a load test below every threshold of a cluster that holds the user's data. It checks the
+// plan beforehand, and then lets the allowance follow the members, which also limits a run of
+// unknown size.
 import { minOf } from "../../../base/collections/extremes.ts";
 import { sizeText } from "../../../base/text/sizeText.ts";
 import type { Message } from "../../message.ts";
@@ -148,7 +149,10 @@ export class LoadGuard implements Disposable {
     return update;
   }
 
-  /** A member that is no endpoint may have lower limits. @returns those without readable metrics. */
+  /**
+   * A member that is no endpoint may have lower limits.
+   * @returns those without readable metrics.
+   */
   async #addOtherMembers(): Promise<readonly string[]> {
     const { endpoints, call, metrics } = this.#cluster;
     const list = await Promise.any(

@@ -1,4 +1,5 @@
-// Follows the headroom of one member, and converts it into the most that a load test may spend in all.
+// Follows the headroom of one member, and converts it into the most that a load test may spend in
+// all.
 import type { Message } from "../../message.ts";
 import { metricValues } from "../../metrics/metricValues.ts";
 import { type Allowance, type LimitName, limits, spentOf } from "./allowance.ts";
@@ -13,9 +14,9 @@ export interface MemberSource {
 }
 
 /**
- * A scrape costs CPU time and resets some metrics, so it is repeated only after some time, or when the
- * load has used a share of its headroom. The time is short without a status, and with the quota of a prefix,
- * which other clients can fill quickly.
+ * A scrape costs CPU time and resets some metrics, so it is repeated only after some time, or when
+ * the load has used a share of its headroom. The time is short without a status, and with the quota
+ * of a prefix, which other clients can fill quickly.
  */
 const scrapeAfter = { ms: 10_000, shortMs: 1_000, share: 1 / 8 };
 /** A member's numbers may lack the writes of this time. */
@@ -67,7 +68,8 @@ export class MemberCeilings {
       const previous = this.ceilings.get(name);
       // The share of the history applies to the whole command.
       if (name === "retention" && previous !== undefined) continue;
-      // The member has counted at most what was sent, and at least what has settled, unless it is stalled.
+      // The member has counted at most what was sent, and at least what has settled, unless it is
+      // stalled.
       const most = sent[resource] + free;
       const isCurrent = isFresh && (mustScrape || free !== this.#scrapedHeadroom.get(name));
       const least = isCurrent ? settled[resource] + free : -Infinity;

@@ -1,5 +1,6 @@
-// How much a load test may write before a member acts: by compacting early, interrupting slow readers,
-// or rejecting writes. The numbers come from /metrics where possible, which needs no permission.
+// How much a load test may write before a member acts: by compacting early, interrupting slow
+// readers, or rejecting writes. The numbers come from /metrics where possible, which needs no
+// permission.
 import { compareBytes } from "../../../base/bytes.ts";
 import { shortShare, storeCapacityBytes } from "../../../member/store/spaceShortage.ts";
 import { keyText } from "../../../server/api/observers/accessFields.ts";

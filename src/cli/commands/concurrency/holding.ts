@@ -23,7 +23,9 @@ export async function showHeld(
   });
 }
 
-/** Runs `work`, then releases the lock or leadership. If that times out, its lease expires instead. */
+/**
+ * Runs `work`, then releases the lock or leadership. If that times out, its lease expires instead.
+ */
 export async function whileHeld(
   call: Pick<Call, "globals">,
   held: AsyncDisposable,

@@ -49,7 +49,8 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   if (at !== undefined) io.writeError(at.summary);
   const revision = at?.revision ?? flags["to-revision"];
   const range = { prefix: bytesOf(flags.prefix) };
-  // The typed client would wait for a cluster that does not respond. This call ends with the reason.
+  // The typed client would wait for a cluster that does not respond. This call ends with the
+  // reason.
   const { key, rangeEnd } = rangeOf(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };
   await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);

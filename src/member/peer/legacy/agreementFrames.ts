@@ -1,5 +1,5 @@
-// Histories and digests in protocol version 4: one flat msgpack array of counters. A list begins with
-// its length, and further counters at the end are ignored.
+// Histories and digests in protocol version 4: one flat msgpack array of counters. A list begins
+// with its length, and further counters at the end are ignored.
 import { packCounters, rejectFrame, unpackCounters } from "../counters.ts";
 import type { LegacyCodec, Reader } from "./layout.ts";
 

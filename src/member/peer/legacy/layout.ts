@@ -1,5 +1,5 @@
-// Reads and writes the binary fields of the earlier encodings. A layout is an object that lists fields
-// in their order. Numbers are little endian, unless the name of their type says otherwise.
+// Reads and writes the binary fields of the earlier encodings. A layout is an object that lists
+// fields in their order. Numbers are little endian, unless the name of their type says otherwise.
 import { LeaseId, MemberId } from "../../../base/brand.ts";
 import { asBuffer } from "../../../base/bytes.ts";
 import { rejectFrame } from "../counters.ts";

@@ -1,5 +1,5 @@
-// A PeerLink that translates messages for peers with a protocol version before 5. The other files of
-// this folder hold their encodings, which never change, and nothing else imports them.
+// A PeerLink that translates messages for peers with a protocol version before 5. The other files
+// of this folder hold their encodings, which never change, and nothing else imports them.
 //
 // A frame is translated when it is sent, for the version of the current connection, so frames that
 // a member keeps or repeats are always in the current encoding. A received frame shows its encoding

@@ -1,5 +1,5 @@
-// Probes and reports in protocol versions 2 to 4. All share one layout, and later reports took the form
-// of a message that the releases before them ignored.
+// Probes and reports in protocol versions 2 to 4. All share one layout, and later reports took the
+// form of a message that the releases before them ignored.
 import { type PeerMessage, paddingBytes } from "../messages.ts";
 import { type LegacyCodec, oneOf, pack, u8, u32 } from "./layout.ts";
 

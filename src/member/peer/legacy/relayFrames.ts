@@ -1,7 +1,8 @@
 // Pings, pongs and relayed frames in protocol versions 2 to 4.
 //
-// The sign of a ping's time is `confirms`. Releases up to 0.4.0 never set it, and copy it into the pong.
-// The lowest byte of a pong's time is `version`. Releases before 0.9.0 copy the 0 of the ping instead.
+// The sign of a ping's time is `confirms`. Releases up to 0.4.0 never set it, and copy it into the
+// pong. The lowest byte of a pong's time is `version`. Releases before 0.9.0 copy the 0 of the ping
+// instead.
 import { f64, flag, type LegacyCodec, memberId, oneOf, pack, Reader } from "./layout.ts";
 
 const head = { kind: oneOf(0, "ping", "pong", "relayForward", "relayDeliver") };

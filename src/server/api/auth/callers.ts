@@ -101,7 +101,8 @@ export class Callers {
 
   #stream(path: string, open: StreamMethod): StreamMethod {
     const forCaller: StreamMethod = (call) => {
-      // Other streams act for their user even now, since they continue when authentication is enabled.
+      // Other streams act for their user even now, since they continue when authentication is
+      // enabled.
       if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call)) {
         return open(call);
       }
@@ -124,7 +125,9 @@ export class Callers {
     return !this.#member.auth.isEnabled && !hasCredentials(call);
   }
 
-  /** Validates a stream's credentials again for each message, which also refreshes a simple token. */
+  /**
+   * Validates a stream's credentials again for each message, which also refreshes a simple token.
+   */
   #validateMessages(call: StreamCall, handler: StreamHandler): StreamHandler {
     const token = tokenOf(call);
     if (call.isOwner || (token === undefined && !this.#requiresKnownUser)) return handler;

@@ -28,7 +28,10 @@ import {
 import { CallWrapper, ForwardingCall } from "../callWrappers.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 
-/** Whether a denial needs a quorum round. Without a leader, missing credentials are reported at once. */
+/**
+ * Whether a denial needs a quorum round. Without a leader, missing credentials are reported at
+ * once.
+ */
 export function needsConfirmation(
   member: MemberService,
   call: CallMetadata,
@@ -44,7 +47,10 @@ export function needsConfirmation(
 const authVersionOf = ({ auth }: MemberService): number =>
   2 * auth.revision + Number(auth.isEnabled);
 
-/** Runs a request again if it was denied and the users, roles or `auth enable` have changed since it began. */
+/**
+ * Runs a request again if it was denied and the users, roles or `auth enable` have changed since it
+ * began.
+ */
 export class ConfirmingCall extends ForwardingCall {
   readonly #member: MemberService;
   readonly #method: UnaryMethod;
@@ -87,7 +93,10 @@ export class ConfirmingCall extends ForwardingCall {
   }
 }
 
-/** Starts a stream's handler again if it fails with a denial instead of responding to the last request. */
+/**
+ * Starts a stream's handler again if it fails with a denial instead of responding to the last
+ * request.
+ */
 export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamCall, StreamHandler {
   readonly #member: MemberService;
   readonly #method: StreamMethod;

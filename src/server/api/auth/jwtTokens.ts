@@ -91,7 +91,9 @@ export class JwtTokens implements Tokens {
   }
 }
 
-/** Converts any PEM that OpenSSL reads, including a certificate, to the forms that fast-jwt reads. */
+/**
+ * Converts any PEM that OpenSSL reads, including a certificate, to the forms that fast-jwt reads.
+ */
 function keysOf({ method, privateKey, publicKey }: JwtOptions): {
   readonly signing: Buffer | undefined;
   readonly verifying: Buffer;

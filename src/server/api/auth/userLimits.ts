@@ -15,7 +15,10 @@ import type {
 import { noopStreamHandler, responseBytesOf } from "../call.ts";
 import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
 
-/** What a user may still use. It may be overdrawn, since the size of a response is known only afterwards. */
+/**
+ * What a user may still use. It may be overdrawn, since the size of a response is known only
+ * afterwards.
+ */
 class Account {
   readonly limit: UserLimit;
   bytes: number;

@@ -1,5 +1,6 @@
-// A txn that writes, and whose compares are long or need rows from the disk. They are checked first,
-// and the txn is then proposed with the compare results (src/docs/internals/background-work.md).
+// A txn that writes, and whose compares are long or need rows from the disk. They are checked
+// first, and the txn is then proposed with the compare results
+// (src/docs/internals/background-work.md).
 
 import { unreachable } from "../../../base/assert.ts";
 import type { ProposalCompletion, StateReader } from "../../../member/service.ts";
@@ -27,7 +28,8 @@ export function* checkedTxn(
   read.isWrite = true;
   // The results of long compares on a member that lags would leave many changes to check.
   yield hasWantedRows ? "step" : "quorum";
-  // Only a read at the head of its queue gets a step in every turn, so this one keeps no partial results.
+  // Only a read at the head of its queue gets a step in every turn, so this one keeps no partial
+  // results.
   let results = hasWantedRows ? member.state.step(longComparesOf(message, true)) : undefined;
   let compares: LongCompares | undefined;
   while (results === undefined) {
@@ -39,7 +41,8 @@ export function* checkedTxn(
 }
 
 /**
- * With compare results, no member reads these rows when it applies the txn, which would delay later writes.
+ * With compare results, no member reads these rows when it applies the txn, which would delay later
+ * writes.
  * @returns whether any must be fetched.
  */
 export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>

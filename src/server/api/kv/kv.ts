@@ -261,7 +261,10 @@ class ResponseEncoder {
   }
 }
 
-/** Adds the keys of the puts with `ignore_value` in all branches. @returns undefined without any. */
+/**
+ * Adds the keys of the puts with `ignore_value` in all branches.
+ * @returns undefined without any.
+ */
 function withCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | undefined {
   let keys = found;
   if (op.kind === "txn") {

@@ -1,5 +1,5 @@
-// The response to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
-// are read in steps after the write.
+// The response to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The
+// rows are read in steps after the write.
 import { totalBytes } from "../../../base/bytes.ts";
 import { errResponseTooLarge, errTimeoutLeaderFail } from "../../../base/errors.ts";
 import {

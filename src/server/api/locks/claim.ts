@@ -1,19 +1,21 @@
 // Decides whether the calls on this member may acquire a lock with their key, or delete the key.
 //
-// Calls with the same name and lease share a key, on any member. A call that fails must never delete a
-// key with which another call holds the lock, however late its command arrives. So each member *claims*
-// the key by writing it in a transaction that requires a certain mod revision, or has a tag. Every member
-// applies these transactions, and so can tell them from other writes, such as Proclaim.
+// Calls with the same name and lease share a key, on any member. A call that fails must never
+// delete a key with which another call holds the lock, however late its command arrives. So each
+// member *claims* the key by writing it in a transaction that requires a certain mod revision, or
+// has a tag. Every member applies these transactions, and so can tell them from other writes, such
+// as Proclaim.
 //
-// 1. A call acquires the lock only with a claim of its member, and only if no later claim was written
-//    while another key was ahead.
-// 2. A member deletes the key only if its claim is the last one, and no call can have acquired the lock:
-//    the claim created the key, had another key ahead of it, or replaced such a claim of this member.
-// 3. The deletion compares the mod revision, so that it has no effect after a later claim. If the key is
-//    written too often for that, it checks instead that another key is still ahead.
+// 1. A call acquires the lock only with a claim of its member, and only if no later claim was
+//    written while another key was ahead.
+// 2. A member deletes the key only if its claim is the last one, and no call can have acquired the
+//    lock: the claim created the key, had another key ahead of it, or replaced such a claim of this
+//    member.
+// 3. The deletion compares the mod revision, so that it has no effect after a later claim. If the
+//    key is written too often for that, it checks instead that another key is still ahead.
 //
-// Release 0.7.0 counts every write as a claim. The typed client (client/concurrency/queueKey.ts) writes
-// claims too, but cannot tell those of others from other writes.
+// Release 0.7.0 counts every write as a claim. The typed client (client/concurrency/queueKey.ts)
+// writes claims too, but cannot tell those of others from other writes.
 
 import { EtcdError } from "../../../base/errors.ts";
 import { callTagMin } from "../../../base/queueKeys.ts";
@@ -25,7 +27,9 @@ export class Claim {
   readonly key: Uint8Array;
   /** Identifies the commands for this claim, also those that are applied after their timeout. */
   readonly tag: number;
-  /** The calls on this member that use the key, including ended ones whose command is in progress. */
+  /**
+   * The calls on this member that use the key, including ended ones whose command is in progress.
+   */
   calls = 0;
   /** Whether a command that writes the key has failed, but may still be applied. */
   isUncertain = false;

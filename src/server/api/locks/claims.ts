@@ -1,5 +1,5 @@
-// The claims (claim.ts) of one member, for all users. It follows the claims of other members, removes
-// what failed calls have written, and ends the waiting calls before the member stops.
+// The claims (claim.ts) of one member, for all users. It follows the claims of other members,
+// removes what failed calls have written, and ends the waiting calls before the member stops.
 
 import type { LeaseId } from "../../../base/brand.ts";
 import { equalBytes, toLatin1 } from "../../../base/bytes.ts";
@@ -88,7 +88,10 @@ export class Claims implements TxnObserver {
     return claim;
   }
 
-  /** The last call deletes the key, as far as the claim allows. `done` may be called within the call. */
+  /**
+   * The last call deletes the key, as far as the claim allows. `done` may be called within the
+   * call.
+   */
   leave(claim: Claim, done: () => void): void {
     if (--claim.calls > 0 || claim.isWithdrawing) {
       done();
@@ -166,7 +169,9 @@ export class Claims implements TxnObserver {
     return true;
   }
 
-  /** Gives up only if the member stops: a key must not block the queue, and its lease may last long. */
+  /**
+   * Gives up only if the member stops: a key must not block the queue, and its lease may last long.
+   */
   #repeat(step: CleanupStep, done: () => void): void {
     let applied = 0;
     let attempts = 0;

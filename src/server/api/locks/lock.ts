@@ -25,8 +25,8 @@ export class LockService {
   }
 
   /**
-   * Responds when the caller has the lock. The header's revision increases from holder to holder, so
-   * it can be used for fencing.
+   * Responds when the caller has the lock. The header's revision increases from holder to holder,
+   * so it can be used for fencing.
    */
   readonly lock: UnaryMethod = (call, message) => {
     // Copy the request, since the name is needed while the call waits.
@@ -41,7 +41,9 @@ export class LockService {
     });
   };
 
-  /** Deletes the key regardless of its owner. Succeeds even if the key does not exist, as in etcd. */
+  /**
+   * Deletes the key regardless of its owner. Succeeds even if the key does not exist, as in etcd.
+   */
   readonly unlock: UnaryMethod = (call, message) => {
     const request = decodeUnlockRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));

@@ -1,6 +1,6 @@
-// Recognizes the KV requests with which clients release a lock or resign from an election without the
-// Lock and Election services. The Go client deletes its key, and resigns with a txn that compares the
-// key first.
+// Recognizes the KV requests with which clients release a lock or resign from an election without
+// the Lock and Election services. The Go client deletes its key, and resigns with a txn that
+// compares the key first.
 import { LeaseId, noLease } from "../../../base/brand.ts";
 import { latin1Of } from "../../../base/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
@@ -38,7 +38,9 @@ function onlyDeletion(path: string, message: Uint8Array): DeleteRangeRequest | u
     : undefined;
 }
 
-/** The Go client's keys end with their lease. This member may not have applied their creation yet. */
+/**
+ * The Go client's keys end with their lease. This member may not have applied their creation yet.
+ */
 function isNamedAfterLease({ leases }: MemberService, key: Uint8Array): boolean {
   const [, hex] = /\/([0-9a-f]{1,16})$/.exec(latin1Of(key, 0, key.length)) ?? [];
   return hex !== undefined && leases.exists(LeaseId(BigInt.asIntN(64, BigInt(`0x${hex}`))));

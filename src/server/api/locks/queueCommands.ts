@@ -40,7 +40,10 @@ import { checkDeleteRange, checkSize } from "../kv/validate.ts";
 /** TTL of the lease that is granted if a call has none, as in etcd. It is never renewed. */
 const sessionTtlSec = 60;
 
-/** Exactly one of the two methods is called, once. Errors are those of the member; see `toClientError`. */
+/**
+ * Exactly one of the two methods is called, once. Errors are those of the member; see
+ * `toClientError`.
+ */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
   /** The client's call. Without it, the command passes the write queue. */
   readonly call?: ClientCall;

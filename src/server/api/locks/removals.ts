@@ -1,6 +1,6 @@
-// Tracks each connection's unfinished requests that can remove keys. Requests can overtake each other
-// in many places: authentication, long compares, the write queue, and a batch that is lost on its way
-// to the leader. They are therefore tracked from their arrival to their response.
+// Tracks each connection's unfinished requests that can remove keys. Requests can overtake each
+// other in many places: authentication, long compares, the write queue, and a batch that is lost on
+// its way to the leader. They are therefore tracked from their arrival to their response.
 //
 // If such a request was sent before a Lock or Campaign, and has not succeeded when that call's
 // command is applied, the call waits for its end and proposes the command again.
@@ -74,7 +74,8 @@ class ConnectionRemovals {
     if (hasFailed) this.failures++;
     if (this.unfinished.size === 0) this.#onIdle();
     if (this.waiting === undefined) return;
-    // Calls begin to wait in the order of their commands, so the first one nearly always ends first.
+    // Calls begin to wait in the order of their commands, so the first one nearly always ends
+    // first.
     for (const [earlier, onEnded] of this.waiting) {
       if (!earlier.haveEnded) break;
       this.waiting.delete(earlier);
@@ -101,7 +102,9 @@ export class EarlierRemovals {
     return oldest > this.#lastNumber;
   }
 
-  /** If true, all their commands have been applied. A request that has failed may still take effect. */
+  /**
+   * If true, all their commands have been applied. A request that has failed may still take effect.
+   */
   get haveSucceeded(): boolean {
     return this.haveEnded && this.#connection.failures === this.#failuresBefore;
   }

@@ -1,7 +1,7 @@
-// The queues for locks and elections, as one member sees them. Each waiting call has a key, and the one
-// with the lowest create revision is the first. The keys have etcd's layout, so that clients that create
-// their keys themselves and callers of the services wait for each other. All calls in one queue share
-// a view of it (queueView.ts), and waiter.ts has the steps of a call.
+// The queues for locks and elections, as one member sees them. Each waiting call has a key, and the
+// one with the lowest create revision is the first. The keys have etcd's layout, so that clients
+// that create their keys themselves and callers of the services wait for each other. All calls in
+// one queue share a view of it (queueView.ts), and waiter.ts has the steps of a call.
 
 import { equalBytes, toLatin1 } from "../../../base/bytes.ts";
 import { errStopped, errTooManyRequests } from "../../../base/errors.ts";

@@ -4,9 +4,9 @@
 //                        ├─ none, at the first check ──────────────────────────────────► acquired
 //                        └─ none, after a wait ─► read round ─► our key still exists ──► acquired
 //
-// The queue is read locally: this member has applied our own key, so it knows all keys before it, and a
-// deleted key cannot return with its old revision. Only a quorum round can confirm that our lease has
-// not ended in the meantime.
+// The queue is read locally: this member has applied our own key, so it knows all keys before it,
+// and a deleted key cannot return with its old revision. Only a quorum round can confirm that our
+// lease has not ended in the meantime.
 //
 // Calls with the same name and lease share a key. claim.ts decides which may acquire or delete it.
 
@@ -154,7 +154,10 @@ export class Waiter {
     this.#enqueue(this.#claim);
   }
 
-  /** Leaves an existing key unchanged, since this command may be applied long after the call has ended. */
+  /**
+   * Leaves an existing key unchanged, since this command may be applied long after the call has
+   * ended.
+   */
   #enqueue(claim: Claim): void {
     const condition = isCreated({ key: claim.key, createRevision: 0 });
     const value = this.#spec.value ?? emptyBytes;

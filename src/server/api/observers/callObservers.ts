@@ -1,5 +1,5 @@
-// Lets the load report, tracing and recordings of stages observe requests of all protocols. While none
-// is active, a request costs one test of `isActive`.
+// Lets the load report, tracing and recordings of stages observe requests of all protocols. While
+// none is active, a request costs one test of `isActive`.
 //
 // inspect/loadSampler.ts keeps a bounded sample for `top` and the dashboard. server/tracing adds
 // the times of each batch, and passes plain records to a thread of its own, the only one that loads

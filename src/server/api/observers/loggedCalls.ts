@@ -38,7 +38,9 @@ export class LoggedCall extends UnaryWrapper {
   }
 }
 
-/** Most unanswered requests of one stream. Above this, the oldest is logged without its response. */
+/**
+ * Most unanswered requests of one stream. Above this, the oldest is logged without its response.
+ */
 const pendingMax = 1_000;
 
 /** undefined if the message does not answer a request. */

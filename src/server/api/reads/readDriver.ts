@@ -1,5 +1,5 @@
-// Runs a read that takes several steps. The read is a generator, which yields what it waits for. However
-// it ends, its `finally` blocks run (src/docs/internals/background-work.md).
+// Runs a read that takes several steps. The read is a generator, which yields what it waits for.
+// However it ends, its `finally` blocks run (src/docs/internals/background-work.md).
 import { assert } from "../../../base/assert.ts";
 import { EtcdError, errCanceled, errTimeout } from "../../../base/errors.ts";
 import type { ClientCall } from "../../../member/requester.ts";
@@ -8,12 +8,14 @@ import type { CapacityWaiter } from "../../../protocol/http2/responseQueue.ts";
 import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
 
 /**
- * - "step": its next step, and any rows that it has asked for. It keeps its place in the member's queue.
+ * - "step": its next step, and any rows that it has asked for. It keeps its place in the member's
+ *   queue.
  * - "queue": the same, but behind the other reads.
  * - "quorum": a state that is current enough for a linearizable read.
  * - "client": a call of `onCapacity`. It is in no queue meanwhile, and continues within that call.
  *
- * A waiting generator keeps its variables, so read large data in a function that has returned by then.
+ * A waiting generator keeps its variables, so read large data in a function that has returned by
+ * then.
  */
 export type ReadWait = "step" | "queue" | "quorum" | "client";
 export type ReadSteps<T = void> = Generator<ReadWait, T, void>;
@@ -23,7 +25,9 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
 {
   readonly member: MemberService;
   readonly call: Call;
-  /** The generator sets these before it waits. They select its queue and its share of the memory. */
+  /**
+   * The generator sets these before it waits. They select its queue and its share of the memory.
+   */
   declare keysToVisit?: number | undefined;
   declare isScan?: boolean;
   declare isPart?: boolean;
@@ -77,7 +81,8 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
   }
 
   /**
-   * Ends the read without a response. A running generator cannot be closed, so this case is deferred:
+   * Ends the read without a response. A running generator cannot be closed, so this case is
+   * deferred:
    * 1. A step writes to the client, and the call fails or is cancelled within that write.
    * 2. This method is called, and only marks the read as ended.
    * 3. The step reaches its next wait, and `#advance` closes the generator.

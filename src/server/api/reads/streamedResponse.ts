@@ -1,5 +1,5 @@
-// The end of a response whose rows were only measured (state/read/responseRows.ts). The listener requests
-// its parts one by one, and each is queued as a small read of its own.
+// The end of a response whose rows were only measured (state/read/responseRows.ts). The listener
+// requests its parts one by one, and each is queued as a small read of its own.
 import { unreachable } from "../../../base/assert.ts";
 import { totalBytes } from "../../../base/bytes.ts";
 import { maxOf } from "../../../base/collections/extremes.ts";
@@ -14,7 +14,10 @@ const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof 
 
 export const isStreamed = (parts: readonly ResponsePart[]): boolean => !parts.every(isEncoded);
 
-/** The memory that the response needs until its client has read it. Later rows are read one after another. */
+/**
+ * The memory that the response needs until its client has read it. Later rows are read one after
+ * another.
+ */
 export const memoryOfParts = (parts: readonly ResponsePart[]): number =>
   totalBytes(parts.filter(isEncoded)) +
   maxOf([0, ...parts.map((part) => (isEncoded(part) ? 0 : part.memoryBytes))]);

@@ -1,5 +1,5 @@
-// A read with one response. Most reads finish in their first attempt, which creates no generator. The
-// others continue in `#continue`. Slow reads are logged; the duration includes the wait.
+// A read with one response. Most reads finish in their first attempt, which creates no generator.
+// The others continue in `#continue`. Slow reads are logged; the duration includes the wait.
 //
 // A read that must wait for memory discards its result, and starts again afterwards. Otherwise:
 // 1. A client sends many large reads, and does not receive the responses.
@@ -60,7 +60,8 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
   }
 
   /**
-   * Adds the read to the metrics. The default does nothing, because not every kind of read has metrics.
+   * Adds the read to the metrics. The default does nothing, because not every kind of read has
+   * metrics.
    * @param _readMs the part of `_tookMs` after the waiting; undefined if nothing was read.
    */
   protected count(_isDone: boolean, _tookMs: number, _readMs: number | undefined): void {}

@@ -1,8 +1,8 @@
 // A member's port of one client proxy. It relays connections to a listener of its own, so the
-// member's other clients never run any code of the proxy. The relay applies isolation, delays and resets
-// without decrypting TLS. The listener has its own method table, which sees the outcome of each write
-// and can reset the connection before the response is sent. The members share the count of responses
-// to lose through atomic memory.
+// member's other clients never run any code of the proxy. The relay applies isolation, delays and
+// resets without decrypting TLS. The listener has its own method table, which sees the outcome of
+// each write and can reset the connection before the response is sent. The members share the count
+// of responses to lose through atomic memory.
 //
 // A proxy runs in the members' threads, so it works while a test blocks the main thread.
 

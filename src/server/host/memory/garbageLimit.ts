@@ -9,20 +9,25 @@ import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 /** Checks are so frequent that a thread allocates only a small part of the limit between two. */
 const limitBytesPerCheckMs = 4 << 20;
 /**
- * Garbage may also take the space of shares that are unused, until the thread uses this many times the
- * limit. Until then, only recent objects are collected, which is much cheaper. With a lower factor, the
- * forced collection often interrupts one that V8 has begun, and V8 then performs both.
+ * Garbage may also take the space of shares that are unused, until the thread uses this many times
+ * the limit. Until then, only recent objects are collected, which is much cheaper. With a lower
+ * factor, the forced collection often interrupts one that V8 has begun, and V8 then performs both.
  */
 const fullCollectionFactor = 7;
-/** From this multiple of the limit, the budget is used up, and only half as much garbage is allowed. */
+/**
+ * From this multiple of the limit, the budget is used up, and only half as much garbage is allowed.
+ */
 const exhaustedFactor = 8;
 
-/** The same holds if the process uses this share of its limit, since V8 does not see TLS, threads and malloc. */
+/**
+ * The same holds if the process uses this share of its limit, since V8 does not see TLS, threads
+ * and malloc.
+ */
 const exhaustedProcessShare = 0.8;
 
 /**
- * Without the memory of the process (see `ThreadMemory.processBytes`), nothing shows that a collection
- * is urgent. The next one then waits this many times as long as the last one took.
+ * Without the memory of the process (see `ThreadMemory.processBytes`), nothing shows that a
+ * collection is urgent. The next one then waits this many times as long as the last one took.
  */
 const pauseFactor = 3;
 
@@ -76,7 +81,8 @@ export class GarbageLimit {
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;
-      // V8 counts buffers until a background task has freed them. This collection waits for that task.
+      // V8 counts buffers until a background task has freed them. This collection waits for that
+      // task.
       this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
       const endMs = this.#clock.nowMs();

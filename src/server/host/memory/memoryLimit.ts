@@ -14,7 +14,9 @@ export interface MemorySystem {
   heapBytes(): number;
 }
 
-/** A limit still applies while its file cannot be read, for example for lack of file descriptors. */
+/**
+ * A limit still applies while its file cannot be read, for example for lack of file descriptors.
+ */
 export function lastReadContents(): MemorySystem["read"] {
   const contents = new Map<string, string>();
   return (path) => {

@@ -1,9 +1,10 @@
-// The history ID: a random number that identifies a cluster's data. Unlike the cluster ID, it differs
-// between clusters with the same flags, and after a restore.
+// The history ID: a random number that identifies a cluster's data. Unlike the cluster ID, it
+// differs between clusters with the same flags, and after a restore.
 //
-// A leader proposes it as the origin of a batch (command.ts), with a reserved incarnation. Every release
-// stores the origins of batches and sends them in snapshots, so members that do not know about history
-// IDs preserve them too. Snapshot files contain no origins, so a restored cluster gets a new ID.
+// A leader proposes it as the origin of a batch (command.ts), with a reserved incarnation. Every
+// release stores the origins of batches and sends them in snapshots, so members that do not know
+// about history IDs preserve them too. Snapshot files contain no origins, so a restored cluster
+// gets a new ID.
 //
 //   member       the ID
 //   incarnation  2^48 - 1
@@ -17,8 +18,8 @@ const reservedIncarnation = 2 ** 48 - 1;
 const middleRank = 2 ** 47;
 
 /**
- * A leader may propose an ID before it has applied an earlier one. Later terms have lower ranks, so the
- * first ID in the log stays in force.
+ * A leader may propose an ID before it has applied an earlier one. Later terms have lower ranks, so
+ * the first ID in the log stays in force.
  */
 export const initialHistoryId = (term: Term, random: Random): BatchOrigin =>
   randomOrigin(middleRank - Math.min(term, middleRank - 1), random);
@@ -41,7 +42,9 @@ export type RecoveryMethod = "restore" | "force-new-cluster";
 export const isRenewedHistoryId = (origin: BatchOrigin): boolean =>
   isHistoryId(origin) && origin.sequence > middleRank;
 
-/** @returns the IDs as 16 hexadecimal digits, by descending rank, so the one in force is the first. */
+/**
+ * @returns the IDs as 16 hexadecimal digits, by descending rank, so the one in force is the first.
+ */
 export function historyIdsAmong(origins: Iterable<BatchOrigin>): readonly string[] {
   const ranked = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);
   return ranked.map(({ member }) => member.toString(16).padStart(16, "0"));

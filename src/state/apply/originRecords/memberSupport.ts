@@ -1,7 +1,8 @@
 // What each member supports: its release and its feature level (base/features.ts).
 //
-// Like the history ID, a record is the origin of an empty batch (command.ts). Every release stores origins
-// and sends them in snapshots, so a member that is upgraded has the records that were published before.
+// Like the history ID, a record is the origin of an empty batch (command.ts). Every release stores
+// origins and sends them in snapshots, so a member that is upgraded has the records that were
+// published before.
 //
 //   member       the member's ID, XOR `idMask`
 //   incarnation  the number of the record, which rises with each change

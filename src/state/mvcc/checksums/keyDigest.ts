@@ -1,5 +1,6 @@
-// A digest of the keys and their revisions, computed in steps from the index alone. It reads no rows, so
-// members can compare it however large their stores are. It is a part of the peer protocol.
+// A digest of the keys and their revisions, computed in steps from the index alone. It reads no
+// rows, so members can compare it however large their stores are. It is a part of the peer
+// protocol.
 import { copyBytes, emptyBytes } from "../../../base/bytes.ts";
 import type { Index } from "../index/index.ts";
 import { finished, mixBytes, mixInteger } from "./digest.ts";

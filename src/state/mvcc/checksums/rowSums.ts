@@ -1,4 +1,5 @@
-// The two checksums of history. Each gets the rows that compaction keeps, in the order of revisions.
+// The two checksums of history. Each gets the rows that compaction keeps, in the order of
+// revisions.
 import { utf8Bytes } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc.ts";
 import { EtcdKeyWriter, etcdValueOf } from "../rows/etcdRow.ts";

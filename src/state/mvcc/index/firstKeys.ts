@@ -11,7 +11,9 @@ export class FirstKeys {
   readonly #bytes = new KeyBytes();
   /** The address and the length of each key. */
   readonly #places: number[] = [];
-  /** Lengths of the prefixes that the key of the last `find` shares with the key found and the next. */
+  /**
+   * Lengths of the prefixes that the key of the last `find` shares with the key found and the next.
+   */
   sharedWithLower = 0;
   sharedWithUpper = 0;
 

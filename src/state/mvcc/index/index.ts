@@ -31,7 +31,9 @@ const visitsPerSearch = 2_048;
 
 /** The record of a key, its bucket, and its place in a chunk. */
 export const slotBytes = 64;
-/** Free space in the newest page of each kind. Like the code, it is part of a member's fixed memory. */
+/**
+ * Free space in the newest page of each kind. Like the code, it is part of a member's fixed memory.
+ */
 const openPagesBytes = 512 << 10;
 
 export class Index {
@@ -151,7 +153,9 @@ export class Index {
     return ended;
   }
 
-  /** Main revision of the oldest deletion that is not entered completely; Infinity if there is none. */
+  /**
+   * Main revision of the oldest deletion that is not entered completely; Infinity if there is none.
+   */
   get firstUnsettled(): number {
     return this.#pendingDeletes.firstMain;
   }
@@ -290,9 +294,9 @@ export class Index {
   }
 
   /**
-   * Drops what is no longer visible from `revision` on: in each generation the puts before the last one
-   * at or below `revision`, and generations that ended before it. A tombstone exactly at `revision`
-   * stays, for a watch that starts there (src/docs/reference/semantics.md, Compaction).
+   * Drops what is no longer visible from `revision` on: in each generation the puts before the last
+   * one at or below `revision`, and generations that ended before it. A tombstone exactly at
+   * `revision` stays, for a watch that starts there (src/docs/reference/semantics.md, Compaction).
    *
    * @param drop receives the dropped revisions.
    * @returns true if nothing is left of the key, so that it can be removed.
@@ -310,8 +314,8 @@ export class Index {
   }
 
   /**
-   * Finds the slots for the keys of stored rows; see KeyTable.findOrAddAll. The keys get their order
-   * from `seal`, and later ones from `place`.
+   * Finds the slots for the keys of stored rows; see KeyTable.findOrAddAll. The keys get their
+   * order from `seal`, and later ones from `place`.
    */
   restore(keys: Uint8Array, offsets: Int32Array, slots: Int32Array): void {
     this.#table.findOrAddAll(keys, offsets, slots);

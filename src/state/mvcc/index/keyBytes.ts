@@ -3,9 +3,10 @@
 //
 //   address: | number of the slab | place in units of 4 bytes u16 |
 //
-// The unit before a key holds the number of its owner. When the key is freed, that unit holds its size
-// instead, as a negative number. Freed space is never reused, because later keys may have other lengths.
-// The remaining keys of a slab with much free space move to another slab, and the old one is released.
+// The unit before a key holds the number of its owner. When the key is freed, that unit holds its
+// size instead, as a negative number. Freed space is never reused, because later keys may have
+// other lengths. The remaining keys of a slab with much free space move to another slab, and the
+// old one is released.
 
 import { assert } from "../../../base/assert.ts";
 import type { ByteSpan } from "../../../base/bytes.ts";

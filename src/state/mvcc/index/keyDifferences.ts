@@ -1,13 +1,14 @@
-// Finds the position of a new key in a chunk by reading one stored key. A binary search reads eight,
-// and in a large index each of them misses the processor's cache.
+// Finds the position of a new key in a chunk by reading one stored key. A binary search reads
+// eight, and in a large index each of them misses the processor's cache.
 //
 // For each key, a code records where it first differs from the key before it, and its byte there:
 //
 //   pod/a1   pod/a2   pod/b   role
 //            5, "2"   4, "b"  0, "r"        code, 16 bits: | 255 - offset | byte |
 //
-// The codes describe a trie without the bytes between its branches. Following it leads to the stored
-// key that shares the longest prefix with the new one (the blind search of Ferragina and Grossi, 1999).
+// The codes describe a trie without the bytes between its branches. Following it leads to the
+// stored key that shares the longest prefix with the new one (the blind search of Ferragina and
+// Grossi, 1999).
 import type { ByteSpan } from "../../../base/bytes.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
 

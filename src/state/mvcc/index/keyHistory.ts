@@ -1,5 +1,5 @@
-// The changes of each key, in the order of revisions. A generation starts with the put that creates the
-// key and ends with its tombstone (etcd calls it a generation):
+// The changes of each key, in the order of revisions. A generation starts with the put that creates
+// the key and ends with its tombstone (etcd calls it a generation):
 //
 //   put 2.0  put 4.0  delete 6.0   put 8.0
 //   |------- a past generation |   |-- the current one:  created 8, version 1
@@ -12,8 +12,8 @@
 //   change:     | main | sub |                                 without `sub` while all but the last are 0
 //   generation: | position of its tombstone | created | last version |      the oldest is last
 //
-// The record describes the last generation, also after its tombstone. Deleting keys is the remedy for
-// a full index, so a long run always has space for the change that a deletion moves into it.
+// The record describes the last generation, also after its tombstone. Deleting keys is the remedy
+// for a full index, so a long run always has space for the change that a deletion moves into it.
 import { Revision } from "../../../base/brand.ts";
 import type { KeyTable } from "./keyTable.ts";
 import { loopPlacesMax, type NumberRuns, placeOf, runPlacesMin } from "./numberRuns.ts";
@@ -202,7 +202,8 @@ export class KeyHistories {
   }
 
   /**
-   * Replaces the run by one with the changes from a position on. The key must be opened again after it.
+   * Replaces the run by one with the changes from a position on. The key must be opened again after
+   * it.
    * @param places what the run needs besides its head and its present generations.
    */
   #move(from: number, width: number, places: number): void {
@@ -324,8 +325,8 @@ export class KeyHistories {
 const shapeOf = (generationCount: number, width: number): number => 2 * generationCount + width - 1;
 
 /**
- * Size of the run for this many numbers: a power of two, or one change more, so that the space for a
- * deletion never doubles a long run.
+ * Size of the run for this many numbers: a power of two, or one change more, so that the space for
+ * a deletion never doubles a long run.
  */
 function runPlacesOf(places: number): number {
   const power = Math.max(runPlacesMin, 1 << (32 - Math.clz32(places - 1)));

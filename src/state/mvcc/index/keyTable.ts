@@ -4,9 +4,9 @@
 //   record, 48 bytes: | main f64 | created f64 | version f64 | sub | hash | next | address | length | history |
 //
 // A deleted key has a negative version. The last six fields have 32 bits each. `next` is the next
-// record of the same bucket, or the next free record of the page. A page is released with its last key.
-// Buckets are split a few at a time (linear hashing; Litwin, 1980), so no put ever waits while a table
-// is copied:
+// record of the same bucket, or the next free record of the page. A page is released with its last
+// key. Buckets are split a few at a time (linear hashing; Litwin, 1980), so no put ever waits while
+// a table is copied:
 //
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->

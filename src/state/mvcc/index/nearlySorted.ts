@@ -1,7 +1,6 @@
-// Keys often arrive almost in order: several writers import them, or number them by time. Moving the
-// late stretches to their places then costs about one comparison per key.
-// For 4,000,000 almost ordered keys on a shared two-core machine, this cuts the CPU time of sorting
-// from 0.8 s to 0.4 s.
+// Keys often arrive almost in order: several writers import them, or number them by time. Moving
+// the late stretches to their places then costs about one comparison per key. For 4,000,000 almost
+// ordered keys on a shared two-core machine, this cuts the CPU time of sorting from 0.8 s to 0.4 s.
 import type { KeyTable } from "./keyTable.ts";
 
 /** Costs, counted in comparisons: of the searches for one stretch, and of moving one slot. */

@@ -1,6 +1,7 @@
-// Storage for growing lists of numbers, in pages of plain numbers that the garbage collector need not
-// visit. All runs of a page have the same size. The last run of a size moves into the place of one that
-// is freed, so only the last pages of each size have free space, in whatever order the lists grow.
+// Storage for growing lists of numbers, in pages of plain numbers that the garbage collector need
+// not visit. All runs of a page have the same size. The last run of a size moves into the place of
+// one that is freed, so only the last pages of each size have free space, in whatever order the
+// lists grow.
 //
 //   address, 31 bits, never 0: | number of the page | number of the run in it |
 //

@@ -18,7 +18,10 @@ const denseMin = 65_536;
 const stepItems = 8_192;
 const fetchedKeys = 64;
 
-/** Items [from, to), whose windows start at byte `commonPrefixLength` of the keys and agree before `digit`. */
+/**
+ * Items [from, to), whose windows start at byte `commonPrefixLength` of the keys and agree before
+ * `digit`.
+ */
 interface Group {
   readonly from: number;
   readonly to: number;
@@ -36,7 +39,10 @@ export function sortByKey(table: KeyTable, slots: Uint32Array, onProgress?: OnPr
   }
 }
 
-/** The same with a pause after about `stepItems` keys were read. The table must not change meanwhile. */
+/**
+ * The same with a pause after about `stepItems` keys were read. The table must not change
+ * meanwhile.
+ */
 export function sortInSteps(table: KeyTable, slots: Uint32Array): Generator<void, void> {
   return new KeySort(table, slots.length).run(slots);
 }
@@ -45,7 +51,9 @@ class KeySort {
   readonly #table: KeyTable;
   readonly #items: Int32Array;
   readonly #scratchItems: Int32Array;
-  /** By the value of a byte: first a number of items, then their place. Zeros between two splits. */
+  /**
+   * By the value of a byte: first a number of items, then their place. Zeros between two splits.
+   */
   readonly #bucketOffsets = new Int32Array(256);
   readonly #unsorted: Group[] = [];
 

@@ -18,7 +18,9 @@ interface Chunk extends DeletedChunk {
   count: number;
   /** Number of deleted keys, which only have history. */
   dead: number;
-  /** See keyDifferences.ts. They are computed when a chunk splits, since it then receives many keys. */
+  /**
+   * See keyDifferences.ts. They are computed when a chunk splits, since it then receives many keys.
+   */
   codes: Uint16Array | undefined;
 }
 

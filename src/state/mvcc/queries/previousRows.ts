@@ -1,6 +1,6 @@
-// The rows that a deletion or put replaced, for callers that request them. Those of a long deletion,
-// and those beyond the budget of a write, are read in steps while other work continues. Their
-// history is kept until they are read or no longer needed.
+// The rows that a deletion or put replaced, for callers that request them. Those of a long
+// deletion, and those beyond the budget of a write, are read in steps while other work continues.
+// Their history is kept until they are read or no longer needed.
 
 import type { SlotList } from "../deletedKeys.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";

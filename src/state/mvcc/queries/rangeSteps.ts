@@ -1,6 +1,7 @@
-// Evaluates a range at one revision in etcd's order: filter, sort, limit, drop values. It does so at once,
-// or in steps with writes in between. In the order of keys, each step returns rows; with another order,
-// rows follow after all keys were visited. The caller must hold the revision (revisionHolds.ts).
+// Evaluates a range at one revision in etcd's order: filter, sort, limit, drop values. It does so
+// at once, or in steps with writes in between. In the order of keys, each step returns rows; with
+// another order, rows follow after all keys were visited. The caller must hold the revision
+// (revisionHolds.ts).
 
 import { copyOf } from "../../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
@@ -37,7 +38,9 @@ export class RangeSteps {
   /** The next sorted results, whose rows were asked for; the first one is last. */
   readonly #wantedResults: Match[] = [];
   #endsWithRow = false;
-  /** With `endWithRow`, the latest match. Its row is read at the next match, or in the last step. */
+  /**
+   * With `endWithRow`, the latest match. Its row is read at the next match, or in the last step.
+   */
   #unread: Pick<KeyVersion, "modified" | "sub"> | undefined;
 
   /**
@@ -89,8 +92,8 @@ export class RangeSteps {
   }
 
   /**
-   * Makes the last step return the last row, however many keys must be visited after it. Call it before
-   * the first step of a range in the order of keys.
+   * Makes the last step return the last row, however many keys must be visited after it. Call it
+   * before the first step of a range in the order of keys.
    */
   endWithRow(): void {
     this.#endsWithRow = true;

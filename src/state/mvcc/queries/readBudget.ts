@@ -2,7 +2,9 @@
 // answers reads the rest in steps after the write. The writes of a batch share the bytes, since all
 // their responses are in memory together.
 
-/** Each write adds this share of the bytes, so that any number of small responses is read at once. */
+/**
+ * Each write adds this share of the bytes, so that any number of small responses is read at once.
+ */
 const sharePerWrite = 1 / 256;
 
 interface Bounds {

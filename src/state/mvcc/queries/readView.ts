@@ -1,4 +1,5 @@
-// Queries of the store. `RangeSteps` evaluates ranges; one key and the plain list have fast paths here.
+// Queries of the store. `RangeSteps` evaluates ranges; one key and the plain list have fast paths
+// here.
 
 import type { LeaseId, Revision } from "../../../base/brand.ts";
 import { copyOf, spanOf } from "../../../base/bytes.ts";

@@ -33,7 +33,10 @@ export class ResponseBytes {
 /** Whoever creates a `ReadAttempt` catches this, and starts the read again in steps. */
 export const errNeedsSteps = new Error("the read is too long for one step");
 
-/** Ends a read in one step when it has read too many bytes, returned or not, or has waited for the disk. */
+/**
+ * Ends a read in one step when it has read too many bytes, returned or not, or has waited for the
+ * disk.
+ */
 export class ReadAttempt extends ResponseBytes {
   #hasWaited = false;
 

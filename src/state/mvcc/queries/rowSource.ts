@@ -1,4 +1,5 @@
-// Rows of the history that can be read from their beginning any number of times, while they are held.
+// Rows of the history that can be read from their beginning any number of times, while they are
+// held.
 import type { HoldingResponse } from "../revisionHolds.ts";
 import type { StepBounds } from "../rows/rowCursor.ts";
 
@@ -22,7 +23,10 @@ export interface RowSteps {
   step(bounds: StepBounds, rows: Uint8Array[]): boolean;
 }
 
-/** Rows for the response to a write, which are read after it. Compaction waits until they are released. */
+/**
+ * Rows for the response to a write, which are read after it. Compaction waits until they are
+ * released.
+ */
 export interface HeldRows {
   readonly source: RowSource;
   /** The first reading. */

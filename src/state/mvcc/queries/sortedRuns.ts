@@ -77,7 +77,9 @@ export class SortedRuns {
     return next;
   }
 
-  /** Negative if `a` comes first. Equal ranks stay in the order of keys; etcd does not specify this. */
+  /**
+   * Negative if `a` comes first. Equal ranks stay in the order of keys; etcd does not specify this.
+   */
   compare(a: Match, b: Match): number {
     const up = a.rank - b.rank || compareRows(a.row, b.row);
     return (this.#isDescending ? -up : up) || a.tieBreaker - b.tieBreaker;

@@ -6,9 +6,9 @@
 //   #starts |  one slot per main revision: number of its first row
 //   rows    |  one slot per row in #slabs, #startOffsets, #lengths: where its bytes lie
 //
-// All four are rings indexed by a number that only grows. A row is a place in a slab, not an object;
-// reading it creates a view. The tombstones of a long deletion form a run, which needs no places. A
-// copy of a value (rowCopy.ts) may take the place of a slab.
+// All four are rings indexed by a number that only grows. A row is a place in a slab, not an
+// object; reading it creates a view. The tombstones of a long deletion form a run, which needs no
+// places. A copy of a value (rowCopy.ts) may take the place of a slab.
 import { assert } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/collections/fifo.ts";
 import type { PackedRow } from "../../../storage/packedRow.ts";
@@ -63,7 +63,9 @@ interface RowSpan {
   readonly end: number;
 }
 
-/** The rows of a run are created for a batch, and `pendingBytes` omits them. Larger ones shorten it. */
+/**
+ * The rows of a run are created for a batch, and `pendingBytes` omits them. Larger ones shorten it.
+ */
 const runRowBytes = 1_024;
 
 export class RecentRows {
@@ -76,7 +78,10 @@ export class RecentRows {
   #writtenUpToRevision: number;
   #batchedUpToRevision: number;
   #nextRevision: number;
-  /** If `#writtenUpToRevision` or `#batchedUpToRevision` is reached only partially: the number of rows of that revision. */
+  /**
+   * If `#writtenUpToRevision` or `#batchedUpToRevision` is reached only partially: the number of
+   * rows of that revision.
+   */
   #writtenRowsOfPartialRevision = 0;
   #batchedRowsOfPartialRevision = 0;
   #isBatchInProgress = false;

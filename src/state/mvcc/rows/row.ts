@@ -21,7 +21,9 @@ import { noSlab, Slab, type SpareBuffers } from "./slab.ts";
 export const RowFlag = { put: 1, tombstone: 2 } as const;
 export type RowFlag = (typeof RowFlag)[keyof typeof RowFlag];
 
-/** Before each row in a slab: space for the engine's head and for the revision, and then the flag. */
+/**
+ * Before each row in a slab: space for the engine's head and for the revision, and then the flag.
+ */
 export const rowPrefixBytes = rowHeadBytes + revisionKeyBytes + 1;
 
 /** Position of a row: bytes [from, to) of `slab`. */

@@ -1,5 +1,5 @@
-// A list of rows whose sizes are read in the order of revisions. That is their order in the store, so
-// rows that share a page need one read of it, in whatever order they were listed.
+// A list of rows whose sizes are read in the order of revisions. That is their order in the store,
+// so rows that share a page need one read of it, in whatever order they were listed.
 import type { Task } from "../../../base/task.ts";
 import type { ListRow, StepBounds } from "./rowCursor.ts";
 import type { Rows } from "./rows.ts";
@@ -10,7 +10,9 @@ const fields = 4;
 /** If one stored row in so many is listed, reading all is faster than fetching each. */
 const denseOneIn = 32;
 
-/** A linked list for each range of revisions. A link is a row's position plus 1, and 0 ends a list. */
+/**
+ * A linked list for each range of revisions. A link is a row's position plus 1, and 0 ends a list.
+ */
 type Buckets = Record<"firsts" | "nexts", Uint32Array>;
 
 export class RowBatch {
@@ -92,7 +94,10 @@ export class RowBatch {
     }
   }
 
-  /** Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in steps. */
+  /**
+   * Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in
+   * steps.
+   */
   *#buckets(stepRows: number): Task<Buckets> {
     const { count } = this;
     const firsts = new Uint32Array(count);

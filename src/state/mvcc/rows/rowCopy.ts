@@ -1,5 +1,5 @@
-// The row of a put with `ignore_value`, which refers to the value of an earlier row until the engine has
-// it. A short entry can copy gigabytes, and every member must be able to apply it.
+// The row of a put with `ignore_value`, which refers to the value of an earlier row until the
+// engine has it. A short entry can copy gigabytes, and every member must be able to apply it.
 import type { LeaseId } from "../../../base/brand.ts";
 import { fromLatin1 } from "../../../base/bytes.ts";
 import { pairOf, type RowHead } from "../../../protocol/proto/row.ts";

@@ -1,6 +1,7 @@
 // Divides the work of a reader into steps that are short and do not wait for the disk. The reader
-// visits positions, such as keys, and reads at most one row at each. While the store is cold, the cursor
-// asks for the rows of the next positions, and the member fetches them before the reader's next step.
+// visits positions, such as keys, and reads at most one row at each. While the store is cold, the
+// cursor asks for the rows of the next positions, and the member fetches them before the reader's
+// next step.
 
 /** What a cursor uses of `Rows`. */
 interface CursorRows {
@@ -46,7 +47,9 @@ export class RowCursor {
   /** `Rows.waitCount` at the start of the step. */
   #waitCount = 0;
 
-  /** @param listNext lists the positions from the current one on, or none if no more rows are read. */
+  /**
+   * @param listNext lists the positions from the current one on, or none if no more rows are read.
+   */
   constructor(rows: CursorRows, listNext?: (list: ListRow) => void) {
     this.#rows = rows;
     this.#listNext = listNext;
@@ -79,7 +82,10 @@ export class RowCursor {
     return !mustFetch;
   }
 
-  /** Asks for the next rows, unless that is done or the store is warm. @returns whether any must be fetched. */
+  /**
+   * Asks for the next rows, unless that is done or the store is warm.
+   * @returns whether any must be fetched.
+   */
   wantRows(): boolean {
     if (!this.#rows.isCold || this.#listedLeft > 0) return false;
     let listed = 0;

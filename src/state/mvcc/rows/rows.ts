@@ -103,7 +103,10 @@ export class Rows {
     return this.isCold && main < this.recent.first && this.#cached(main, sub) === undefined;
   }
 
-  /** Asks the member to fetch a row before the read's next step. @returns false if that is not needed. */
+  /**
+   * Asks the member to fetch a row before the read's next step.
+   * @returns false if that is not needed.
+   */
   want(main: number, sub: number): boolean {
     return this.mayWait(main, sub) && this.#wanted.push(main, sub) > 0;
   }

@@ -1,8 +1,8 @@
 // The memory of consecutive rows.
 //
-// Recent rows live long enough that only a full garbage collection would free their memory. With values of
-// 10 kB, those collections take a quarter of a member's CPU time. A slab is therefore freed as soon as its
-// last row is evicted, unless a reader may still hold a view of it.
+// Recent rows live long enough that only a full garbage collection would free their memory. With
+// values of 10 kB, those collections take a quarter of a member's CPU time. A slab is therefore
+// freed as soon as its last row is evicted, unless a reader may still hold a view of it.
 //
 // Node 20 cannot free a buffer, so there the next slabs reuse the memory.
 import { freeBuffer } from "../../../base/bytes.ts";

@@ -1,5 +1,5 @@
-// All members report the same member list. After the added members are removed, it equals the initial
-// list. A removed member never reappears, even after a crash.
+// All members report the same member list. After the added members are removed, it equals the
+// initial list. A removed member never reappears, even after a crash.
 import { check } from "../../../../src/simulator/checkers/violation.ts";
 
 const name = "members";

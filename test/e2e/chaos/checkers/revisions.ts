@@ -1,10 +1,11 @@
 // Checks that responses match the state at their revision, that each write is applied once, and
 // that revisions respect real time.
 //
-// After a round, the state at each of its revisions is read back from the members. Revisions order all
-// writes, and the header of a read names the state that it saw. A response must match the state at its
-// revision. That revision must be above (writes) or at least equal to (reads) every revision that any
-// client had seen when the call began. Each revision must be explained by exactly one call.
+// After a round, the state at each of its revisions is read back from the members. Revisions order
+// all writes, and the header of a read names the state that it saw. A response must match the state
+// at its revision. That revision must be above (writes) or at least equal to (reads) every revision
+// that any client had seen when the call began. Each revision must be explained by exactly one
+// call.
 
 import { check } from "../../../../src/simulator/checkers/violation.ts";
 import { describeOperation } from "../../../../src/simulator/clients/operation.ts";
@@ -85,7 +86,9 @@ class RevisionChecker {
     }
   }
 
-  /** Each revision that changed the keys of the round is the doing of one call, done or unanswered. */
+  /**
+   * Each revision that changed the keys of the round is the doing of one call, done or unanswered.
+   */
   explainAll(): void {
     const { from, states } = this.#history;
     const deletes = this.#calls.filter(
@@ -123,8 +126,8 @@ class RevisionChecker {
       return;
     }
     if (this.#callByRevision.has(revision)) return;
-    // Only a response identifies the call behind a deletion. Calls without one may apply late, so any
-    // match will do.
+    // Only a response identifies the call behind a deletion. Calls without one may apply late, so
+    // any match will do.
     const at = deletes.findIndex(
       ({ action, floor }) => action.kind === "delete" && action.key === first && floor < revision,
     );
@@ -132,7 +135,10 @@ class RevisionChecker {
     deletes.splice(at, 1);
   }
 
-  /** Create revision and version continue within a generation of a key, and restart after its deletion. */
+  /**
+   * Create revision and version continue within a generation of a key, and restart after its
+   * deletion.
+   */
   #checkGeneration(
     revision: number,
     key: string,

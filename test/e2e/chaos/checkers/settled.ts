@@ -1,5 +1,5 @@
-// Keys from earlier rounds survive every later crash. Only a request without a response may still change
-// them.
+// Keys from earlier rounds survive every later crash. Only a request without a response may still
+// change them.
 import { check } from "../../../../src/simulator/checkers/violation.ts";
 import {
   type Call,

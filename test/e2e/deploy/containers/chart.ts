@@ -1,4 +1,5 @@
-// The chart on a Kubernetes cluster: the guides' commands for installation, scaling, lost nodes and recovery.
+// The chart on a Kubernetes cluster: the guides' commands for installation, scaling, lost nodes and
+// recovery.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { installPrograms, underLoad } from "./load.ts";

@@ -39,7 +39,8 @@ function spawnInPod({ env }: Namespace, words: readonly string[]): Child {
 }
 
 /**
- * Runs `work` while both clients write, watch and hold a lease. Checks that the watches miss nothing.
+ * Runs `work` while both clients write, watch and hold a lease. Checks that the watches miss
+ * nothing.
  * @param options.repeatsWrites makes Quorlet's client retry failed puts.
  */
 export async function underLoad(

@@ -7,9 +7,14 @@ import type { Options } from "./options.ts";
 import { blockOf, eventually, step } from "./shell.ts";
 
 const restarts = 5;
-/** Two pauses of gRPC's backoff, if the Service sends a client to a pod that has closed its port. */
+/**
+ * Two pauses of gRPC's backoff, if the Service sends a client to a pod that has closed its port.
+ */
 const reconnectMsMax = 3_000;
-/** How long the outdated DNS responses last after the last pod is deleted. It includes the preStop hook. */
+/**
+ * How long the outdated DNS responses last after the last pod is deleted. It includes the preStop
+ * hook.
+ */
 const outdatedMs = 15_000;
 
 function checkReports(reports: readonly LoadReport[], slowestMsMax: number): void {
@@ -34,7 +39,9 @@ async function useOwnDns(namespace: Namespace): Promise<void> {
   await namespace.run(`kubectl patch statefulset quorlet --patch "$1"`, JSON.stringify(patch));
 }
 
-/** Restarts the pods while the names keep their old addresses, so that pod 0 is the others' relay. */
+/**
+ * Restarts the pods while the names keep their old addresses, so that pod 0 is the others' relay.
+ */
 async function restartWithOutdatedNames(namespace: Namespace): Promise<void> {
   for (const pod of ["quorlet-0", "quorlet-1", "quorlet-2"]) {
     const name = `${pod}.quorlet-members.${namespace.name}.svc.cluster.local`;
@@ -92,7 +99,9 @@ export async function checkRestarts(namespace: Namespace, options: Options): Pro
   checkReports(reports, options.slowestMs);
 }
 
-/** The upgrade notes' steps for a release whose members do not wait for those that they relay for. */
+/**
+ * The upgrade notes' steps for a release whose members do not wait for those that they relay for.
+ */
 async function withLastPodDelayed(
   namespace: Namespace,
   upgrade: () => Promise<unknown>,

@@ -1,4 +1,5 @@
-// The hosts that the manual names, each with its own network, processes and files. Losing one ends all of these.
+// The hosts that the manual names, each with its own network, processes and files. Losing one ends
+// all of these.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -33,7 +34,11 @@ export class Hosts implements AsyncDisposable {
     await Promise.all(names.map((name) => this.#boot(name)));
   }
 
-  /** Runs a script as root, and fails at its first failing command, unless that has the comment "# exits with N". @returns its output. */
+  /**
+   * Runs a script as root, and fails at its first failing command, unless that has the comment "#
+   * exits with N".
+   * @returns its output.
+   */
   async run(name: string, script: string): Promise<string> {
     const strict = script
       // With -e alone, bash ignores a failure in the middle of a list with &&.

@@ -1,4 +1,5 @@
-// Reads the steps of a section of the manual: its shell blocks, and those of the walkthrough's sections to which it links.
+// Reads the steps of a section of the manual: its shell blocks, and those of the walkthrough's
+// sections to which it links.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
-// Follows guide/production.md and then each runbook of guide/recovery.md, as an operator would. The commands come from the pages.
-// S3 and Prometheus are real servers; only systemctl is a mock.
+// Follows guide/production.md and then each runbook of guide/recovery.md, as an operator would. The
+// commands come from the pages. S3 and Prometheus are real servers; only systemctl is a mock.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
@@ -47,7 +47,10 @@ const missing = ["age-keygen", "nft", "prometheus", "promtool"].find(
 );
 const skip = noLabReason() || (!hasSeaweed() && noSeaweedReason) || (missing && `needs ${missing}`);
 
-/** Does what the pages leave to the reader: copies files, fills in the words in capitals, and reads the result of the check. */
+/**
+ * Does what the pages leave to the reader: copies files, fills in the words in capitals, and reads
+ * the result of the check.
+ */
 class Operator {
   readonly values = new Map<string, string>();
   readonly followed = new Set<string>();

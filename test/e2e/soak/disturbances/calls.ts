@@ -42,7 +42,8 @@ export async function grant(caller: Caller, ttlSec = 120): Promise<bigint> {
 }
 
 /**
- * A misbehaving client may be rejected, but any other error means that the row does not create its situation.
+ * A misbehaving client may be rejected, but any other error means that the row does not create its
+ * situation.
  * @returns whether the call succeeded.
  */
 export async function succeedsUnless(rejection: RegExp, call: Promise<unknown>): Promise<boolean> {

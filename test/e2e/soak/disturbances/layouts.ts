@@ -67,7 +67,10 @@ export function slowPeerLinks(trial: Trial, delayMs: number, bytesPerSec = Infin
   trial.atEnd(() => Object.assign(peerLink, { delayMs: 0, bytesPerSec: Infinity }));
 }
 
-/** The arbiter has a file system of its own. It is in memory and charged to the arbiter, so its limit is higher. */
+/**
+ * The arbiter has a file system of its own. It is in memory and charged to the arbiter, so its
+ * limit is higher.
+ */
 export const separateArbiterDisk: Layout = {
   arbiterBytes: 2 ** 30,
   prepare({ members: [, , { dataDir }], cleanup }) {

@@ -1,5 +1,5 @@
-// The built client in a real browser: a page of another origin puts and watches over WebSockets, and asks
-// the JSON gateway as pages may, with TLS and without.
+// The built client in a real browser: a page of another origin puts and watches over WebSockets,
+// and asks the JSON gateway as pages may, with TLS and without.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";

@@ -55,7 +55,9 @@ for (const binary of binaries) {
   });
 }
 
-/** Fails with the first few commands whose output differs. The recording may contain more commands. */
+/**
+ * Fails with the first few commands whose output differs. The recording may contain more commands.
+ */
 function assertSame(got: string, want: string): void {
   const shownMax = 5;
   const [gotSections, wantSections] = [got, want].map((text) =>

@@ -1,5 +1,5 @@
-// `etcdctl lock` and `etcdctl elect` stand in one line with callers of the Lock and Election services, in
-// both orders: beside Quorlet as beside a real etcd.
+// `etcdctl lock` and `etcdctl elect` stand in one line with callers of the Lock and Election
+// services, in both orders: beside Quorlet as beside a real etcd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Child } from "../../../../bench/harness/child.ts";

@@ -1,5 +1,5 @@
-// npm's etcd3 against three members: transactions, watches, leases, locks, and an election in which it
-// stands in one line with our own client.
+// npm's etcd3 against three members: transactions, watches, leases, locks, and an election in which
+// it stands in one line with our own client.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Etcd3, EtcdLockFailedError } from "etcd3";

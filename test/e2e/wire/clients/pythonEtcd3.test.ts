@@ -93,7 +93,8 @@ test(
   "python3-etcd3 locks have one holder at a time, and pass to the next on release",
   options,
   async () => {
-    // The waiting of its `acquire` does not fit the tenacity that Debian ships, and throws TypeError.
+    // The waiting of its `acquire` does not fit the tenacity that Debian ships, and throws
+    // TypeError.
     const lines = await run(`
 first, second = client.lock("door", ttl=30), client.lock("door", ttl=30)
 print(first.acquire(timeout=10), first.is_acquired())

@@ -1,4 +1,5 @@
-// The typed client over WebSockets: the same calls, streams and bounds as embedded; strangers and garbage.
+// The typed client over WebSockets: the same calls, streams and bounds as embedded; strangers and
+// garbage.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";

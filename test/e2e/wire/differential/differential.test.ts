@@ -1,4 +1,5 @@
-// Quorlet and a real etcd get the same random KV requests; every field of every response is compared.
+// Quorlet and a real etcd get the same random KV requests; every field of every response is
+// compared.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WireResponse } from "../../../support/clients/wireClient.ts";

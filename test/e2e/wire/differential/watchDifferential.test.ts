@@ -22,7 +22,9 @@ const flags = ["--unsafe-no-fsync"];
 const keys = ["a", "b", "c", "ca", "cb", "d", "zz"].map((key) => Buffer.from(key));
 const ends = ["", "c", "d", "\0", "cb\0", "z"].map((end) => Buffer.from(end));
 
-/** One server with its writes and two streams. Both sides get the same requests in the same order. */
+/**
+ * One server with its writes and two streams. Both sides get the same requests in the same order.
+ */
 class Side {
   readonly cluster: RunningCluster;
   readonly kv: WireClient;

@@ -9,7 +9,9 @@ import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { etcdFileOf, revisionOf, writeWithSum } from "../../../restore/etcdFileOf.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
-/** Repeats the command until its output matches. An attempt that has failed may have had its effect. */
+/**
+ * Repeats the command until its output matches. An attempt that has failed may have had its effect.
+ */
 function expect(
   cluster: ProcessCluster,
   at: number,
@@ -43,7 +45,10 @@ function expectPage(
 const logged = (cluster: ProcessCluster, at: number, text: RegExp): Promise<void> =>
   retryTransient(async () => assert.match(cluster.member(at).child?.output ?? "", text), `${text}`);
 
-/** Restarts the cluster. @returns a function that stops it, and returns two members to that moment. */
+/**
+ * Restarts the cluster.
+ * @returns a function that stops it, and returns two members to that moment.
+ */
 async function saveImages(cluster: ProcessCluster): Promise<() => Promise<void>> {
   const directories = [0, 1].map((at) => cluster.dataDir(at));
   await cluster.stop();

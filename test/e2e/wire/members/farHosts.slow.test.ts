@@ -1,5 +1,5 @@
-// Members that are far from one another: what a put waits for is one round trip, not two, whether it comes
-// alone or among many.
+// Members that are far from one another: what a put waits for is one round trip, not two, whether
+// it comes alone or among many.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

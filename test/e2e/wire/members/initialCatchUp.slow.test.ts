@@ -1,4 +1,5 @@
-// Clients poll a member from before its start. Their first successful response has the cluster's data.
+// Clients poll a member from before its start. Their first successful response has the cluster's
+// data.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
-// Two of three members are gone: the third one says that it is alive, not ready, and why, without a wait.
+// Two of three members are gone: the third one says that it is alive, not ready, and why, without a
+// wait.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../../../src/client/connect.ts";

@@ -1,4 +1,5 @@
-// Changes of membership through the stock client, beside a real etcd, and processes that come and go.
+// Changes of membership through the stock client, beside a real etcd, and processes that come and
+// go.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { suite, test } from "node:test";

@@ -1,4 +1,5 @@
-// Members in processes of their own, joined by WebSockets: load, kill -9, strangers, and bad settings.
+// Members in processes of their own, joined by WebSockets: load, kill -9, strangers, and bad
+// settings.
 
 import assert from "node:assert/strict";
 import { type SpawnSyncReturns, spawnSync } from "node:child_process";

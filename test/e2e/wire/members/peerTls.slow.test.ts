@@ -1,4 +1,5 @@
-// Members in processes of their own with etcd's flags for peer TLS, and one that has no certificate.
+// Members in processes of their own with etcd's flags for peer TLS, and one that has no
+// certificate.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

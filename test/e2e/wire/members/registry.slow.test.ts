@@ -1,4 +1,5 @@
-// Members that find each other through a registry: the keys of another cluster, of Quorlet or of etcd.
+// Members that find each other through a registry: the keys of another cluster, of Quorlet or of
+// etcd.
 
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
@@ -82,7 +83,9 @@ test("an unprepared discovery registry is reported, and an abort signal ends the
   });
 });
 
-/** Starts three members that know nothing but the registry; each must see a put of the first one. */
+/**
+ * Starts three members that know nothing but the registry; each must see a put of the first one.
+ */
 async function startThree(endpoint: string): Promise<void> {
   const registry = connect(endpoint);
   await registry.put(`${folderOf("three")}/_config/size`, "3");

@@ -1,4 +1,5 @@
-// `etcdctl defrag` on a store of which most was deleted and compacted: the file shrinks, what was left stays.
+// `etcdctl defrag` on a store of which most was deleted and compacted: the file shrinks, what was
+// left stays.
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

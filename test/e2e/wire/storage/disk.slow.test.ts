@@ -1,5 +1,5 @@
-// One member's disk is torn, damaged or full, in a cluster of three processes: it says so or repairs
-// itself, the others serve, and nothing that was acknowledged is lost.
+// One member's disk is torn, damaged or full, in a cluster of three processes: it says so or
+// repairs itself, the others serve, and nothing that was acknowledged is lost.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -32,7 +32,10 @@ const freeBytes = 256 * 1024;
 const victim = "m3";
 const others = ["m1", "m2"];
 
-/** One cluster and one load, over all tests but the last: each leaves the members whole, and all serving. */
+/**
+ * One cluster and one load, over all tests but the last: each leaves the members whole, and all
+ * serving.
+ */
 const kept: { cluster?: MemberProcesses } = {};
 const keptLoad = new AckedLoad();
 before(async () => {

@@ -1,5 +1,5 @@
-// `etcdctl snapshot save` from our members: etcd's own tools take the file, and a real etcd that begins
-// with it holds what we hold.
+// `etcdctl snapshot save` from our members: etcd's own tools take the file, and a real etcd that
+// begins with it holds what we hold.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";

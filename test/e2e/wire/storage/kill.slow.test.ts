@@ -12,13 +12,17 @@ import { Server } from "../../../support/servers/server.ts";
 
 const rounds = Number(process.env.QUORLET_KILL_ROUNDS ?? scaled(4));
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
-/** Acknowledged writes before the kill: some batches of the store, differing from round to round. */
+/**
+ * Acknowledged writes before the kill: some batches of the store, differing from round to round.
+ */
 const ackedBeforeKillMin = 200;
 const ackedBeforeKillSpread = 400;
 /** Of the server's output, in a failure. */
 const shownLinesMax = 30;
 
-/** Each build runs twice: the data of a killed process is read by the same build, then by the other. */
+/**
+ * Each build runs twice: the data of a killed process is read by the same build, then by the other.
+ */
 const flagsOf = (incarnation: number): readonly string[] => [
   "--store-engine",
   engines[Math.floor(incarnation / 2) % engines.length] ?? "auto",

@@ -1,5 +1,5 @@
-// A 64 MiB quota is filled under load, and Quorlet rejects writes as etcd does. After a compaction and a
-// delete, Quorlet resumes automatically, while etcd waits for the operator.
+// A 64 MiB quota is filled under load, and Quorlet rejects writes as etcd does. After a compaction
+// and a delete, Quorlet resumes automatically, while etcd waits for the operator.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";

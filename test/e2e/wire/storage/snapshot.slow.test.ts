@@ -1,5 +1,5 @@
-// Members on real threads and files, with compacted logs. One that was down or lost its disk receives a
-// snapshot while writes continue, and reaches the same state.
+// Members on real threads and files, with compacted logs. One that was down or lost its disk
+// receives a snapshot while writes continue, and reaches the same state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";

@@ -1,5 +1,5 @@
-// Members on real threads and files whose store is lost or damaged when their log no longer reaches back
-// to the beginning: the others build it again, and one that is alone says what it still has.
+// Members on real threads and files whose store is lost or damaged when their log no longer reaches
+// back to the beginning: the others build it again, and one that is alone says what it still has.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -34,9 +34,9 @@ async function writeEntries(member: MemberHandle, count: number): Promise<void> 
 }
 
 /**
- * Runs and stops the member until its log is compacted. `live` writes the given number of entries and
- * returns the member ID. The number doubles each time, because a run must be long enough to flush the
- * store.
+ * Runs and stops the member until its log is compacted. `live` writes the given number of entries
+ * and returns the member ID. The number doubles each time, because a run must be long enough to
+ * flush the store.
  */
 async function untilCompacted(
   dataDir: string,
@@ -52,7 +52,9 @@ async function untilCompacted(
   }
 }
 
-/** A member under repair serves no clients until it has every entry that it may have acknowledged. */
+/**
+ * A member under repair serves no clients until it has every entry that it may have acknowledged.
+ */
 async function untilServes(member: MemberHandle): Promise<void> {
   const client = new KvClient(member.endpoint);
   await retryTransient(() => client.revision(), `${member.name} serves`);

@@ -25,8 +25,8 @@ interface Pair {
 }
 
 /**
- * What the release reported for the directory: key-values, revision, live leases, and an old value of
- * one key.
+ * What the release reported for the directory: key-values, revision, live leases, and an old value
+ * of one key.
  */
 interface Expected {
   readonly pairs: readonly string[];

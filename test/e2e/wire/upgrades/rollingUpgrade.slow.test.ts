@@ -1,6 +1,6 @@
 // A rolling upgrade from the previous releases, and a rollback to them, with their real members.
-// In a new cluster, the first and the last member are linked only through the second. Replacing those
-// two first gives the ends and the relay every combination of releases.
+// In a new cluster, the first and the last member are linked only through the second. Replacing
+// those two first gives the ends and the relay every combination of releases.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

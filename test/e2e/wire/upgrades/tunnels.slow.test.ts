@@ -1,4 +1,5 @@
-// A cluster of an earlier release is upgraded, and a member moves to a tunnel, to another, and back.
+// A cluster of an earlier release is upgraded, and a member moves to a tunnel, to another, and
+// back.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

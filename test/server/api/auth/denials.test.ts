@@ -81,7 +81,10 @@ const addRoot = (name: string): readonly Request[] => [
 const enable: readonly Request[] = [...addRoot("root"), ["Auth/AuthEnable", {}]];
 const watch = (key: string): Fields => ({ create_request: { key } });
 
-/** A follower that has applied the first changes, and gets the missed ones when the cluster next runs. */
+/**
+ * A follower that has applied the first changes, and gets the missed ones when the cluster next
+ * runs.
+ */
 function laggingFollower(applied: readonly Request[], missed: readonly Request[]) {
   const cluster = new LocalCluster(3);
   cluster.tick(50);

@@ -1,5 +1,5 @@
-// Deletions of many keys as the KV service answers them when their rows are wanted: read behind the deletion,
-// with the bytes that one response at once would have.
+// Deletions of many keys as the KV service answers them when their rows are wanted: read behind the
+// deletion, with the bytes that one response at once would have.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

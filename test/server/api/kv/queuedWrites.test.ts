@@ -1,4 +1,5 @@
-// Requests that meet the write queue, through the handlers of a whole member: their order and errors.
+// Requests that meet the write queue, through the handlers of a whole member: their order and
+// errors.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {

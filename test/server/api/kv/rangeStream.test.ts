@@ -1,4 +1,5 @@
-// RangeStream: all messages together are the response of Range at one revision, read as the client takes them.
+// RangeStream: all messages together are the response of Range at one revision, read as the client
+// takes them.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// The key of a lock's holder is removed neither by the cleanup of another call, nor by a request that
-// its connection sent before the call.
+// The key of a lock's holder is removed neither by the cleanup of another call, nor by a request
+// that its connection sent before the call.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError } from "../../../../src/base/errors.ts";

@@ -1,4 +1,5 @@
-// A Lock or Campaign that fails leaves no key, and one that can be granted is granted after few attempts.
+// A Lock or Campaign that fails leaves no key, and one that can be granted is granted after few
+// attempts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type MemberId, noLease } from "../../../../src/base/brand.ts";

@@ -1,4 +1,5 @@
-// A response that is read in steps holds exactly the history that it needs, and only until its call ends.
+// A response that is read in steps holds exactly the history that it needs, and only until its call
+// ends.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../../../src/cli/message.ts";

@@ -1,5 +1,5 @@
-// Ranges over many keys as the KV service answers them: step by step, in parts, with the bytes that one
-// answer at once would have.
+// Ranges over many keys as the KV service answers them: step by step, in parts, with the bytes that
+// one answer at once would have.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,5 @@
-// HashKV (src/docs/reference/semantics.md, Hash): equal on members with equal history and floor, whatever was flushed.
+// HashKV (src/docs/reference/semantics.md, Hash): equal on members with equal history and floor,
+// whatever was flushed.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errCompacted, errFutureRevision } from "../../../../src/base/errors.ts";
