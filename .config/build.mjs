@@ -1,5 +1,7 @@
-// Compiles and bundles what has changed. `--where-possible` does nothing where the compiler is not installed, as after
-// `npm ci --omit=dev`.
+// Compiles and bundles what has changed, without checking types.
+//
+//   --tests            also compiles the tests
+//   --where-possible   does nothing without the compiler, as after `npm ci --omit=dev`
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
@@ -12,10 +14,8 @@ const isBuilt = existsSync(".build/bundle/main.cjs");
 if (isPrepare && isBuilt && process.env.npm_command === "exec") process.exit();
 
 if (existsSync(compiler) || !isPrepare) {
-  const { status } = spawnSync(process.execPath, [compiler, "-p", "tsconfig.json"], {
-    stdio: "inherit",
-  });
-  if (status !== 0) process.exit(status ?? 1);
+  compile(".config/tsconfig.product.json");
+  if (process.argv.includes("--tests")) compile(".config/tsconfig.tests.json");
   await import("./bundle.mjs");
 } else if (isGlobalInstall && !isBuilt) {
   // npm would report success. For a Git URL, its inner `npm install` inherits --global, so it installs no
@@ -24,4 +24,9 @@ if (existsSync(compiler) || !isPrepare) {
   from a Git URL:  npm install -g "./$(npm pack --silent URL)"
   in a checkout:   npm ci && npm install -g "./$(npm pack --silent)"`);
   process.exit(1);
+}
+
+function compile(project) {
+  const { status } = spawnSync(process.execPath, [compiler, "-p", project], { stdio: "inherit" });
+  if (status !== 0) process.exit(status ?? 1);
 }

@@ -96,7 +96,7 @@ async function main(): Promise<number> {
   if (options.watch) {
     const args = process.argv.slice(1).filter((word) => word !== "--watch");
     const tests = [...process.execArgv, ...args];
-    return repeatOnChange(isBuilt ? [[".config/build.mjs"], tests] : [tests]);
+    return repeatOnChange(isBuilt ? [[".config/build.mjs", "--tests"], tests] : [tests]);
   }
   writeFileSync(options.costs, "");
   setEnvironment(options);
