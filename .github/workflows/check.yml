@@ -1,18 +1,24 @@
-# Runs .ci/run, which installs its own tools and needs root on Debian.
+# Runs the steps of .ci/run as parallel jobs. It installs its own tools and needs root on Debian.
 name: check
 on: [push, pull_request]
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
 jobs:
   check:
+    name: ${{ matrix.steps }} (${{ matrix.second-node }})
     strategy:
       fail-fast: false
       matrix:
-        # Only one job runs the tests on the container's Node 20.
+        second-node: [22, 24, 26]
+        steps: [second-node, second-node-rest, package soak simulator]
+        # These do not depend on the second version of Node.
         include:
-          - { second-node: 22, only-second-node: 1 }
-          - { second-node: 24, only-second-node: 1 }
-          - { second-node: 26 }
+          - { second-node: 26, steps: lint }
+          - { second-node: 26, steps: test }
+          - { second-node: 26, steps: root slow benchmarks }
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       image: node:20-bookworm
       options: --privileged
@@ -27,10 +33,9 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.steps }}
         env:
           QUORLET_CI_SECOND_NODE: ${{ matrix.second-node }}
-          QUORLET_CI_ONLY_SECOND_NODE: ${{ matrix.only-second-node }}
           QUORLET_CI_FULL: 1
   smoke:
     strategy:
