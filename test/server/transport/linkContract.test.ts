@@ -5,19 +5,26 @@ import { MessageChannel } from "node:worker_threads";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import type { LinkCounters, PeerLink } from "../../../src/member/peer/link.ts";
+import { frameFormat } from "../../../src/member/peer/frame.ts";
+import { LegacyLink } from "../../../src/member/peer/legacy/legacyLink.ts";
+import type { PeerLink } from "../../../src/member/peer/link.ts";
+import { RelayLink } from "../../../src/member/peer/relay.ts";
+import { CountedLink } from "../../../src/server/metrics/countedLink.ts";
 import { freedBytesMin } from "../../../src/server/transport/directFrames.ts";
+import { FaultyLink } from "../../../src/server/transport/faultyLink.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { PortLink } from "../../../src/server/transport/port.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-type CountingLink = PeerLink & { readonly counters: LinkCounters };
+type Transport = PortLink | SocketLink;
 
 /** Two members, 1 and 2, that can reach one another once `connect` resolved. */
 interface Pair {
-  readonly one: CountingLink;
-  readonly two: CountingLink;
+  readonly one: PeerLink;
+  readonly two: PeerLink;
+  /** The link that carries the frames of `one`, which may be a wrapper. */
+  readonly transport: Transport;
   connect(): Promise<void>;
   /** Cuts the connection as the death of member 2 would, and comes back with a new one. */
   reconnect(): Promise<void>;
@@ -33,9 +40,7 @@ async function portPair(): Promise<Pair> {
   return joinedByPorts(new PortLink({ backlogBytesMax }), new PortLink({ backlogBytesMax }));
 }
 
-type AttachableLink = CountingLink & Pick<PortLink, "attach">;
-
-function joinedByPorts(one: AttachableLink, two: AttachableLink): Pair {
+function joinedByPorts(one: Transport, two: Transport): Pair {
   const connect = async (): Promise<void> => {
     const { port1, port2 } = new MessageChannel();
     one.attach(second, port1);
@@ -44,6 +49,7 @@ function joinedByPorts(one: AttachableLink, two: AttachableLink): Pair {
   return {
     one,
     two,
+    transport: one,
     connect,
     reconnect: async () => {
       two.close();
@@ -67,41 +73,32 @@ const socketLinkOf = (id: MemberId, local?: PortLink): SocketLink =>
     ...(local && { local }),
   });
 
-async function socketPair(): Promise<Pair> {
+type Wrap = (link: SocketLink, self: MemberId) => PeerLink;
+
+async function socketPair(wrap: Wrap = (link) => link): Promise<Pair> {
+  const one = socketLinkOf(first);
   const two = socketLinkOf(second);
-  return joinedBySockets(socketLinkOf(first), two, {
-    acceptor: two,
-    disconnect: () => two.removePeer(first),
-  });
-}
-
-type DiallingLink = CountingLink & Pick<SocketLink, "setPeer">;
-
-async function joinedBySockets(
-  one: DiallingLink,
-  two: DiallingLink,
-  { acceptor, disconnect }: { acceptor: SocketLink; disconnect: () => void },
-): Promise<Pair> {
-  const listener = await listenForPeers(acceptor, { host: "127.0.0.1", port: 0 });
+  const wrapped = { one: wrap(one, first), two: wrap(two, second) };
+  const listener = await listenForPeers(two, { host: "127.0.0.1", port: 0 });
   const address = `ws://127.0.0.1:${listener.port}`;
   const bothConnected = (): boolean => one.connected(second) && two.connected(first);
   return {
-    one,
-    two,
+    ...wrapped,
+    transport: one,
     connect: async () => {
       two.setPeer(first, "http://127.0.0.1:1");
       one.setPeer(second, address);
       await turnsUntil(bothConnected, "the connection opens");
     },
     reconnect: async () => {
-      disconnect();
+      two.removePeer(first);
       await turnsUntil(() => !one.connected(second), "the connection breaks");
       two.setPeer(first, "http://127.0.0.1:1");
       await turnsUntil(bothConnected, "the connection opens again");
     },
     close: async () => {
-      one.close();
-      two.close();
+      wrapped.one.close();
+      wrapped.two.close();
       await listener.close();
     },
   };
@@ -115,14 +112,15 @@ async function mixedPortPair(): Promise<Pair> {
   return joinedByPorts(mixedLinkOf(first), mixedLinkOf(second));
 }
 
-/** A frame of its own memory whose first four bytes are `number`. */
-function frameOf(number: number, lengthBytes = 4): Uint8Array {
+/** A numbered frame in its own buffer. It begins like a Raft frame, which no wrapper translates. */
+function frameOf(number: number, lengthBytes = 8): Uint8Array {
   const frame = Buffer.allocUnsafeSlow(lengthBytes).fill(number % 251);
-  frame.writeUInt32LE(number, 0);
+  frame.set([frameFormat, 1, 0, 0]);
+  frame.writeUInt32LE(number, 4);
   return frame;
 }
 const numberOf = (frame: Uint8Array): number =>
-  new DataView(frame.buffer, frame.byteOffset).getUint32(0, true);
+  new DataView(frame.buffer, frame.byteOffset).getUint32(4, true);
 
 function collect(link: PeerLink): Uint8Array[] {
   const frames: Uint8Array[] = [];
@@ -130,12 +128,50 @@ function collect(link: PeerLink): Uint8Array[] {
   return frames;
 }
 
-for (const { name, open } of [
-  { name: "ports", open: portPair },
-  { name: "sockets", open: socketPair },
-  { name: "ports of a mixed link", open: mixedPortPair },
-]) {
-  suite(`a link over ${name}`, () => {
+const clock = { nowMs: () => 0 };
+const relayOptions = { clock, log: silentLog, timeoutTicks: 10, logId: 1, accepts: () => true };
+
+const wrappers: Record<string, Wrap> = {
+  CountedLink: (link) => new CountedLink(link, clock),
+  FaultyLink: (link) => new FaultyLink(link),
+  LegacyLink: (link) => new LegacyLink(link),
+  RelayLink: (link, self) => new RelayLink(link, { ...relayOptions, self }),
+};
+
+const implementations = [
+  { name: "PortLink", open: portPair, hasLanes: false },
+  { name: "SocketLink with local ports", open: mixedPortPair, hasLanes: false },
+  { name: "SocketLink", open: () => socketPair(), hasLanes: true },
+  ...Object.entries(wrappers).map(([name, wrap]) => ({
+    name,
+    open: () => socketPair(wrap),
+    hasLanes: true,
+  })),
+];
+
+for (const { name, open } of implementations.filter(({ hasLanes }) => hasLanes)) {
+  test(`${name} sends long frames on the bulk lane, and short ones on the control lane`, async (t) => {
+    const pair = await open();
+    t.after(pair.close);
+    await pair.connect();
+    assert.equal(pair.one.separatesLongFrames, true);
+    const received = collect(pair.two);
+    await turnsUntil(() => pair.one.sendBulk(second, frameOf(0)), "the bulk lane opens");
+
+    // The peer cannot read within this turn, so this frame fills the backlog of its lane.
+    assert.equal(pair.one.send(second, frameOf(1, 32 << 20), true), true);
+    assert.equal(pair.one.sendBulk(second, frameOf(9)), false, "the bulk lane is full");
+    assert.equal(pair.one.send(second, frameOf(2), true), true);
+    assert.equal(pair.one.send(second, frameOf(3)), true, "the control lane is free");
+
+    await turnsUntil(() => received.length === 4, "all arrive");
+    const bulkLane = received.map(numberOf).filter((number) => number !== 3);
+    assert.deepEqual(bulkLane, [0, 1, 2]);
+  });
+}
+
+for (const { name, open } of implementations) {
+  suite(name, () => {
     test("delivers frames in order in both directions, with the sender's ID", async (t) => {
       const pair = await open();
       t.after(pair.close);
@@ -147,7 +183,7 @@ for (const { name, open } of [
         received.push(numberOf(frame));
       };
       const back = collect(pair.one);
-      for (let i = 0; i < 200; i++) pair.one.send(second, frameOf(i, 4 + (i % 7) * 100));
+      for (let i = 0; i < 200; i++) pair.one.send(second, frameOf(i, 8 + (i % 7) * 100));
       pair.two.send(first, frameOf(77));
       await turnsUntil(() => received.length === 200 && back.length === 1, "all arrive");
       assert.deepEqual(
@@ -156,7 +192,7 @@ for (const { name, open } of [
       );
       assert.deepEqual([...senders], [first]);
       assert.deepEqual(back.map(numberOf), [77]);
-      assert.equal(pair.one.counters.droppedFrames, 0);
+      assert.equal(pair.transport.counters.droppedFrames, 0);
     });
 
     test("delivers frames of many sizes byte for byte", async (t) => {
@@ -164,7 +200,7 @@ for (const { name, open } of [
       t.after(pair.close);
       await pair.connect();
       const received = collect(pair.two);
-      const sizes = [4, 63, 64, 65, 1_023, 1_024, 65_535, 65_536, 8 * 1_048_576];
+      const sizes = [8, 63, 64, 65, 1_023, 1_024, 65_535, 65_536, 8 * 1_048_576];
       for (const [i, size] of sizes.entries()) {
         pair.one.send(second, frameOf(i, size));
         await turnsUntil(() => received.length === i + 1, `${size} bytes arrive`);
@@ -184,7 +220,7 @@ for (const { name, open } of [
       }
     });
 
-    test("a peer link rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {
+    test("rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.sendBulk(second, frameOf(0)), false, "no peer yet");
@@ -209,7 +245,7 @@ for (const { name, open } of [
         Array.from({ length: sent }, (_, i) => i),
       );
       assert.ok(received.every((frame) => frame.length === 262_144));
-      assert.equal(pair.one.counters.droppedFrames, 0, "what was refused is not lost");
+      assert.equal(pair.transport.counters.droppedFrames, 0, "what was refused is not lost");
     });
 
     test("drops frames for an unreachable peer, and returns false", async (t) => {
@@ -219,7 +255,7 @@ for (const { name, open } of [
       assert.equal(pair.one.send(second, frameOf(1)), false);
       await pair.connect();
       assert.equal(pair.one.send(unknownPeer, frameOf(2)), false);
-      assert.equal(pair.one.counters.droppedFrames, 2);
+      assert.equal(pair.transport.counters.droppedFrames, 2);
       assert.equal(pair.one.connected(unknownPeer), false);
       const received = collect(pair.two);
       assert.equal(pair.one.send(second, frameOf(3)), true);
@@ -240,7 +276,7 @@ for (const { name, open } of [
       assert.deepEqual(received.map(numberOf), [1, 2]);
     });
 
-    test("a peer link keeps a bounded backlog for a peer that does not read, and then resumes", async (t) => {
+    test("keeps a bounded backlog for a peer that does not read, and then resumes", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -248,22 +284,22 @@ for (const { name, open } of [
       // The peer cannot read within this turn. The kernel may take some megabytes of a socket.
       const frameBytes = 65_536;
       let sent = 0;
-      while (pair.one.counters.droppedFrames < 10 && sent < 1_000) {
+      while (pair.transport.counters.droppedFrames < 10 && sent < 1_000) {
         pair.one.send(second, frameOf(sent++, frameBytes));
       }
-      assert.equal(pair.one.counters.droppedFrames, 10, "the bound was reached");
+      assert.equal(pair.transport.counters.droppedFrames, 10, "the bound was reached");
       await turnsUntil(() => received.length === sent - 10, "what was taken arrives");
       const sendsAgain = (): boolean => {
-        const { droppedFrames } = pair.one.counters;
+        const { droppedFrames } = pair.transport.counters;
         pair.one.send(second, frameOf(4_000));
-        return pair.one.counters.droppedFrames === droppedFrames;
+        return pair.transport.counters.droppedFrames === droppedFrames;
       };
       await turnsUntil(sendsAgain, "there is room again");
       await turnsUntil(() => received.length === sent - 9, "the last arrives");
       assert.equal(numberOf(received.at(-1) ?? frameOf(0)), 4_000);
     });
 
-    test("a peer link leaves no handle behind when closed, and ignores later sends", async (t) => {
+    test("leaves no handle behind when closed, and ignores later sends", async (t) => {
       const before = handles();
       const pair = await open();
       t.after(pair.close);
