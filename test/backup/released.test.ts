@@ -76,6 +76,7 @@ for (const [release, commit] of Object.entries({
   "0.8.0": "46e3ce4d",
   "0.9.1": "e78f615c",
   "0.10.0": "0a17e514",
+  "0.11.0": "f62fbd5d",
 })) {
   test(`a backup of ${release} is verified and restored`, async () => {
     const backup = new TestBackup();

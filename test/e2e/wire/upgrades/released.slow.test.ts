@@ -118,7 +118,15 @@ async function savedKeys(dataDir: string): Promise<readonly string[]> {
 const textIn = (file: string): string => readFileSync(file, "utf8").trim();
 
 const releases = join(projectRoot, "test/e2e/wire/released");
-const withHistoryIds = ["68ed7424", "2d7025fd", "4eb22557", "46e3ce4d", "e78f615c", "0a17e514"];
+const withHistoryIds = [
+  "68ed7424",
+  "2d7025fd",
+  "4eb22557",
+  "46e3ce4d",
+  "e78f615c",
+  "0a17e514",
+  "f62fbd5d",
+];
 const archives = ["5093567", "14dae34", "46d0862f", "6301f553", ...withHistoryIds].flatMap(
   (release) => ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );

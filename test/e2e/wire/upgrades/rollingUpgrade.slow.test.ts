@@ -36,6 +36,7 @@ const rows = [
   { version: "0.9.1", commit: "e78f615c", isRestored: false },
   { version: "0.9.1", commit: "e78f615c", isRestored: true },
   { version: "0.10.0", commit: "0a17e514", isRestored: false },
+  { version: "0.11.0", commit: "f62fbd5d", isRestored: false },
 ];
 const releases = new Map<string, string | undefined>();
 for (const { commit } of rows) releases.set(commit, await buildRelease(commit));
