@@ -1,5 +1,4 @@
-// Node's Buffer for the simulator in a browser: the package `buffer`, and what members use beyond
-// it.
+// Node's Buffer for the simulator in a browser: the package `buffer`, plus the methods it lacks.
 import { Buffer as Portable } from "buffer/index.js";
 
 const viewOf = ({ buffer, byteOffset, length }: Uint8Array): Portable =>

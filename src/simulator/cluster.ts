@@ -1,5 +1,4 @@
-// A whole cluster in one thread and in virtual time: members, network, disks, clients, faults,
-// checkers.
+// A cluster in one thread and virtual time: members, network, disks, clients, faults and checkers.
 
 import { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
@@ -48,24 +47,28 @@ export class SimCluster {
   /** The committed members, including those that have not started yet. */
   readonly members: SimMember[];
   readonly checkers: CheckerSet;
+
   readonly workload: Workload;
   readonly watchClients: readonly WatchClient[];
   readonly leaseClients: readonly LeaseClient[];
   readonly lockClients: readonly LockClient[];
   readonly userClients: readonly UserClient[];
+
   readonly faults: Faults;
   readonly operator: Operator;
   readonly maintenance: MaintenanceClient;
   readonly configClient: ConfigClient;
+
   readonly config: SeedConfig;
   readonly disturbing: DisturbingClients;
   readonly world: World;
   readonly network: Network;
-  /** Includes former members and spares. */
+
+  /** All members, including former ones and spares. */
   readonly #all: ReadonlyMap<MemberId, SimMember>;
-  /** Were members at some time. */
+  /** The IDs that have been in a committed membership at some time. */
   readonly #known: Set<MemberId>;
-  /** In the log of some member, committed or not. */
+  /** The IDs that appear in the log of any member, committed or not. */
   readonly #listed = new Set<MemberId>();
   #healed = false;
 
@@ -75,11 +78,13 @@ export class SimCluster {
     const world = { queue, random, trace, sites, config, doubles };
     this.config = config;
     this.world = world;
+
     const spares = config.operator.gapUs === 0 ? 0 : config.operator.spares;
     const ids = Array.from({ length: config.members + spares }, (_, i) => MemberId(BigInt(i + 1)));
     const voters = ids.slice(0, config.members);
     const membership = { voters, outgoing: [], learners: [] };
     this.#known = new Set(voters);
+
     const durables = new Map(ids.map((id) => [id, new DurableRecord()]));
     this.checkers = new CheckerSet(queue, durables, {
       driftMax: config.driftMax,
@@ -88,6 +93,7 @@ export class SimCluster {
       onMembership: (changed) => this.#onMembership(changed),
       onLeader: (id) => this.faults.onLeader(id),
     });
+
     this.network = new Network(
       {
         queue,
@@ -101,6 +107,7 @@ export class SimCluster {
       },
       ids,
     );
+
     // A joining member has an empty log, and learns the initial membership by replication.
     const none = { voters: [], outgoing: [], learners: [] };
     this.#all = new Map(
@@ -110,6 +117,7 @@ export class SimCluster {
       }),
     );
     this.members = voters.map((id) => this.#memberOf(id));
+
     this.workload = new Workload(world, this.checkers, this.members);
     const { members, workload, checkers } = this;
     this.watchClients = Array.from({ length: config.load.watchClients }, (_, id) => {
@@ -132,6 +140,7 @@ export class SimCluster {
     checkers.onLargeDeletion = (id) => {
       for (const client of this.watchClients) client.onLargeDeletion(id);
     };
+
     this.maintenance = new MaintenanceClient(world, checkers, members);
     this.configClient = new ConfigClient(world, checkers.history, members);
     this.disturbing = new DisturbingClients(world);
@@ -146,6 +155,7 @@ export class SimCluster {
 
   begin(): void {
     for (const member of this.members) member.start();
+
     this.faults.begin();
     this.operator.begin();
     this.maintenance.begin();
@@ -168,6 +178,7 @@ export class SimCluster {
     this.configClient.end();
     this.disturbing.end();
     this.faults.end();
+
     this.#healed = true;
     for (const member of this.#all.values()) member.disk.heal();
     for (const id of this.#listed) this.#startListed(id);
@@ -204,9 +215,11 @@ export class SimCluster {
       },
       membership,
     );
+
     if (config.features.restoreBump > 0 && membership.voters.length > 0) {
       disk.preload([{ table: Table.meta, ...restoredRow({ revision: 1, isProvisional: true }) }]);
     }
+
     const onCrash = (): void => {
       this.workload.onCrash(id);
       this.operator.onCrash(id);
@@ -219,6 +232,7 @@ export class SimCluster {
       this.#listed.add(listed);
       if (this.#healed) this.#startListed(listed);
     };
+
     const parts = {
       id,
       disk,
@@ -235,6 +249,7 @@ export class SimCluster {
   /** The initial members, or the current ones for a joining member. */
   #infosFor(beginning: Membership): readonly MemberInfo[] {
     if (this.world.config.operator.gapUs === 0) return [];
+
     const membership = beginning.voters.length > 0 ? beginning : this.checkers.membership;
     return everyMember(membership).map((id) => ({
       id,
@@ -253,6 +268,7 @@ export class SimCluster {
       const { voters, outgoing, learners } = membership;
       trace.line(`committed: voters ${voters}; outgoing ${outgoing}; learners ${learners}`);
     }
+
     for (const id of ids) {
       const member = this.#memberOf(id);
       if (this.members.includes(member)) continue;
@@ -261,6 +277,7 @@ export class SimCluster {
       this.members.push(member);
       queue.after(random.integer(operatorDelayUsMax), () => member.start());
     }
+
     for (const member of this.members.filter(({ id }) => !ids.includes(id))) {
       this.members.splice(this.members.indexOf(member), 1);
       queue.after(random.integer(operatorDelayUsMax), () => member.retire());

@@ -7,7 +7,7 @@ import type { WatchHub } from "../state/watch/hub.ts";
 import { backlogShare } from "./features.ts";
 import type { World } from "./world.ts";
 
-/** In the order of their bits. */
+/** The position of an activity is its bit in the masks below. */
 export const activities = [
   "download",
   "defragment",
@@ -31,7 +31,7 @@ export class Coverage {
   readonly #seen = new Set<number>();
   #active = 0;
   #wasFull = false;
-  /** Undefined after a snapshot, whose index has chunks of the normal size. */
+  /** This is undefined after a snapshot, whose index has chunks of the normal size. */
   #keyCount: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(world: World) {
@@ -42,9 +42,11 @@ export class Coverage {
     const { sites, config, queue } = this.#world;
     const { quotaBytes, indexBytes, memoryBytes, chunkKeys } = config.features;
     const { download, defragment, read } = this.open;
+
     const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
     if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
+
     if (indexBytes > 0 && quotaBytes === 0 && alarms.isOutOfSpace) sites.count("memory.alarm");
     if (memoryBytes > 0 && store.backlogBytes > backlogShare * memoryBytes) {
       sites.count("memory.backlogFull");
@@ -54,15 +56,16 @@ export class Coverage {
       this.#keyCount = store.keyCount;
     }
     if (store.hasWaitingCopies) sites.count("write.lazyCopy");
-    this.#mark(
-      Number(download > 0) |
-        (Number(defragment > 0) << 1) |
-        (Number(read > 0) << 2) |
-        (Number(hub.isCatchingUp) << 3) |
-        (Number(!store.isSettled || store.isPartlyWritten) << 4) |
-        (Number(!store.compactionSettled) << 5) |
-        (Number(isFull) << 6),
-    );
+
+    let active = 0;
+    if (download > 0) active |= 1 << 0;
+    if (defragment > 0) active |= 1 << 1;
+    if (read > 0) active |= 1 << 2;
+    if (hub.isCatchingUp) active |= 1 << 3;
+    if (!store.isSettled || store.isPartlyWritten) active |= 1 << 4;
+    if (!store.compactionSettled) active |= 1 << 5;
+    if (isFull) active |= 1 << 6;
+    this.#mark(active);
   }
 
   onSnapshot(): void {
@@ -73,6 +76,7 @@ export class Coverage {
   #mark(active: number): void {
     if (active === this.#active) return;
     this.#active = active;
+
     if (this.#seen.has(active)) return;
     this.#seen.add(active);
     for (const pair of pairsOf(activities.filter((_, bit) => active & (1 << bit)))) {

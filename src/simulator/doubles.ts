@@ -5,7 +5,7 @@ import type { MemberService } from "../member/service.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 
-/** Each wraps the real component. */
+/** Each function wraps the real component. */
 export interface Doubles {
   readonly log?: (log: RaftLog, later: Later) => RaftLog;
   readonly engine?: (engine: Engine) => Engine;

@@ -1,11 +1,11 @@
-// Virtual time: what is to happen, ordered by (time, number). Nothing else moves the clock.
+// Virtual time: future events, ordered by time and then by number. Nothing else moves the clock.
 
 import { Violation } from "./checkers/violation.ts";
 
 /** Maximum events at one instant. More indicate a livelock. */
 const instantStepsMax = 1_000_000;
 
-/** May have crashed or be paused when its event is due. */
+/** An owner decides whether its event runs, because it may have crashed or be paused by then. */
 export interface EventOwner {
   onDue(epoch: number, run: () => void): void;
 }
@@ -23,14 +23,14 @@ const isBefore = (a: Event, b: Event): boolean =>
   a.atUs < b.atUs || (a.atUs === b.atUs && a.number < b.number);
 
 export class EventQueue {
-  /** For a recorder. It must change nothing. */
+  /** A hook that lets a recorder observe each event. It must change nothing. */
   afterEach: (() => void) | undefined = undefined;
   /** A binary heap, soonest first. */
   readonly #heap: Event[] = [];
   #nowUs = 0;
   #number = 0;
   #steps = 0;
-  /** Steps when the present instant began. */
+  /** The value of `#steps` when the present instant began. */
   #stepsAtLastTimeChange = 0;
 
   /** Whole microseconds since the start. */
@@ -38,7 +38,7 @@ export class EventQueue {
     return this.#nowUs;
   }
 
-  /** Events that have run. */
+  /** The number of events that have run. */
   get steps(): number {
     return this.#steps;
   }
@@ -50,14 +50,14 @@ export class EventQueue {
     this.#push({ atUs, number: this.#number, run, owner: undefined, epoch: 0 });
   }
 
-  /** The same, for the owner to run it. */
+  /** Works like `after`, but passes the event to its owner when it is due. */
   afterFor(owner: EventOwner, epoch: number, due: { delayUs: number; run: () => void }): void {
     this.#number++;
     const atUs = this.#nowUs + due.delayUs;
     this.#push({ atUs, number: this.#number, run: due.run, owner, epoch });
   }
 
-  /** Runs everything that is due before `atUs`, which is then the time. */
+  /** Runs everything that is due before `atUs`, and then sets the clock to that time. */
   runUntil(atUs: number): void {
     const heap = this.#heap;
     for (let next = heap[0]; next !== undefined && next.atUs < atUs; next = heap[0]) {
@@ -66,7 +66,7 @@ export class EventQueue {
     this.#nowUs = atUs;
   }
 
-  /** Separate from the loop, whose exit would deoptimize this code. */
+  /** This is separate from the loop, whose exit would deoptimize it. */
   #runEvent({ atUs, number, run, owner, epoch }: Event): void {
     this.#dropFirst();
     if (atUs > this.#nowUs) this.#stepsAtLastTimeChange = this.#steps;
@@ -75,6 +75,7 @@ export class EventQueue {
     if (this.#steps - this.#stepsAtLastTimeChange > instantStepsMax) {
       throw new Violation("progress", `event ${number}: virtual time does not advance`);
     }
+
     if (owner === undefined) run();
     else owner.onDue(epoch, run);
     this.afterEach?.();
@@ -82,7 +83,9 @@ export class EventQueue {
 
   #push(event: Event): void {
     const heap = this.#heap;
-    let at = heap.push(event) - 1;
+    let at = heap.length;
+    heap.push(event);
+
     while (at > 0) {
       const above = (at - 1) >> 1;
       const parent = heap[above];
@@ -97,16 +100,19 @@ export class EventQueue {
     const heap = this.#heap;
     const moved = heap.pop();
     if (moved === undefined || heap.length === 0) return;
+
     let at = 0;
     for (;;) {
       const left = 2 * at + 1;
       const right = left + 1;
       const a = heap[left];
       if (a === undefined) break;
+
       const b = right < heap.length ? heap[right] : undefined;
       const isRight = b !== undefined && isBefore(b, a);
       const child = isRight ? b : a;
       if (isBefore(moved, child)) break;
+
       heap[at] = child;
       at = isRight ? right : left;
     }

@@ -25,6 +25,7 @@ const choices = {
   historyMs: [0, 1_000],
   quotaBytes: [0, 3_000, 20_000],
   corruptionCheckMs: [1_000, 4_000],
+
   /** Clients whose permissions change. */
   userClients: [0, 0, 1],
   /** Swaps also compare all keys, in steps before they are proposed. */
@@ -42,6 +43,7 @@ const choices = {
   compactAfterClear: [1, 3],
   /** Watch clients accept any number of messages. */
   fastWatchers: [1],
+
   /** Members can request a turn after a delay, and a leader defers messages for so many ms. */
   timers: [5, 60],
   /** Some rows are not in memory, and fetching them takes up to so long. */
@@ -49,12 +51,13 @@ const choices = {
   fragmentBytes: [60],
   /** Ranges with fewer keys are first tried in one step. Otherwise, every range has steps. */
   singleStepKeys: [8, 64],
-  /** A quarter as many small store commits begin a trickle. */
+  /** The rows per step. A quarter as many small store commits count as a trickle. */
   stepRows: [4, 32],
   changedKeys: [2, 20],
   chunkKeys: [2, 4],
   watchRows: [1, 3],
   watchBytes: [1],
+
   /**
    * The write window holds only a few commands. With the value 2, a client also floods it. With 3,
    * it may grow, and a client that is alone sends a burst after the faults.
@@ -65,6 +68,7 @@ const choices = {
   readReplica: [4, 6],
   /** The ID of an arbiter, unless that member has a priority. */
   arbiter: [0, 1, 3],
+
   /**
    * The most by which a wall clock is ahead. It is set anew at each start, and every few seconds.
    */
@@ -77,21 +81,23 @@ const choices = {
   restoreBump: [0, 0, 20],
   /** Mean time between changes of settings and quotas. The storage quota is then a setting too. */
   configUs: [150_000, 800_000],
+
   /** A memory budget so small that the workload reaches its shares. */
   memoryBytes: [0, 0, 256 << 10, 1 << 20],
   /** The limit of the index of member 1. That of each further member is a little higher. */
   indexBytes: [0, 700, 2_000],
   /** Mean time between bursts of puts of one key, most of them with `ignore_value`. */
   copyUs: [400_000, 1_000_000],
+
   /** During the checks of service.ts, a client floods the members. */
   flood: [0, 1],
-  /** There, one watch client is slow and one has stalled. With 2, a reader has paused too. */
+  /** During those checks, one watch client is slow and one stalls. With 2, a reader pauses too. */
   stalledClients: [1, 1, 2],
-  /** There, many keys are deleted. 1: by a range; 2: by the expiry of their lease. */
+  /** During those checks, many keys are deleted: by a range (1), or by a lease's expiry (2). */
   largeDeletion: [1, 2],
   /**
-   * Last, machines return to images of their disks (1) or memory (2), or start from different files
-   * (3).
+   * At the end of the run, machines return to images of their disks (1) or of their memory (2), or
+   * start from different files (3).
    */
   restores: [1, 1, 1, 2, 2, 2, 3],
 } as const;
@@ -135,12 +141,9 @@ export function quotaOf(
 }
 
 export const backlogShare = 1 / 128;
-/** A few copies exceed it. */
+/** A few puts with `ignore_value` exceed this backlog. */
 const copiesBacklogBytes = 8 << 10;
-/**
- * With less, the claim of a lock would not count as a small write, as it does with any supported
- * budget.
- */
+/** With less, the claim of a lock would not be a small write, as it is in all supported budgets. */
 const slowBacklogBytesMin = 39 << 10;
 
 const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
@@ -166,10 +169,12 @@ export function memoryOf(
   const unlimited = Number.POSITIVE_INFINITY;
   const { storeBacklogBytes, bufferedResponseBytes } = fullMemoryLimits;
   const { watcherBytes } = limitsOf(memoryBytes || unlimited);
+
   // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
   const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
   const usualBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes;
   const slowBacklogBytes = Math.max(slowBacklogBytesMin, usualBytes + tombstoneBytes);
+
   return {
     memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
     thresholds: {

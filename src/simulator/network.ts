@@ -39,7 +39,7 @@ interface Link {
   /** Counts the closed connections. A frame arrives only on the one that it was sent on. */
   connection: number;
   isClosed: boolean;
-  /** Every frame takes so much longer; still in order. */
+  /** The additional delay of every frame, which does not reorder them. */
   extraDelayUs: number;
   /** Larger frames are lost. */
   frameBytesMax: number;
@@ -57,7 +57,7 @@ const newLink = (): Link => ({
   lastArrivalUs: 0,
 });
 
-/** After healing: fast and reliable. */
+/** A healed network is fast and reliable. */
 const healed: NetworkConfig = {
   delayUsMin: 50,
   delayUsMax: 500,
@@ -67,7 +67,7 @@ const healed: NetworkConfig = {
 };
 
 export class Network {
-  /** Of all frames, including lost ones. A relayed frame counts once. */
+  /** The bytes of all frames, including lost ones. A relayed frame counts once. */
   sentBytes = 0;
   readonly #parts: NetworkParts;
   readonly #links = new Map<MemberId, Map<MemberId, Link>>();
@@ -83,9 +83,10 @@ export class Network {
 
   /** The link of one incarnation of a member, which may be an upgrade or a rollback. */
   linkOf(from: MemberId): PeerLink {
-    // A fork, so that a seed has the same faults with any mix of versions.
+    // The generator is forked, so that a seed has the same faults with any mix of versions.
     const isLegacy = this.#parts.random.fork().oneIn(legacyOneIn);
     this.#versions.set(from, isLegacy ? legacyVersionMax : peerProtocolVersion);
+
     return new LegacyLink({
       send: (to, bytes) => {
         this.#parts.sites.pass(from, "link.send");
@@ -114,10 +115,7 @@ export class Network {
     this.#link(from, to).isPartitioned = true;
   }
 
-  /**
-   * The frames in flight are lost, and later ones too until `reopen`, unless another connection
-   * remains.
-   */
+  /** Drops the frames in flight. If it was the last connection, drops later ones until `reopen`. */
   close(from: MemberId, to: MemberId, { isLast }: { readonly isLast: boolean }): void {
     const link = this.#link(from, to);
     link.connection++;
@@ -157,7 +155,7 @@ export class Network {
     }
   }
 
-  /** No more faults. */
+  /** Ends all faults of the network. */
   heal(): void {
     this.healLinks();
     this.#config = healed;
@@ -174,10 +172,12 @@ export class Network {
   /** @returns the frame as the receiver's link translates it. */
   #checkEncoding(from: MemberId, to: MemberId, bytes: Uint8Array): Uint8Array {
     if (isRaftFrame(bytes)) return bytes;
+
     const frame = fromLegacy(bytes);
     const isLegacy = this.#versionOf(from, to) <= legacyVersionMax;
     const isValid = isLegacy === (frame !== bytes) && frameKind(frame) !== "bad";
     check(isValid, "encoding", () => `m${from} sends m${to} a frame of kind ${bytes[1]}`);
+
     this.#parts.sites.count(isLegacy ? "network.legacyMessage" : "network.message");
     return frame;
   }
@@ -190,11 +190,12 @@ export class Network {
     if (relayed?.kind === "relayForward") onSend(from, relayed.member, relayed.payload);
     else if (relayed?.kind === "relayDeliver") sites.count("network.relayed");
     else onSend(from, to, frame);
-    if (this.#isWithheld(from, to, relayed?.kind === "relayForward" ? relayed.payload : frame)) {
-      return;
-    }
+
+    const payload = relayed?.kind === "relayForward" ? relayed.payload : frame;
+    if (this.#isWithheld(from, to, payload)) return;
     const link = this.#links.get(from)?.get(to);
     if (link === undefined || link.inFlight >= inFlightMax) return;
+
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, frame)}`);
     if (link.isPartitioned) {
       sites.count("network.partitioned");
@@ -222,6 +223,7 @@ export class Network {
     const forgotten = this.#parts.forgottenTerm(from);
     if (forgotten === undefined && this.#parts.forgottenTerm(to) === undefined) return false;
     if (!isRaftFrame(bytes)) return false;
+
     const frame = decodeFrame({ from, to, bytes });
     if (frame.kind !== "messages") return false;
     return frame.messages.some(({ kind, term }) => {
@@ -242,6 +244,7 @@ export class Network {
       atUs = Math.max(atUs, link.lastArrivalUs);
       link.lastArrivalUs = atUs;
     }
+
     link.inFlight++;
     const { connection } = link;
     queue.after(atUs - queue.nowUs, () => {

@@ -17,6 +17,7 @@ export function recordSeed(
     traceSink: recorder.onLine,
     onCluster: (cluster) => recorder.attach(cluster),
   });
+
   const failure = violation && `${violation.checker}: ${violation.message}`;
   // The event that caused the violation did not finish.
   if (failure !== undefined) recorder.onLine(failure);
@@ -28,17 +29,21 @@ export class Recorder {
   readonly steps: Step[] = [];
   droppedSteps = 0;
   readonly #stepsMax: number;
-  /** Of each member's latest incarnation. */
+  /** The probe of each member's latest incarnation. */
   readonly #probes = new Map<SimMember, { readonly incarnation: Member; readonly probe: Probe }>();
   #cluster: SimCluster | undefined;
   #lines: string[] = [];
 
-  /** @param stepsMax beyond it the older half is dropped: a failure lies at the end. */
+  /**
+   * @param stepsMax the limit at which the older half is dropped, since a failure is at the end.
+   */
   constructor(stepsMax = 200_000) {
     this.#stepsMax = stepsMax;
   }
 
-  readonly onLine = (line: string): void => void this.#lines.push(line);
+  readonly onLine = (line: string): void => {
+    this.#lines.push(line);
+  };
 
   attach(cluster: SimCluster): void {
     this.#cluster = cluster;
@@ -48,11 +53,13 @@ export class Recorder {
   endStep(): void {
     const cluster = this.#cluster;
     if (cluster === undefined || this.#lines.length === 0) return;
+
     const before = this.steps.at(-1);
     const members = cluster.members.map((member) => sceneMemberOf(member, before));
     if (this.steps.length >= this.#stepsMax) {
       this.droppedSteps += this.steps.splice(0, this.#stepsMax / 2).length;
     }
+
     this.steps.push({
       atMs: cluster.queue.nowUs / 1000,
       members,
@@ -60,6 +67,7 @@ export class Recorder {
       flights: [...this.#probes.values()].flatMap(({ probe }) => probe.takeFlights()),
       lines: this.#lines,
     });
+
     this.#lines = [];
     for (const member of cluster.members) this.#observe(member);
   }
@@ -69,6 +77,7 @@ export class Recorder {
     if (incarnation === undefined || this.#probes.get(simulated)?.incarnation === incarnation) {
       return;
     }
+
     const probe = new Probe(simulated.id, simulated.clock);
     incarnation.internals.observe(probe);
     this.#probes.set(simulated, { incarnation, probe });

@@ -22,11 +22,11 @@ export interface SeedOptions {
   /** Changes what the seed drew. */
   readonly config?: (drawn: SeedConfig) => SeedConfig;
   readonly traceSink?: TraceSink | undefined;
-  /** Called before anything happens. */
+  /** A hook that runs before the cluster starts. */
   readonly onCluster?: (cluster: SimCluster) => void;
 }
 
-/** Plain values: it may cross threads. */
+/** The result has only plain values, so that it can be sent to another thread. */
 export interface SeedResult {
   readonly seed: number;
   readonly config: readonly string[];
@@ -53,20 +53,25 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
   const { doubles = {}, traceSink } = options;
   const cluster = new SimCluster({ random, config, doubles, traceSink });
   options.onCluster?.(cluster);
+
   const violation = failureOf(cluster, () => {
     cluster.begin();
     cluster.run(config.faultsUs);
     cluster.heal();
+
     checkProgress(cluster);
     checkAvailability(cluster, random);
     if (config.features.smallWriteWindow === 3) checkLoneClient(cluster, random);
     else if (random.oneIn(lightLoadOneIn)) checkLightLoad(cluster, random);
+
     cluster.checkers.finish();
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));
+
     if (config.features.restores > 0) checkRestores(cluster.world, config.features.restores, seed);
     checkOperatorSequence(cluster.world, seed);
   });
+
   const { operations } = cluster.workload;
   return {
     seed,

@@ -5,7 +5,7 @@ import { drawFeatures, type Features } from "./features.ts";
 /** Maximum clock drift with lease reads, in parts per 1000. Their two-tick margin allows more. */
 const leaseDriftMax = 10;
 
-/** Most requests during the faults, except in one seed of `fullLoadOneIn`. */
+/** The limit on requests during the faults. One seed in `fullLoadOneIn` has no limit. */
 const requestBudget = 500;
 const fullLoadOneIn = 8;
 
@@ -19,23 +19,25 @@ export interface SeedConfig {
   readonly faultPair: readonly LastingFault[];
   /** 1: members relay around failed links, as processes do; 0: they do not, like threads. */
   readonly relay: number;
+
   readonly network: NetworkConfig;
   readonly disk: DiskConfig;
   readonly faults: FaultConfig;
   readonly load: LoadConfig;
   readonly operator: OperatorConfig;
   readonly features: Features;
+
   /** A member's clock is off by at most this, in parts of 1000. */
   readonly driftMax: number;
-  /** Written rows that a member keeps in memory; the others it reads from its store. */
+  /** The bytes of written rows that a member keeps in memory. It reads the rest from its store. */
   readonly recentBytesMax: number;
   /** Deletions of so many keys are long. */
   readonly longDeleteKeysMin: number;
-  /** Time of a lease after which what is left of it is written to the log. */
+  /** The interval at which the remaining time of a lease is written to the log. */
   readonly leaseCheckpointSec: number;
-  /** Entries after which a log is compacted; 0: as many as users have, never within a run. */
+  /** The entries after which a log is compacted. 0 is the default, which no run reaches. */
   readonly compactEntries: number;
-  /** From the first event of a turn to its end. */
+  /** The longest time from the first event of a turn to its end. */
   readonly turnUsMax: number;
   /** Data bytes of one append to a peer. */
   readonly appendBytesMax: number;
@@ -52,22 +54,22 @@ export interface NetworkConfig {
   readonly delayUsMax: number;
   readonly loss: number;
   readonly duplicate: number;
-  /** A frame that may be overtaken by later ones. */
+  /** The odds that a frame may be overtaken by later ones. */
   readonly reorder: number;
 }
 
 export interface DiskConfig {
-  /** Memory, or segment files synced in this way. */
+  /** The log is in memory, or in segment files that are synced inline or in the thread pool. */
   readonly log: "memory" | "inline" | "pooled";
   readonly syncUsMax: number;
   readonly storeUsMax: number;
-  /** A save whose completion takes a hundred times longer. */
+  /** The odds that a write takes a hundred times longer. */
   readonly stall: number;
-  /** A save of the log or a batch of the store that fails, and with it the member. */
+  /** The odds that a save of the log or a batch of the store fails, which stops the member. */
   readonly fail: number;
   /**
-   * A crash that corrupts the log (damage.ts) or loses the store. A majority always stays intact,
-   * since damaged members do not vote.
+   * The odds that a crash corrupts the log (damage.ts) or loses the store. A majority always stays
+   * intact, since damaged members do not vote.
    */
   readonly damage: number;
 }
@@ -79,7 +81,7 @@ export interface OperatorConfig {
   readonly spares: number;
   /** Removal requests for every five other changes. */
   readonly removes: number;
-  /** A request that goes to a member that considers itself the leader. */
+  /** The odds that a request is aimed at a member that considers itself the leader. */
   readonly targetLeaderOneIn: number;
   /** 1: what could cost the quorum is rejected, as in etcd. */
   readonly strict: number;
@@ -93,12 +95,9 @@ export interface FaultConfig {
   readonly downUsMax: number;
   readonly pauseUsMax: number;
   readonly partitionUsMax: number;
-  /**
-   * One election in so many is followed at once by a partition that separates the new leader from
-   * others.
-   */
+  /** The odds that an election is followed at once by a partition around the new leader. */
   readonly partitionAtElection: number;
-  /** Shares of each kind. */
+  /** The relative frequency of each kind. */
   readonly weights: Readonly<Record<FaultKind, number>>;
 }
 
@@ -194,9 +193,9 @@ export interface LoadConfig {
   readonly clients: number;
   readonly keys: number;
   readonly thinkUsMax: number;
-  /** A request that its client gives up before the response. */
+  /** The odds that a client gives up a request before its response. */
   readonly giveUp: number;
-  /** A value of kilobytes. */
+  /** The odds that a value has several kilobytes. */
   readonly large: number;
   readonly serializable: number;
   readonly compact: number;
@@ -214,7 +213,7 @@ export function drawConfig(random: Prng): SeedConfig {
   return random.oneIn(fullLoadOneIn) ? config : withinRequestBudget(config);
 }
 
-/** A few busy seeds would otherwise take most of the time, which more combinations use better. */
+/** A few busy seeds would otherwise take time that is better spent on more combinations. */
 function withinRequestBudget(config: SeedConfig): SeedConfig {
   const { load, faultsUs } = config;
   const thinkUsMax = Math.max(
@@ -231,6 +230,7 @@ export function withoutConflicts(config: SeedConfig): SeedConfig {
   const needsRelay =
     config.scenario === "followerPartitionedFromLeader" ||
     config.scenario === "followerCannotSendToLeader";
+
   return {
     ...config,
     ...(needsRelay && { relay: 1 }),
@@ -339,8 +339,7 @@ export function describeConfig(config: SeedConfig): readonly string[] {
 
 const describeGroup = (group: object): string =>
   Object.entries(group)
-    .map(
-      ([name, value]) =>
-        `${name}=${typeof value === "object" ? `(${describeGroup(value)})` : value}`,
+    .map(([name, value]) =>
+      typeof value === "object" ? `${name}=(${describeGroup(value)})` : `${name}=${value}`,
     )
     .join(" ");

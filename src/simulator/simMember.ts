@@ -32,7 +32,7 @@ import type { SimDisk } from "./storage/disk.ts";
 import { backendWith } from "./storage/simBackend.ts";
 import type { World } from "./world.ts";
 
-/** Often enough for a run of seconds. */
+/** The interval is short, because a run lasts only seconds. */
 const watchProgressMs = 700;
 
 /** The Unix time at which every run starts. */
@@ -50,7 +50,7 @@ export interface SimMemberParts {
   readonly initialMembers: () => readonly MemberInfo[];
   /** Pending requests of this incarnation get no response. */
   readonly onCrash: (id: MemberId) => void;
-  /** Its log names this one as a member, applied or not. */
+  /** Reports an ID that its log lists as a member, whether or not that entry is applied. */
   readonly onMemberListed: (id: MemberId) => void;
 }
 
@@ -71,10 +71,11 @@ export class SimMember implements EventOwner {
   readonly id: MemberId;
   readonly disk: SimDisk;
   readonly clock: SimClock;
-  /** Of the current incarnation. */
+  /** The coverage of the current incarnation. */
   coverage: Coverage;
-  /** Called repeatedly before a graceful stop of this incarnation, until all return true. */
+  /** Before a graceful stop of this incarnation, these are polled until all return true. */
   readonly drains = new Set<(isTimeUp: boolean) => boolean>();
+
   readonly #world: World;
   readonly #parts: SimMemberParts;
   #incarnation: Incarnation | undefined;
@@ -86,6 +87,7 @@ export class SimMember implements EventOwner {
   #ticks = 0;
   #clockSkewMs = 0;
   #isSelfRemoved = false;
+
   readonly #tick = (): void => {
     this.#tickLater();
     this.#ticks++;
@@ -122,7 +124,7 @@ export class SimMember implements EventOwner {
     return this.#ticks;
   }
 
-  /** Of the current incarnation. */
+  /** The member of the current incarnation, or undefined while it is down. */
   get member(): Member | undefined {
     return this.#incarnation?.member;
   }
@@ -133,12 +135,14 @@ export class SimMember implements EventOwner {
 
   start(): void {
     if (this.#incarnation !== undefined || this.#isSelfRemoved) return;
+
     const { checkers, network, disk } = this.#parts;
     const { trace, doubles, random, config } = this.#world;
     this.#startCount++;
     this.#setWallClock();
     this.coverage = new Coverage(this.#world);
     this.#epoch++;
+
     const { log, backend } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
     checkers.servedData.onStart(
@@ -146,9 +150,11 @@ export class SimMember implements EventOwner {
       checkers.history.latest,
       log.initialState().hardState.commit,
     );
+
     const direct = network.linkOf(this.id);
     this.#relay = config.relay > 0 ? this.#newRelay(direct) : undefined;
     const link = this.#relay ?? direct;
+
     let applier: Applier | undefined;
     const member = bootMember(
       { identity: this.#identity(), settings: this.#settings() },
@@ -179,6 +185,7 @@ export class SimMember implements EventOwner {
       },
     );
     if (applier === undefined) throw new AssertionFailure("a member has a state");
+
     // With authentication enabled, clients other than user clients act as the member itself.
     const open =
       config.features.userClients > 0 ? member.service.as(internalCaller) : member.service;
@@ -195,6 +202,7 @@ export class SimMember implements EventOwner {
       hub: member.internals.hub,
     };
     this.#incarnation = incarnation;
+
     if (trace.on) {
       trace.line(`m${this.id} starts, incarnation ${this.#startCount} at ${applier.applied}`);
     }
@@ -247,10 +255,12 @@ export class SimMember implements EventOwner {
       },
       warn: (message, fields) => {
         if (!message.startsWith("compacting history early")) return;
+
         const revision = Number(fields?.revision);
         const [, keptMin = 0] = /^(\d+) revisions/.exec(`${fields?.["retention-min"]}`) ?? [];
         const isAllowed = revision <= checkers.history.latest - Number(keptMin);
         check(isAllowed, "retention", () => `m${this.id} keeps fewer than ${keptMin} revisions`);
+
         this.#world.sites.count("compaction.early");
         if (message.includes("the prefix")) this.#world.sites.count("compaction.forPrefix");
         checkers.watches.onCompact(revision);
@@ -258,10 +268,6 @@ export class SimMember implements EventOwner {
     };
   }
 
-  /**
-   * Assigned, not spread: so that all members have one shape, and the code that reads them one
-   * path.
-   */
   #identity(): MemberIdentity {
     const { id } = this;
     const attributes = { logId: Number(id), name: `m${id}`, clientUrls: [] };
@@ -285,6 +291,7 @@ export class SimMember implements EventOwner {
       () => queue.nowUs < config.faultsUs,
       () => this.disk.isStoreSlow,
     );
+
     return memberSettings({
       memory,
       quota: quotaOf(features, () => queue.nowUs < config.faultsUs),
@@ -325,6 +332,7 @@ export class SimMember implements EventOwner {
   /** Stops the member immediately. */
   crash(reason: string): void {
     if (this.#incarnation === undefined) return;
+
     const { trace, sites } = this.#world;
     if (this.#incarnation.applier.isPartlyWritten) {
       sites.count("store.crash within a long deletion");
@@ -332,11 +340,13 @@ export class SimMember implements EventOwner {
     if (this.#incarnation.member.internals.isPostponingCommit) {
       sites.count("store.postponedAtCrash");
     }
+
     this.#incarnation = undefined;
     this.#epoch++;
     this.#pausedUntilUs = 0;
     this.drains.clear();
     sites.disarm(this.id);
+
     const survived = this.#crashDisk();
     if (trace.on) trace.line(`m${this.id} crashes (${reason}), ${survived}`);
     this.#parts.onCrash(this.id);
@@ -348,7 +358,7 @@ export class SimMember implements EventOwner {
     this.#isSelfRemoved = true;
   }
 
-  /** Nothing happens to the member until then; what was to happen comes late, ticks only once. */
+  /** Postpones all of the member's events for `us`. Missed ticks are merged into one. */
   pause(us: number): void {
     this.#pausedUntilUs = this.#world.queue.nowUs + us;
   }
@@ -369,6 +379,7 @@ export class SimMember implements EventOwner {
     if (this.#incarnation === undefined) return;
     if (frameKind(bytes) === "hashResponse") this.#world.sites.count("corruptionCheck.hashed");
     if (frameKind(bytes) === "stateDigests") this.#world.sites.count("agreement.stateCompared");
+
     this.onDue(this.#epoch, () => {
       if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
       else this.#relay.receive(from, bytes);
@@ -394,7 +405,7 @@ export class SimMember implements EventOwner {
     this.run((_, service) => act(service));
   }
 
-  /** The same in an event of its own, like a request that arrives from a client. */
+  /** Calls the service in an event of its own, like a request that arrives from a client. */
   request(act: (service: MemberService) => void): void {
     this.later(0, () => this.withService(act));
   }
@@ -460,7 +471,7 @@ export class SimMember implements EventOwner {
     throw new CrashSignal(error.message);
   }
 
-  /** Deferred until the checkers have seen the end of this turn. */
+  /** The removal is deferred until the checkers have seen the end of this turn. */
   #onRemoved(): void {
     this.later(0, () => {
       this.#world.sites.count("member.removed");
@@ -472,17 +483,19 @@ export class SimMember implements EventOwner {
   #requestTurn(): void {
     const incarnation = this.#incarnation;
     if (incarnation === undefined || incarnation.turnDue) return;
+
     incarnation.turnDue = true;
     const { random, config } = this.#world;
     this.later(random.integer(config.turnUsMax), incarnation.turn);
   }
 
-  /** One timer, as in the real event loop. */
+  /** Only the earliest request counts, because the real event loop has a single timer. */
   #requestTurnIn(ms: number): void {
     const incarnation = this.#incarnation;
     const delayUs = this.clock.trueUs(Math.max(1, ms) * 1_000);
     const dueUs = this.#world.queue.nowUs + delayUs;
     if (incarnation === undefined || dueUs > incarnation.nextTurnAtUs - 1_000) return;
+
     incarnation.nextTurnAtUs = dueUs;
     this.later(delayUs, () => {
       if (incarnation.nextTurnAtUs !== dueUs) return;
@@ -493,20 +506,21 @@ export class SimMember implements EventOwner {
   }
 
   #turn(incarnation: Incarnation): void {
+    const { member } = incarnation;
+    const { sites } = this.#world;
+    const { checkers } = this.#parts;
     incarnation.turnDue = false;
-    incarnation.member.turn();
-    const { isDeferring, isSteady } = incarnation.member.internals.writeSeries;
-    if (isDeferring) this.#world.sites.count(`replication.${isSteady ? "steady" : "deferred"}`);
-    if (incarnation.member.internals.isPaused) this.#world.sites.count("memory.applyPaused");
-    if (incarnation.member.internals.isPostponingCommit) this.#world.sites.count("store.postponed");
-    if (incarnation.member.internals.areProbesResting) this.#world.sites.count("probes.resting");
-    this.#parts.checkers.servedData.poll(incarnation.member);
+    member.turn();
+
+    const { isDeferring, isSteady } = member.internals.writeSeries;
+    if (isDeferring) sites.count(`replication.${isSteady ? "steady" : "deferred"}`);
+    if (member.internals.isPaused) sites.count("memory.applyPaused");
+    if (member.internals.isPostponingCommit) sites.count("store.postponed");
+    if (member.internals.areProbesResting) sites.count("probes.resting");
+
+    checkers.servedData.poll(member);
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
-    this.#parts.checkers.afterTurn(
-      incarnation.member.service.status(),
-      incarnation.log,
-      incarnation.applier,
-    );
+    checkers.afterTurn(member.service.status(), incarnation.log, incarnation.applier);
   }
 
   /** A snapshot was installed. */
@@ -519,12 +533,10 @@ export class SimMember implements EventOwner {
     this.#parts.checkers.onState(this.id, applier);
   }
 
-  /**
-   * A component that starts a timeout must request a turn, and return true from `tick` until it
-   * ends.
-   */
+  /** A component must request a turn when it starts a timeout, and report it from every `tick`. */
   #checkSkippedTicks(): void {
     if (this.#incarnation === undefined || this.#incarnation.turnDue) return;
+
     const names = this.#incarnation.member.internals.ticks.tickSkipped();
     this.#world.sites.count("ticks.checked");
     check(

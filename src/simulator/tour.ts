@@ -33,6 +33,7 @@ export function recordTour(): Recording {
   const config = withFocus(drawConfig(random), faultFree);
   const cluster = new SimCluster({ random, config, doubles: {}, traceSink: recorder.onLine });
   recorder.attach(cluster);
+
   const chapters: Chapter[] = [];
   for (const narration of script(cluster)) {
     cluster.run(pauseUs);
@@ -92,7 +93,7 @@ function electedAmong(cluster: SimCluster, members: readonly SimMember[]): SimMe
   );
 }
 
-/** Two puts, one after the other. */
+/** Sends two puts, one after the other. */
 function write(cluster: SimCluster, leader: SimMember): void {
   for (let i = 0; i < 2; i++) {
     let isDone = false;

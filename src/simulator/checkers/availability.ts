@@ -12,15 +12,16 @@ import { checkConverges, highestTerm } from "./progress.ts";
 import { checkService } from "./service.ts";
 import { check } from "./violation.ts";
 
-/** Not a multiple of the tick, so that writes meet all of its phases. */
+/** The gap is not a multiple of the tick, so that writes arrive in all of its phases. */
 const writeGapUs = 130_000;
 const normalLatencyUs = 50_000;
-/** Observation after the recovery is due, and in total if there is no healthy majority. */
+/** How long the cluster is observed after its recovery is due. */
 const afterRecoveryUs = 1_500_000;
+/** How long it is observed if there is no healthy majority. */
 const observeUs = 9_000_000;
 /** Time for measurements of earlier faults to be discarded. */
 const settleUs = 3_000_000;
-/** Covers the longest backoff that earlier faults can have caused. */
+/** This deadline covers the longest backoff that earlier faults can have caused. */
 const preferredLeadsUs = 700_000_000;
 
 /** Each faulty member may lead once, and one election may fail. */
@@ -40,6 +41,7 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
   const voterCount = checkers.membership.voters.length;
   const scenario = scenarios[config.scenario];
   const hasPair = voterCount === 5 && config.faultPair.length > 0;
+
   if (hasPair) {
     checkPair(cluster, settle(cluster, random));
   } else if (voterCount >= 3 && scenario.requires?.(config) !== false) {
@@ -48,6 +50,7 @@ export function checkAvailability(cluster: SimCluster, random: Prng): void {
     for (const { clock } of members) clock.setRate(1);
     checkService(cluster, "no fault", members);
   }
+
   faults.end();
   checkConverges(cluster);
 }
@@ -59,9 +62,11 @@ function settle(cluster: SimCluster, random: Prng): Roles {
     // Members that started together would otherwise tick together.
     member.pause(random.integer(2 * writeGapUs));
   }
+
   checkPreferredLeads(cluster);
   checkArbiterFollows(cluster);
   cluster.run(settleUs + random.integer(writeGapUs));
+
   const leader = members.find(({ member }) => member?.service.status().role === "leader");
   const followers = members.filter(
     (each) => each !== leader && !each.member?.service.status().isLearner,
@@ -79,22 +84,27 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
   const linked = others.filter((each) => each !== healthy);
   const name = config.faultPair.join(" and ");
   const termBefore = highestTerm(members);
+
   cluster.sites.count("faultPair");
   for (const fault of config.faultPair) {
     lastingFaults[fault]({ faults: faults.partial, leader, follower, linked });
   }
+
   const endUs = queue.nowUs + pairRecoveryUs;
   for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs; ) {
     check(queue.nowUs < endUs, "liveness", () => `${name}: writes at m${healthy.id} are overdue`);
+
     let isDone = false;
     const onEnd = (state: OperationState): void => {
       isDone = state === "done";
     };
     workload.probe(healthy, onEnd, { isLarge: true });
     cluster.run(normalLatencyUs);
+
     if (!isDone) normalSinceUs = queue.nowUs;
     cluster.run(writeGapUs - normalLatencyUs);
   }
+
   const held = highestTerm(members) - termBefore;
   const electionsMax = arbiterOf(cluster) ? 2 * pairElectionsMax : pairElectionsMax;
   check(held <= electionsMax, "churn", () => `${name}: ${held} elections`);
@@ -111,6 +121,7 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   cluster.sites.count(`scenario.${config.scenario}`);
   scenario.inject({ ...roles, faults: faults.partial, all: members, run: (us) => cluster.run(us) });
   if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
+
   const mayArbiterLead = unavailable === "leader" && arbiterOf(cluster) !== undefined;
   const delayMs = mayArbiterLead ? arbiterDelayMs : 0;
   const recoveredUs = queue.nowUs + 1_000 * (delayMs + (recoveryMs ?? Number.POSITIVE_INFINITY));
@@ -121,9 +132,11 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   }
 
   const held = highestTerm(members) - termBefore;
+  const electionsMax = elections + moreElections + (mayArbiterLead ? 1 : 0);
   const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
-  check(held <= elections + moreElections + Number(mayArbiterLead), "churn", describe);
+  check(held <= electionsMax, "churn", describe);
   check(held >= elections, "liveness", describe);
+
   if (recoveryMs !== undefined) {
     checkService(cluster, config.scenario, serving);
   } else {
@@ -137,6 +150,7 @@ function checkPreferredLeads(cluster: SimCluster): void {
   const { members, config, queue, checkers } = cluster;
   const preferred = members.find(({ id }) => Number(id) === config.features.preferredLeader);
   if (preferred === undefined || !checkers.membership.voters.includes(preferred.id)) return;
+
   const endUs = queue.nowUs + preferredLeadsUs;
   while (preferred.member?.service.status().role !== "leader") {
     check(queue.nowUs < endUs, "liveness", () => `m${preferred.id} has priority but does not lead`);
@@ -163,10 +177,12 @@ function checkArbiterFollows(cluster: SimCluster): void {
 function write(cluster: SimCluster, member: SimMember, recoveredUs: number): void {
   const { queue, workload, config } = cluster;
   if (!member.isUp && queue.nowUs < recoveredUs) return;
+
   let isSettled = false;
   workload.probe(member, (state) => {
     isSettled = state === "done" || queue.nowUs < recoveredUs;
   });
+
   // With a small budget, one large entry fills the window of a member whose log is slow.
   const waitsForOwnLog = member.disk.isLogSlow && config.features.memoryBytes > 0;
   if (!Number.isFinite(recoveredUs) || waitsForOwnLog) return;

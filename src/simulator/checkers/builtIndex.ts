@@ -1,5 +1,4 @@
-// The index and leases that were built while a snapshot arrived equal those that a start would
-// read.
+// The index and leases built while a snapshot arrived must equal those that a restart would load.
 
 import type { MemberId } from "../../base/brand.ts";
 import { Applier } from "../../state/apply/applier.ts";

@@ -39,6 +39,7 @@ export interface CheckerSetParts extends MembershipParts {
 
 export class CheckerSet {
   onLargeDeletion: (id: MemberId) => void = () => {};
+
   readonly history: History;
   readonly writes = new Writes();
   readonly responses: ResponseChecker;
@@ -49,6 +50,7 @@ export class CheckerSet {
   readonly locks = new LockChecker();
   readonly permissions = new PermissionChecker();
   readonly times: TimeChecker;
+
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
@@ -66,17 +68,21 @@ export class CheckerSet {
   ) {
     this.#onLeader = onLeader;
     this.#onMark = onMark;
+
     this.servedData = new ServedData(onMark);
     this.times = new TimeChecker(onMark);
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
+
     this.history = new History((revision, all) => {
       const changes = checkCopies(revision, all);
       if (changes.length === 0) return;
+
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
       else if (this.permissions.owns(changes)) this.permissions.onRevision(changes);
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
+
     this.responses = new ResponseChecker(this.history, this.writes);
     this.serializable = new Serializable(this.responses);
     this.watches = new WatchChecker(this.history);
@@ -84,18 +90,18 @@ export class CheckerSet {
     this.#committed = new Committed(disks, membership);
   }
 
-  /** Every member has applied all that is committed. */
+  /** Call it once every member has applied all committed entries. */
   finish(): void {
     this.writes.finish();
     this.permissions.finish(this.#committed.entries);
   }
 
-  /** Entries that are known to be committed. */
+  /** The number of entries that are known to be committed. */
   get committedCount(): number {
     return this.#committed.count;
   }
 
-  /** As committed. */
+  /** The last committed membership. */
   get membership(): Membership {
     return this.#committed.membership;
   }
@@ -117,6 +123,7 @@ export class CheckerSet {
     this.history.onStart(id, applier.revision);
     this.#compareStates(id, applier);
     this.times.onState(id, applier);
+
     applier.store.listen({
       onChanges: (revision, changes) => {
         this.times.onRevision(revision, applier);
@@ -162,10 +169,12 @@ export class CheckerSet {
     const isNew = this.#oneLeader.afterTurn(status);
     if (isNew) this.#committed.onLeader(status, log);
     this.#committed.afterTurn(status, log);
+
     this.#compareStates(status.id, applier);
     this.times.afterTurn(status.id, applier);
     this.locks.afterTurn(applier);
     this.#quotaLimits.afterTurn(status.id, applier);
+
     if (isNew) this.#onLeader(status.id);
   }
 

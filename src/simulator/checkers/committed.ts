@@ -1,5 +1,5 @@
-// What is committed stays: on a majority of disks at that moment, the same for every member, and in
-// the log of every later leader.
+// A committed entry is on a majority of disks when it is committed, is the same on every member,
+// and is in the log of every later leader.
 // A leader changes the membership one step at a time, and only after a commit in its term.
 import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
@@ -21,19 +21,19 @@ export interface MembershipParts {
 
 /** One incarnation of a member, as of its last turn. */
 interface Incarnation {
-  /** Its commit index. */
+  /** The commit index up to which its entries have been checked. */
   seen: number;
-  /** Term in which it led; 0 if it did not. */
+  /** The term in which it led, or 0 if it did not. */
   leaderTerm: number;
 }
 
 export class Committed {
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
-  /** Position is index - 1. */
+  /** The committed entries. Index 1 is at position 0. */
   readonly #entries: Entry[] = [];
   readonly #incarnations = new Map<MemberId, Incarnation>();
   readonly #onMembership: (membership: Membership) => void;
-  /** Changes that some log holds or held, by their data, with the index they had. */
+  /** The membership changes that any log holds or held, once for each index that they had. */
   readonly #changes: Entry[] = [];
   #membership: Membership;
 
@@ -46,7 +46,7 @@ export class Committed {
     this.#onMembership = onMembership;
   }
 
-  /** As of the last entry that is known to be committed. */
+  /** The membership as of the last entry that is known to be committed. */
   get membership(): Membership {
     return this.#membership;
   }
@@ -80,8 +80,10 @@ export class Committed {
     const { id, commit, applied, role, term } = status;
     const incarnation = this.#incarnations.get(id);
     if (incarnation === undefined) throw new Violation(name, `m${id} has a turn before its start`);
+
     const ledBefore = incarnation.leaderTerm === term;
     incarnation.leaderTerm = role === "leader" ? term : 0;
+
     if (applied > commit) {
       throw new Violation(name, `m${id} applied ${applied}, committed ${commit}`);
     }
@@ -89,6 +91,7 @@ export class Committed {
     if (commit < seen) {
       throw new Violation(name, `m${id} went from commit ${seen} back to ${commit}`);
     }
+
     if (commit > seen && this.#checkCommit(status, log, { seen, ledBefore })) {
       incarnation.seen = commit;
     }
@@ -101,6 +104,7 @@ export class Committed {
     for (const change of this.#changes) {
       if (change.term === term && change.index > commit) pending++;
     }
+
     if (pending > 1) {
       throw new Violation(name, `m${id} has ${pending} uncommitted membership changes`);
     }
@@ -126,9 +130,11 @@ export class Committed {
       );
       return false;
     }
-    // Thesis 3.6.2: entries of earlier terms are committed by one of the leader's own only.
+
+    // A leader commits entries of earlier terms only through one of its own term (thesis, 3.6.2).
     const isOwn = !ledBefore || role !== "leader" || log.term(commit) === term;
     check(isOwn, name, () => `m${id} commits ${commit}@${log.term(commit)} by counting`);
+
     // Entries in a snapshot were already checked when other members committed them.
     const first = log.firstIndex();
     check(
@@ -136,6 +142,7 @@ export class Committed {
       name,
       () => `m${id} begins at ${first}, committed is ${this.#entries.length}`,
     );
+
     const from = LogIndex(Math.max(seen + 1, first));
     const to = LogIndex(commit + 1);
     const entries = log.entries({ from, to, bytesMax: Number.MAX_SAFE_INTEGER });
@@ -154,6 +161,7 @@ export class Committed {
   onLeader({ id, term }: MemberStatus, log: RaftLog): void {
     const last = this.#entries.at(-1);
     if (last === undefined || last.term >= term || last.index <= log.base().index) return;
+
     const held = log.term(last.index);
     check(
       held === last.term,
@@ -170,11 +178,13 @@ export class Committed {
       check(agrees, name, () => `m${id} commits ${index}@${term}, it was ${index}@${known.term}`);
       return;
     }
+
     check(this.#entries.length === index - 1, name, () => `commit ${index} leaves a gap`);
     this.#entries.push(entry);
     const before = this.#membership;
     const after = entry.kind === EntryKind.membership ? afterChange(before, entry) : before;
     this.#membership = after;
+
     const mayCount = [after, ...this.#laterThan(index, after)];
     // The second voter is added by the first alone (raft/leader.ts says why that is safe).
     if (before.voters.length === 1 && after.voters.length === 2) mayCount.push(before);
@@ -185,10 +195,11 @@ export class Committed {
       () =>
         `m${id} commits ${index}@${term} that no majority of ${describe(after)} holds on its disks`,
     );
+
     if (after !== before) this.#onMembership(after);
   }
 
-  /** A leader counts by the last change in its log, also for what is below that. */
+  /** A leader's quorum follows the last membership change in its log, even for earlier entries. */
   #laterThan(index: LogIndex, membership: Membership): readonly Membership[] {
     return this.#changes
       .filter((change) => change.index > index)

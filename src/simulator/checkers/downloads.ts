@@ -11,6 +11,7 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
     length: bytes.length,
     read: (at, length) => bytes.subarray(at, at + length),
   });
+
   const found = new Set<string>();
   let last = 1;
   let compacted = 0;
@@ -29,8 +30,10 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
       }
     }
   }
+
   last = Math.max(last, compacted);
   check(last >= revisionMin, name, () => `a download ends at ${last}, requested at ${revisionMin}`);
+
   const expect = (revision: number | undefined, key: string): void =>
     check(found.has(`${revision} ${key}`), name, () => `a download lacks ${key} at ${revision}`);
   for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted })) {

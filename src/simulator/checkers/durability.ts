@@ -15,6 +15,7 @@ export function checkSent(
   disk: DurableRecord | undefined,
 ): void {
   if (!isRaftFrame(bytes)) return;
+
   const frame = decodeFrame({ from, to, bytes });
   check(frame.kind === "messages" && disk !== undefined, name, () => `m${from} sends no frame`);
   for (const message of frame.messages) checkMessage(message, disk);
@@ -25,6 +26,7 @@ function checkMessage(message: Message, disk: DurableRecord): void {
   const { from, to, term } = message;
   const { hardState, lastIndex } = disk;
   if (hardState.term > term) return;
+
   if (message.kind === "voteReply" && message.granted && !message.pre) {
     const isKept = hardState.term === term && hardState.vote === to;
     if (isKept) return;

@@ -67,7 +67,7 @@ function numbersDigest(id: bigint, ...values: readonly number[]): number {
 }
 
 export class EqualState {
-  /** By applied index: the first member that was seen there. A turn may skip indexes. */
+  /** The first member that was seen at each applied index. A turn may skip indexes. */
   readonly #known: ({ readonly id: MemberId; readonly values: readonly number[] } | undefined)[] =
     [];
   /** The index at which each state was last compared. */
@@ -77,6 +77,7 @@ export class EqualState {
     const { applied } = state;
     if (this.#comparedIndexes.get(state) === applied) return;
     this.#comparedIndexes.set(state, applied);
+
     const values = partList.map(([, read]) => read(state));
     this.#known[applied] ??= { id, values };
     const known = this.#known[applied];
@@ -84,6 +85,7 @@ export class EqualState {
       values[i] === known.values[i] ? [] : `${part} (${values[i]} and ${known.values[i]})`,
     );
     if (differences.length === 0) return;
+
     throw new Violation(
       name,
       `at entry ${applied}, m${id} and m${known.id} differ in: ${differences.join(", ")}`,

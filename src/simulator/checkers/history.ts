@@ -21,16 +21,16 @@ export interface KeyState {
 
 interface KeyVersion {
   readonly revision: number;
-  /** undefined: deleted. */
+  /** The new state, or undefined if the key was deleted. */
   readonly state: KeyState | undefined;
 }
 
-/** Called once for each revision. */
+/** A listener that is called once for each revision. */
 export type OnRevision = (revision: number, changes: readonly AppliedChange[]) => void;
 
 export interface AppliedChange {
   readonly key: string;
-  /** undefined: deleted. */
+  /** The new state, or undefined if the key was deleted. */
   readonly state: KeyState | undefined;
 }
 
@@ -39,7 +39,7 @@ const firstRevision = 1;
 
 export class History {
   readonly #onRevision: OnRevision;
-  /** Position is revision - 2. */
+  /** The changes of each revision. Revision 2 is at position 0. */
   readonly #changes: (readonly Change[])[] = [];
   readonly #applied: (readonly AppliedChange[])[] = [];
   readonly #versions = new Map<string, KeyVersion[]>();
@@ -49,7 +49,7 @@ export class History {
     this.#onRevision = onRevision;
   }
 
-  /** Highest revision that any member has applied. */
+  /** The highest revision that any member has applied. */
   get latest(): Revision {
     return Revision(this.#changes.length + firstRevision);
   }
@@ -65,6 +65,7 @@ export class History {
     if (revision !== last + 1) {
       throw new Violation(name, `m${id} applies revision ${revision} after ${last}`);
     }
+
     this.#lastRevisions.set(id, revision);
     if (revision > this.latest) this.#record(revision, changes);
     else this.#compare(id, revision, changes);
@@ -74,6 +75,7 @@ export class History {
   onRaised(id: MemberId, revision: number): void {
     const last = this.#lastRevisions.get(id);
     check(last === firstRevision, name, () => `m${id} raises revision ${last} to ${revision}`);
+
     this.#lastRevisions.set(id, revision);
     while (this.latest < revision) {
       this.#changes.push([]);
@@ -85,7 +87,8 @@ export class History {
   at(key: string, revision: number): KeyState | undefined {
     const versions = this.#versions.get(key);
     if (versions === undefined) return undefined;
-    // Nearly always among the last few.
+
+    // The search runs backwards, because the version is nearly always among the last few.
     let i = versions.length - 1;
     while (i >= 0 && (versions[i]?.revision ?? 0) > revision) i--;
     return versions[i]?.state;
@@ -98,7 +101,7 @@ export class History {
     );
   }
 
-  /** Rows that a store must hold when it was compacted at `floor`, and no other. */
+  /** Returns the exact number of rows that a store must hold after a compaction at `floor`. */
   rowCountAfterCompaction(floor: number): number {
     let count = 0;
     for (const versions of this.#versions.values()) {
@@ -124,6 +127,7 @@ export class History {
   #record(revision: number, changes: readonly Change[]): void {
     this.#changes.push(changes.map(({ kind, key, row }) => ({ kind, key, row: row.slice() })));
     const applied = changes.map((change) => ({ key: change.key, state: this.#stateOf(change) }));
+
     for (const { key, state } of applied) {
       check(
         state === undefined || state.modified === revision,
@@ -135,6 +139,7 @@ export class History {
       versions.push({ revision, state });
       this.#versions.set(key, versions);
     }
+
     this.#applied.push(applied);
     this.#onRevision(revision, applied);
   }
@@ -147,6 +152,7 @@ export class History {
   /** The create revision and version continue within a generation, and restart after a deletion. */
   #checkGeneration(key: string, before: KeyState | undefined, after: KeyState | undefined): void {
     if (after === undefined) return;
+
     const created = before?.created ?? after.modified;
     const version = (before?.version ?? 0) + 1;
     check(

@@ -14,6 +14,7 @@ export class HistoryIdChecker {
       if (revision > 1) throw new Violation(name, `m${id} has revision ${revision} and no ID`);
       return;
     }
+
     this.#historyId ??= historyId;
     if (historyId !== this.#historyId) {
       throw new Violation(name, `m${id} has the ID ${historyId}, not ${this.#historyId}`);

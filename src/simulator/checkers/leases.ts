@@ -12,7 +12,7 @@ const leaseKeysTo = "o";
 
 export class LeaseChecker {
   readonly #nowUs: () => number;
-  /** A member's clock may be this much faster than time, in parts of 1000. */
+  /** A member's clock may run this much too fast, in parts per thousand. */
   readonly #driftMax: number;
   readonly #byKey = new Map<string, HeldLease>();
 
@@ -33,7 +33,7 @@ export class LeaseChecker {
     return lease;
   }
 
-  /** Whether a revision is that of leases alone. */
+  /** Whether a revision changes only keys of leases. */
   owns(changes: readonly AppliedChange[]): boolean {
     return changes.every(({ key }) => key >= leaseKeysFrom && key < leaseKeysTo);
   }
@@ -46,6 +46,7 @@ export class LeaseChecker {
         name,
         () => `${revision} changes ${key}, which no client requested`,
       );
+
       if (state === undefined) lease.onKeyDeleted(revision);
       else lease.onKeyPut(state.version);
     }
@@ -58,6 +59,7 @@ export class HeldLease {
   readonly key: string;
   readonly #nowUs: () => number;
   readonly #driftMax: number;
+
   #validUntilUs = 0;
   #expiredUs: number | undefined;
   #isRevokeRequested = false;
@@ -85,6 +87,7 @@ export class HeldLease {
       name,
       () => `lease ${this.id} expired at ${this.#expiredUs} us but was renewed at ${callUs}`,
     );
+
     const us = (ttlSec * 1_000_000) / (1 + this.#driftMax / 1000);
     this.#validUntilUs = Math.max(this.#validUntilUs, callUs + us);
     this.#check();

@@ -8,7 +8,7 @@ import { check } from "./violation.ts";
 const writeCount = 24;
 const writeGapUs = 370_000;
 const oneWayUsMin = 25_000;
-/** The delay of a trickle, with a margin for slow clocks and stores. */
+/** The longest delay of a postponed store commit, with a margin for slow clocks and stores. */
 const storedWithinUs = 10_000_000;
 
 /** The present leader would remember the short distance for another minute. */

@@ -14,10 +14,7 @@ const name = "locks";
 export const lockName = "q";
 const lockKeysFrom = `${lockName}/`;
 
-/**
- * Commands of a call for each generation of its key: two to enter, and two claims of three
- * attempts.
- */
+/** A call's commands per generation of its key: two to enter, and two claims of three attempts. */
 const commandsMax = 8;
 
 /** A Lock call, or a request that removes its key. */
@@ -62,15 +59,15 @@ interface Waiter {
   causes: readonly LockRequest[];
   hasLeaseAfterDeletion: boolean;
   /**
-   * Whether it was the first when calls through several members failed, so that none could delete
-   * it.
+   * Whether it was first in the queue when calls through several members failed. In that case, none
+   * of them could delete it.
    */
   mayBeHeld: boolean;
 }
 
 export interface LockGrant {
   readonly createRevision: number;
-  /** Of the response. */
+  /** The revision in the header of the response. */
   readonly revision: number;
   /** The waiter's key must still exist at this revision. */
   readonly floor: number;
@@ -95,7 +92,7 @@ export class LockChecker {
     return this.#waiters.filter(({ deleted }) => deleted === Infinity).map(({ key }) => key);
   }
 
-  /** Whether a revision is that of locks alone. */
+  /** Whether a revision changes only keys of locks. */
   owns(changes: readonly AppliedChange[]): boolean {
     return changes.every(({ key }) => key.startsWith(lockKeysFrom));
   }
@@ -106,13 +103,16 @@ export class LockChecker {
     requests.calls++;
     requests.openCalls++;
     requests.connections.add(connection);
-    return { key, connection, number: ++this.#requestCount, revision: this.#revision, commands: 0 };
+
+    this.#requestCount++;
+    return { key, connection, number: this.#requestCount, revision: this.#revision, commands: 0 };
   }
 
   onCommand(call: LockCall): void {
     const limit = commandsMax * (1 + this.#deletedSince(call).length);
+    call.commands++;
     check(
-      ++call.commands <= limit,
+      call.commands <= limit,
       name,
       () => `a call for ${call.key} needs over ${limit} commands`,
     );
@@ -141,18 +141,23 @@ export class LockChecker {
   /** The call has ended, and its member has nothing left to do for it. */
   onCleanedUp({ key }: LockCall): void {
     const requests = this.#requestsOf(key);
-    if (--requests.openCalls > 0) return;
+    requests.openCalls--;
+    if (requests.openCalls > 0) return;
+
     const isShared = requests.connections.size > 1;
     requests.connections.clear();
+
     const queue = this.#waiters.filter(({ deleted }) => deleted === Infinity);
     const waiter = queue.find((each) => each.key === key);
     if (waiter === undefined || waiter.grants.length > 0 || requests.isAbandoned) return;
+
     waiter.mayBeHeld ||= isShared && waiter === queue[0];
     check(waiter.mayBeHeld, name, () => `${key} remains although all its calls have failed`);
   }
 
   onRelease(key: string, connection: string): LockRequest {
-    const release = { key, connection, number: ++this.#requestCount };
+    this.#requestCount++;
+    const release = { key, connection, number: this.#requestCount };
     this.#requestsOf(key).releases.add(release);
     return release;
   }
@@ -169,6 +174,7 @@ export class LockChecker {
       const live = this.#waiters.findLast(
         (waiter) => waiter.key === key && waiter.deleted === Infinity,
       );
+
       if (state !== undefined) {
         check(calls > 0, name, () => `${key} was rejected but is queued at ${revision}`);
         check(
@@ -185,12 +191,10 @@ export class LockChecker {
     }
   }
 
-  /**
-   * A lease outlasts its keys within the revision that deletes them, so it is examined after the
-   * turn.
-   */
+  /** A lease is deleted after its keys, so it can only be examined once the turn has ended. */
   afterTurn({ revision, lessor }: LeaseState): void {
     if (this.#deleted.length === 0) return;
+
     for (const waiter of this.#deleted.filter(({ deleted }) => deleted <= revision)) {
       waiter.hasLeaseAfterDeletion = lessor.exists(this.#requestsOf(waiter.key).lease);
       checkDeletion(waiter);
@@ -200,9 +204,11 @@ export class LockChecker {
 
   /** The call's error has promised that it has no effect. */
   onRejected({ key }: LockRequest): void {
-    const calls = --this.#requestsOf(key).calls;
+    const requests = this.#requestsOf(key);
+    requests.calls--;
+
     const wasQueued = this.#waiters.some((waiter) => waiter.key === key);
-    check(calls > 0 || !wasQueued, name, () => `${key} is rejected after it was queued`);
+    check(requests.calls > 0 || !wasQueued, name, () => `${key} is rejected after it was queued`);
   }
 
   onGrant(call: LockRequest, { createRevision, revision, floor }: LockGrant): void {
@@ -211,6 +217,7 @@ export class LockChecker {
       (each) => each.key === key && each.created === createRevision,
     );
     check(waiter !== undefined, name, () => `${key} holds the lock but was never queued`);
+
     const isAlive = waiter.deleted > Math.max(revision, floor);
     const { deleted } = waiter;
     check(
@@ -218,6 +225,7 @@ export class LockChecker {
       name,
       () => `${key} is given the lock at ${revision}/${floor}, gone at ${deleted}`,
     );
+
     const before = this.#waiters.find(
       (each) => each.created < waiter.created && each.deleted > revision,
     );
@@ -226,6 +234,7 @@ export class LockChecker {
       name,
       () => `${key} is given the lock at ${revision}, ${before?.key} is before it`,
     );
+
     waiter.grants.push(call);
     checkDeletion(waiter);
   }
@@ -265,6 +274,7 @@ const newWaiter = (key: string, created: number): Waiter => ({
 
 function checkDeletion({ key, deleted, grants, causes, hasLeaseAfterDeletion }: Waiter): void {
   if (!hasLeaseAfterDeletion) return;
+
   for (const { connection, number } of grants) {
     const cause =
       causes.length === 0 ? "without a request" : `by an earlier request of ${connection}`;

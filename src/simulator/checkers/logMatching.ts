@@ -1,5 +1,5 @@
 // Log matching: two logs with the same term at an index agree on everything up to it. Each entry is
-// checked when it is saved: that the one before it agrees makes the rest follow by induction.
+// compared when it is saved, with the term of its predecessor. The rest follows by induction.
 
 import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -12,17 +12,18 @@ const name = "logMatching";
 interface Known {
   readonly entry: Entry;
   readonly before: Term | undefined;
-  /** At the same index, of another term. */
+  /** Another entry at the same index, with a different term. */
   readonly other: Known | undefined;
 }
 
 export class LogMatching {
-  /** Position is the index. */
+  /** The entries that any member has saved, by log index. */
   readonly #known: (Known | undefined)[] = [];
 
   onSave(id: MemberId, { entries }: LogWrite, log: RaftLog): void {
     const [first] = entries;
     if (first === undefined) return;
+
     let before = log.term(LogIndex(first.index - 1));
     for (const entry of entries) {
       this.#record(id, entry, before);
@@ -38,13 +39,14 @@ export class LogMatching {
       this.#known[entry.index] = { entry, before, other: newest };
       return;
     }
+
     if (known.before === before && isSame(known.entry, entry)) return;
     const place = `${entry.index}@${entry.term}`;
     throw new Violation(name, `m${id} differs from other members at entry ${place}`);
   }
 }
 
-/** Same index and term are given. */
+/** Compares only the contents of two entries, not their indexes and terms. */
 export function isSame(a: Entry, b: Entry): boolean {
   return a === b || (a.kind === b.kind && equalBytes(a.data, b.data));
 }

@@ -9,7 +9,7 @@ import { check } from "./violation.ts";
 const burstPuts = 100;
 const syncUsMax = 300_000;
 const oneWayUsMax = 100_000;
-/** Lets the members elect a leader after the last fault. */
+/** The time for the members to elect a leader after the last fault. */
 const settleUs = 5_000_000;
 
 export function checkLoneClient(cluster: SimCluster, random: Prng): void {
@@ -17,6 +17,7 @@ export function checkLoneClient(cluster: SimCluster, random: Prng): void {
   const member = members[random.integer(members.length)];
   // The write queue of a small memory budget does not hold the burst.
   if (member === undefined || cluster.config.features.memoryBytes > 0) return;
+
   cluster.run(settleUs);
   const syncUs = random.oneIn(3) ? 0 : random.integer(syncUsMax);
   const oneWayUs = syncUs > 0 ? 0 : random.integer(oneWayUsMax);
@@ -24,6 +25,7 @@ export function checkLoneClient(cluster: SimCluster, random: Prng): void {
     from.disk.delaySyncs(syncUs);
     for (const to of members) network.slow(from.id, to.id, oneWayUs);
   }
+
   let served = 0;
   for (let i = 0; i < burstPuts; i++) {
     workload.probe(member, (state) => {
@@ -31,6 +33,7 @@ export function checkLoneClient(cluster: SimCluster, random: Prng): void {
     });
   }
   checkConverges(cluster);
+
   sites.count(syncUs > 0 ? "loneClient.slowDisk" : "loneClient.distant");
   check(
     served === burstPuts,

@@ -1,5 +1,5 @@
-// Election safety: at most one leader per term, one vote per member and term, its own included,
-// which is durable before it counts; and terms that only rise.
+// Election safety: a term has at most one leader, and a member votes at most once in it. A vote,
+// even for the member itself, is durable before it counts. Terms never decrease.
 import { type MemberId, noMember, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
 import type { HardState } from "../../raft/types.ts";
@@ -9,16 +9,18 @@ const name = "oneLeader";
 
 export class OneLeader {
   readonly #leaders = new Map<Term, MemberId>();
-  /** By member: the vote that its disk acknowledged in each term. */
+  /** The latest durable term and vote of each member. */
   readonly #votes = new Map<MemberId, { readonly term: Term; readonly vote: MemberId }>();
 
   /** @returns true when this is a leader that was not known. */
   afterTurn({ id, role, term }: MemberStatus): boolean {
     if (role !== "leader") return false;
+
     const kept = this.#votes.get(id);
     if (kept === undefined || kept.term < term || (kept.term === term && kept.vote !== id)) {
       throw new Violation(name, `m${id} leads term ${term}, its own vote is not durable`);
     }
+
     const known = this.#leaders.get(term);
     if (known === id) return false;
     check(known === undefined, name, () => `m${known} and m${id} lead term ${term}`);
@@ -30,11 +32,12 @@ export class OneLeader {
     this.#votes.delete(id);
   }
 
-  /** The durable hard state, after a sync or a restart. */
+  /** Records the durable hard state, after a sync or a restart. */
   onDurable(id: MemberId, { term, vote }: HardState): void {
     const last = this.#votes.get(id);
     // Nearly every save repeats both.
     if (last?.term === term && last.vote === vote) return;
+
     if (last !== undefined) {
       check(term >= last.term, name, () => `m${id} went from term ${last.term} back to ${term}`);
       const keeps = term > last.term || last.vote === noMember || vote === last.vote;

@@ -3,7 +3,7 @@
 // valid witness is a proof that needs no search; otherwise each key is searched (registers.ts).
 import { describeOperation, type Operation } from "../clients/operation.ts";
 
-/** What an operation found and did, of all keys at once. */
+/** What one operation read and wrote, across all keys. */
 export interface StoreCall {
   readonly op: Operation;
   /** Position in the order. The operation that created a revision precedes those that read it. */
@@ -13,7 +13,7 @@ export interface StoreCall {
   readonly wrote: ReadonlyMap<string, string | undefined>;
 }
 
-/** @returns why the order by revisions explains nothing; undefined when it is a witness. */
+/** @returns why the order of the revisions is not a valid witness, or undefined if it is. */
 export function orderFault(calls: readonly StoreCall[]): string | undefined {
   const store = new Map<string, string | undefined>();
   let callUsMax = 0;
@@ -22,6 +22,7 @@ export function orderFault(calls: readonly StoreCall[]): string | undefined {
       return `${describeOperation(op)} ended before one placed before it`;
     }
     callUsMax = Math.max(callUsMax, op.callUs);
+
     for (const [key, value] of found) {
       if (store.get(key) !== value) return `${describeOperation(op)} finds another ${key}`;
     }
@@ -32,6 +33,6 @@ export function orderFault(calls: readonly StoreCall[]): string | undefined {
 
 function compareCalls(a: StoreCall, b: StoreCall): number {
   if (a.revision !== b.revision) return a.revision - b.revision;
-  const makerFirst = Number(b.madeRevision) - Number(a.madeRevision);
-  return makerFirst || a.op.callUs - b.op.callUs || a.op.id - b.op.id;
+  if (a.madeRevision !== b.madeRevision) return a.madeRevision ? -1 : 1;
+  return a.op.callUs - b.op.callUs || a.op.id - b.op.id;
 }

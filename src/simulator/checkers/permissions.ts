@@ -16,14 +16,14 @@ import { check, Violation } from "./violation.ts";
 
 const name = "permissions";
 
-/** How the keys begin that only user clients touch. */
+/** The prefix of the keys that only user clients touch. */
 export const guardedFrom = "g/";
 
 /** A read, or an event of a watch, as a member let a user see it. */
 export interface ReadAttempt {
   readonly user: string;
   readonly key: string;
-  /** Last entry that the member had applied. */
+  /** The index of the last entry that the member had applied. */
   readonly applied: number;
   /**
    * The `authVersionOf` at which a watch event was sent. `applied` is not precise enough, because a
@@ -34,10 +34,11 @@ export interface ReadAttempt {
 }
 
 /**
- * Increases with every change of permissions. Enabling authentication does not change the revision.
+ * Returns a number that increases with every change of permissions. The revision alone would not
+ * do, because enabling authentication does not change it.
  */
 export const authVersionOf = (auth: Pick<AuthState, "revision" | "isEnabled">): number =>
-  auth.revision + Number(auth.isEnabled);
+  auth.revision + (auth.isEnabled ? 1 : 0);
 
 type Decision = "allowed" | string;
 const denied = "etcdserver: permission denied";
@@ -75,6 +76,7 @@ export class PermissionChecker {
     );
     const model = new PermissionModel();
     const allowed: string[] = [];
+
     let next = 0;
     const checkReads = (index: number): void => {
       for (
@@ -92,38 +94,41 @@ export class PermissionChecker {
         );
       }
     };
+
     for (const entry of entries) {
       checkReads(entry.index);
       const onPut: OnPut = (value, decision) => {
         if (decision === "allowed") allowed.push(value);
-        const responses = this.#responses.get(value);
-        if (responses !== undefined) this.#compare(`the put of ${value}`, decision, responses);
+        const response = this.#responses.get(value);
+        if (response !== undefined) this.#compare(`the put of ${value}`, decision, response);
       };
       model.apply(entry, onPut, () => checkReads(entry.index));
     }
     checkReads(Number.POSITIVE_INFINITY);
+
     const isSame = `${this.#written}` === `${allowed}`;
     check(isSame, name, () => `written: ${this.#written}; allowed: ${allowed}`);
   }
 
-  #compare(what: string, expected: Decision, responses: Decision = "allowed"): void {
-    if (responses !== expected) {
-      throw new Violation(name, `${what}: "${responses}", and not "${expected}"`);
+  #compare(what: string, expected: Decision, actual: Decision = "allowed"): void {
+    if (actual !== expected) {
+      throw new Violation(name, `${what}: "${actual}", and not "${expected}"`);
     }
   }
 }
 
 type OnPut = (value: string, decision: Decision) => void;
 
-/** Users, roles and keys one by one: no ranges, no caches. */
+/** A simple model that stores permissions for single keys, without ranges or caches. */
 class PermissionModel {
   #isEnabled = false;
   #revision = 1;
   /** Members with a NOSPACE alarm. */
   readonly #alarmedMembers = new Set<bigint>();
   readonly #users = new Map<string, Set<string>>();
-  /** By role, then key: 0 to read, 1 to write, 2 for both. */
+  /** The permission of each role for each key: 0 to read, 1 to write, 2 for both. */
   readonly #roles = new Map<string, Map<string, number>>();
+  /** The incarnation and sequence number of each member's last batch. */
   readonly #last = new Map<MemberId, readonly [number, number]>();
 
   get version(): number {
@@ -132,14 +137,16 @@ class PermissionModel {
 
   apply(entry: Entry, onPut: OnPut, beforeCommand: () => void): void {
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return;
+
     const { data } = entry;
     const { member, incarnation, sequence } = batchOrigin(data);
     const [lastIncarnation, last] = this.#last.get(member) ?? [0, 0];
-    // Proposed twice, and applied once.
+    // A batch that was proposed twice is applied only once.
     if (incarnation < lastIncarnation || (incarnation === lastIncarnation && sequence <= last)) {
       return;
     }
     this.#last.set(member, [incarnation, sequence]);
+
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
       if (kind !== CommandKind.authenticated) {
@@ -151,6 +158,7 @@ class PermissionModel {
         );
         return;
       }
+
       const called = readAuthenticated(data, from);
       const { user, authRevision = 0 } = called.caller;
       const isOwner = data[from + 1] === 1;
@@ -162,6 +170,7 @@ class PermissionModel {
   decide(user: string, key: string, right: "read" | "write"): Decision {
     if (!this.#isEnabled) return "allowed";
     if (user === "") return emptyUser;
+
     const other = right === "read" ? 1 : 0;
     const roles = [...(this.#users.get(user) ?? [])];
     const kinds = roles.map((role) => this.#roles.get(role)?.get(key));
@@ -182,8 +191,10 @@ class PermissionModel {
       this.#alarm(body);
     } else if (kind === CommandKind.put) {
       const put = decodePutRequest(body);
-      const key = put instanceof Malformed ? "" : Buffer.from(put.key).toString();
-      if (put instanceof Malformed || !key.startsWith(guardedFrom)) return;
+      if (put instanceof Malformed) return;
+      const key = Buffer.from(put.key).toString();
+      if (!key.startsWith(guardedFrom)) return;
+
       const isOld = !isUnrestricted && by.user !== "" && by.authRevision < this.#revision;
       const decision = isUnrestricted ? "allowed" : this.decide(by.user, key, "write");
       onPut(Buffer.from(put.value).toString(), this.#withQuota(isOld ? oldRevision : decision));
@@ -203,8 +214,9 @@ class PermissionModel {
 
   /** Supports only the changes that user clients request. They fail only if they are redundant. */
   #change(change: AuthChange): void {
-    const before = JSON.stringify([...this.#users].map(([user, roles]) => [user, [...roles]]));
+    const before = this.#serializeUsers();
     const roles = this.#users.get("name" in change ? change.name : "");
+
     switch (change.kind) {
       case "enable":
         this.#isEnabled ||= this.#users.get("root")?.has("root") === true;
@@ -234,22 +246,25 @@ class PermissionModel {
         this.#revision++;
         return;
       }
-      case "roleRevoke":
-        if (
-          this.#roles.get(change.request.role)?.delete(Buffer.from(change.request.key).toString())
-        ) {
-          this.#revision++;
-        }
+      case "roleRevoke": {
+        const { role, key } = change.request;
+        const wasGranted = this.#roles.get(role)?.delete(Buffer.from(key).toString());
+        if (wasGranted) this.#revision++;
         return;
+      }
       default:
         throw new Violation(name, `unexpected auth change ${change.kind}`);
     }
-    const after = JSON.stringify([...this.#users].map(([user, held]) => [user, [...held]]));
-    if (before !== after) this.#revision++;
+
+    if (this.#serializeUsers() !== before) this.#revision++;
+  }
+
+  #serializeUsers(): string {
+    return JSON.stringify([...this.#users].map(([user, roles]) => [user, [...roles]]));
   }
 }
 
-/** The error message that a client would receive. */
+/** Runs `read`, and returns the error message that a client would receive, if any. */
 export const rejectionOf = (read: () => unknown): string | undefined => {
   try {
     read();

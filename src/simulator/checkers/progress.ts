@@ -1,5 +1,4 @@
-// Liveness: once everything is healed, every request ends, every member serves, and all states
-// agree.
+// Liveness: after the faults, every request ends, every member serves, and all states agree.
 import { encodeCompactionRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
@@ -10,25 +9,27 @@ import { check } from "./violation.ts";
 const name = "progress";
 /** Time for the pending proposals of crashed members to be applied. */
 const lateUs = 2_000_000;
-/** A request may wait for its time and once more for the batches before it, on a slow clock. */
+/** A request may take one timeout itself and another for earlier batches, on a slow clock. */
 const requestsEndUs = 20_000_000;
 const serveUs = 10_000_000;
 const stepUs = 20_000;
 
-/** What is left of the longest lease, once more for a new leader, and the way through the log. */
+/** The time for the longest lease to expire, again under a new leader, and to be revoked. */
 const leasesEndUs = 30_000_000;
 
 /** Runs the healed cluster. @throws {Violation} when it does not converge. */
 export function checkProgress(cluster: SimCluster): void {
   const { workload, members, watchClients } = cluster;
-  // What a slow disk was given before it healed still takes its time.
+  // Operations that a slow disk accepted before it healed are still slow.
   const extraDelayUs = Math.max(...members.map(({ disk }) => disk.idleUs - cluster.queue.nowUs), 0);
   cluster.run(extraDelayUs + cluster.config.load.afterUs);
+
   workload.end();
   for (const client of watchClients) client.settle();
   for (const client of cluster.leaseClients) client.end();
   for (const client of cluster.lockClients) client.end();
   for (const client of cluster.userClients) client.end();
+
   waitFor(
     cluster,
     requestsEndUs,
@@ -41,6 +42,7 @@ export function checkProgress(cluster: SimCluster): void {
     () => `${cluster.operator.openCount} membership changes do not finish`,
     () => cluster.operator.openCount === 0,
   );
+
   // Proposals of a crashed member may still be in transit.
   cluster.run(lateUs);
   waitFor(cluster, serveUs, "log repair does not finish", () =>
@@ -54,10 +56,12 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(cluster, serveUs, "an idle member does not catch up", () =>
     haveEqualAppliedIndex(members),
   );
+
   checkMembersBecomeIdle(cluster);
   checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
   if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
+
   waitFor(cluster, serveUs, "applied indexes do not converge", () =>
     haveEqualAppliedIndex(members),
   );
@@ -79,6 +83,7 @@ function checkNothingIsHeld(cluster: SimCluster): void {
   const revision = checkers.history.latest;
   const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
   const ignored = { onOutcome: () => {}, onRejected: () => {} };
+
   checkers.watches.onCompact(revision);
   for (const member of members) {
     member.withService((service) => service.propose(CommandKind.compact, body, ignored));
@@ -86,10 +91,11 @@ function checkNothingIsHeld(cluster: SimCluster): void {
   waitFor(cluster, serveUs, "a compaction is not applied", () =>
     members.every(({ applier }) => applier?.store.compactedRevision === revision),
   );
+
   for (const member of members) {
     const describe = (): string => `a request that has ended holds a revision at m${member.id}`;
-    // The hold of a response would expire during the wait. That of a corruption check ends with the
-    // check.
+    // This is checked at once, because the hold of a response would expire during the wait. The
+    // hold of a corruption check ends with that check.
     check(member.applier?.store.expireHolds(0) === 0, name, describe);
     waitFor(cluster, serveUs, describe, () => member.applier?.store.isCompactionHeld === false);
   }
@@ -129,6 +135,7 @@ function checkMaintenanceEnds(cluster: SimCluster): void {
   waitFor(cluster, requestsEndUs, describe, () => !maintenance.open.includes("compaction"));
   maintenance.resumeDownloads();
   waitFor(cluster, requestsEndUs, describe, () => maintenance.open.length === 0);
+
   waitFor(cluster, serveUs, "an alarm remains active", () =>
     members.every(({ member }) => member?.service.alarms().length === 0),
   );
@@ -180,6 +187,7 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
     `m${member.id} keeps its clients waiting`,
     () => member.member?.internals.catchUp.step === undefined,
   );
+
   let state = "open";
   cluster.workload.probe(member, (end) => {
     state = end;
@@ -206,9 +214,7 @@ function haveEqualAppliedIndex(members: readonly SimMember[]): boolean {
   return applied.every((index) => index !== undefined && index === applied[0]);
 }
 
-/**
- * An automatic compaction can be applied between the hashes of two members, so they are repeated.
- */
+/** Hashes are retried, because an automatic compaction can fall between those of two members. */
 const hashAttemptsMax = 3;
 
 function collectHashes(cluster: SimCluster, attempt = 1): ReadonlyMap<bigint, string> {
@@ -221,11 +227,14 @@ function collectHashes(cluster: SimCluster, attempt = 1): ReadonlyMap<bigint, st
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
           compactions.add(compactRevision);
         },
-        onRejected: (error) => void hashes.set(member.id, error.message),
+        onRejected: (error) => {
+          hashes.set(member.id, error.message);
+        },
       }),
     );
   }
   waitFor(cluster, serveUs, "hashes are missing", () => hashes.size === cluster.members.length);
+
   if (compactions.size <= 1 || attempt === hashAttemptsMax) return hashes;
   checkConverges(cluster);
   return collectHashes(cluster, attempt + 1);
@@ -238,7 +247,8 @@ function checkHashes(cluster: SimCluster): void {
   for (const [id, hash] of hashes) {
     check(hash === first, name, () => `m${id} holds hash ${hash}, m1 ${first}`);
   }
-  // What was compacted leaves the stores too, in steps.
+
+  // Compacted rows must also leave the stores, which takes several steps.
   for (const member of cluster.members) {
     const { id, disk } = member;
     const floor = (): number => Math.max(0, member.applier?.store.compactedRevision ?? 0);

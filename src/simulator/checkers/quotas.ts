@@ -12,6 +12,7 @@ const name = "quotas";
 export function checkQuotaUse(id: MemberId, { store }: Applier, history: History): boolean {
   const counted = store.quotas.all.filter(({ isCounted }) => isCounted);
   if (counted.length === 0) return false;
+
   const counts = countsByKey(
     { revision: store.revision, compacted: store.compactedRevision },
     history,
@@ -24,6 +25,7 @@ export function checkQuotaUse(id: MemberId, { store }: Applier, history: History
       sum.rows += ofKey.revisions;
       sum.dataBytes += ofKey.liveBytes + ofKey.historyBytes;
     }
+
     const [found, expected] = [{ keys, rows, dataBytes }, sum].map((one) => JSON.stringify(one));
     check(found === expected, name, () => `m${id} has ${found} for ${prefix}, not ${expected}`);
   }
@@ -42,6 +44,7 @@ export class QuotaLimits {
       const before = this.#seen.get(quota);
       this.#seen.set(quota, { keys, usedBytes, countedEpoch, version });
       if (before?.version !== version || before.countedEpoch !== countedEpoch) continue;
+
       check(
         keys <= Math.max(before.keys, quota.keysMax) &&
           usedBytes <= Math.max(before.usedBytes, quota.bytesMax),

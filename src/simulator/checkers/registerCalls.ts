@@ -1,4 +1,4 @@
-// What the operations of a run did to each key, as calls of registers.
+// Converts the operations of a run into calls on registers, one register for each key.
 
 import { type Guard, markerKey, type Operation } from "../clients/operation.ts";
 import { orderFault, type StoreCall } from "./order.ts";
@@ -6,10 +6,11 @@ import { checkRegister, type RegisterCall } from "./registers.ts";
 import { Violation } from "./violation.ts";
 
 type Part = Pick<RegisterCall, "found" | "wrote">;
+type PartsByKey = readonly (readonly [key: string, part: Part])[];
 
 /**
- * @param revisionOf of a write that is known to have happened, acknowledged or not; without it each
- * key is searched separately.
+ * @param revisionOf returns the revision of a write that was applied, acknowledged or not. Without
+ * it, each key is searched separately.
  * @throws {Violation} when the history of some key, or of all of them together, is not
  * linearizable.
  */
@@ -19,7 +20,7 @@ export function checkRegisters(
   revisionOf?: (op: Operation) => number | undefined,
 ): void {
   const storeCalls: StoreCall[] = [];
-  const counted: [Operation, readonly (readonly [string, Part])[]][] = [];
+  const counted: [Operation, PartsByKey][] = [];
   for (const op of operations) {
     if (op.state === "failed" || op.state === "open") continue;
     const parts = partsOf(op, keys);
@@ -30,8 +31,10 @@ export function checkRegisters(
     }
     counted.push([op, parts]);
   }
+
   const fault = revisionOf === undefined ? "no revisions" : orderFault(storeCalls);
   if (fault === undefined) return;
+
   for (const [key, calls] of callsByKey(counted)) checkRegister(key, calls);
   if (revisionOf !== undefined) {
     throw new Violation("registers", `no order explains all keys together: ${fault}`);
@@ -39,7 +42,7 @@ export function checkRegisters(
 }
 
 function callsByKey(
-  counted: readonly (readonly [Operation, readonly (readonly [string, Part])[]])[],
+  counted: readonly (readonly [Operation, PartsByKey])[],
 ): ReadonlyMap<string, readonly RegisterCall[]> {
   const byKey = new Map<string, RegisterCall[]>();
   for (const [op, parts] of counted) {
@@ -52,9 +55,7 @@ function callsByKey(
   return byKey;
 }
 
-function effectsOf(
-  parts: readonly (readonly [string, Part])[],
-): Pick<StoreCall, "found" | "wrote"> {
+function effectsOf(parts: PartsByKey): Pick<StoreCall, "found" | "wrote"> {
   const found = new Map<string, string | undefined>();
   const wrote = new Map<string, string | undefined>();
   for (const [key, part] of parts) {
@@ -64,10 +65,11 @@ function effectsOf(
   return { found, wrote };
 }
 
-function partsOf(op: Operation, keys: readonly string[]): readonly (readonly [string, Part])[] {
+function partsOf(op: Operation, keys: readonly string[]): PartsByKey {
   const { action, state, seen } = op;
   const found = (key: string): Part => ({ found: { value: seen?.get(key) } });
   const wrote = (value: string | undefined): Part => ({ wrote: { value } });
+
   switch (action.kind) {
     case "put":
       return [[action.key, wrote(action.value)]];

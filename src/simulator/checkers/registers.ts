@@ -5,27 +5,27 @@ import { describeOperation, type Operation } from "../clients/operation.ts";
 import { Violation } from "./violation.ts";
 
 const name = "registers";
-/** Orders searched for one key; beyond these it is undecided, which is a failure. */
+/** The limit of the search for one key. Beyond it the result is undecided, which is a failure. */
 const searchStepsMax = 1_000_000;
 
 /** What an operation reads from a register and writes to it; undefined means no key. */
 export interface RegisterCall {
   readonly op: Operation;
   readonly callUs: number;
-  /** Infinite without a response: then it happened at some time after the call, or never. */
+  /** This is infinite without a response: the call then took effect at any later time, or never. */
   readonly returnUs: number;
-  /** Values that it must have found; absent: whatever. */
+  /** The value that it must have found. Without this field, any value fits. */
   readonly found?: { readonly value: string | undefined };
   readonly wrote?: { readonly value: string | undefined };
 }
 
-/** A beginning of an order: which calls are in it, and the value after them. */
+/** The beginning of an order: the calls that have been placed, and the value after them. */
 interface Prefix {
-  /** All completed calls before this one are in. */
+  /** All completed calls before this position have been placed. */
   readonly low: number;
-  /** Completed calls from `low` on that are in, ascending. */
+  /** The positions of the later completed calls that have been placed, in ascending order. */
   readonly ahead: readonly number[];
-  /** Bits of the indeterminate calls that are in. */
+  /** One bit for each indeterminate call that has been placed. */
   readonly indeterminate: bigint;
   readonly value: string | undefined;
 }
@@ -37,18 +37,19 @@ export function checkRegister(key: string, calls: readonly RegisterCall[]): void
   const search = new Search(calls);
   const stuck = search.run();
   if (stuck === undefined) return;
+
   const reason =
     stuck === "undecided" ? "undecided" : `no order explains ${describeOperation(stuck.op)}`;
   throw new Violation(name, `${key}: ${reason} among ${calls.length} operations`);
 }
 
 class Search {
-  /** In order of calls. */
+  /** The calls that received a response, ordered by their start. */
   readonly #completed: readonly RegisterCall[];
   readonly #indeterminate: readonly RegisterCall[];
   readonly #seen = new Set<string>();
   #stack: Prefix[] = [];
-  /** The furthest that any order came, for the message. */
+  /** The furthest that any order got. The error message names the call at this position. */
   #longestPrefixLength = 0;
 
   constructor(calls: readonly RegisterCall[]) {
@@ -64,7 +65,7 @@ class Search {
     );
   }
 
-  /** @returns undefined for an order, else the call that none could place. */
+  /** @returns the call that no order could place, or undefined if a valid order exists. */
   run(): RegisterCall | "undecided" | undefined {
     this.#push({ low: 0, ahead: [], indeterminate: 0n, value: undefined });
     for (let steps = 0; ; steps++) {
@@ -72,12 +73,13 @@ class Search {
       if (prefix === undefined) return this.#completed[this.#longestPrefixLength];
       if (prefix.low === this.#completed.length) return undefined;
       if (steps > searchStepsMax) return "undecided";
+
       this.#longestPrefixLength = Math.max(this.#longestPrefixLength, prefix.low);
       this.#extend(prefix);
     }
   }
 
-  /** Any call may be next that was made before the earliest return of those that are not in. */
+  /** A call can be next if it started before any of the unplaced calls returned. */
   #extend(prefix: Prefix): void {
     const next: number[] = [];
     let returnUsMin = Number.POSITIVE_INFINITY;
@@ -88,13 +90,15 @@ class Search {
       returnUsMin = Math.min(returnUsMin, call.returnUs);
       next.push(i);
     }
-    // A read that fits now fits nowhere better.
+
+    // A read changes nothing, so if one fits now, no alternative needs to be tried.
     const read = next.find((i) => this.#isReadThatFits(i, prefix.value));
     if (read !== undefined) {
       this.#takeCompleted(prefix, read);
       return;
     }
-    // Taken from the end of the stack: completed calls are tried first, in order of calls.
+
+    // The stack reverses this order: completed calls are tried first, beginning with the earliest.
     for (const [bit, call] of this.#indeterminate.entries()) {
       if (call.callUs <= returnUsMin) this.#takeIndeterminate(prefix, bit, call);
     }
@@ -109,6 +113,7 @@ class Search {
   #takeCompleted(prefix: Prefix, i: number): void {
     const call = this.#completed[i];
     if (call === undefined || !fits(call, prefix.value)) return;
+
     const ahead = [...prefix.ahead, i].sort((a, b) => a - b);
     let { low } = prefix;
     while (ahead[0] === low) {

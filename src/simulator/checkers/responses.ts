@@ -30,7 +30,7 @@ export class ResponseChecker {
     this.#writes = writes;
   }
 
-  /** A put, or a txn that put, says that it happened at `revision`. */
+  /** Checks a put, alone or in a txn, that was acknowledged at `revision`. */
   put(op: Operation, key: string, value: string, revision: number): void {
     const state = this.#history.at(key, revision);
     check(
@@ -56,6 +56,7 @@ export class ResponseChecker {
       this.#checkFresh(op, revision);
       return;
     }
+
     check(
       count === 1 && this.#history.deletes(key, revision),
       name,
@@ -64,9 +65,10 @@ export class ResponseChecker {
     this.#writes.onDone(op, revision);
   }
 
-  /** The txn of a clear: a deletion of all keys, then the marker. */
+  /** Checks the txn of a clear, which deletes all keys and then puts the marker. */
   cleared(op: Operation, markerKey: string, value: string, result: TxnResponse): void {
     this.put(op, markerKey, value, result.header.revision);
+
     const [first] = result.responses;
     const count = first?.kind === "deleteRange" ? first.response.deleted : -1;
     const before = this.#liveKeys(result.header.revision - 1).length;
@@ -78,7 +80,7 @@ export class ResponseChecker {
     );
   }
 
-  /** The previous key-values of a clear. */
+  /** Checks the previous key-values that a clear returned. */
   clearedRows(op: Operation, { responses: [first], header }: TxnResponse): void {
     const { revision } = header;
     const kvs = first?.kind === "deleteRange" ? first.response.prevKvs : [];
@@ -100,10 +102,12 @@ export class ResponseChecker {
       name,
       () => `${describeOperation(op)}: the compare has the wrong result at ${revision}`,
     );
+
     if (succeeded) {
       this.put(op, key, value, revision);
       return undefined;
     }
+
     const [first] = result.responses;
     if (first?.kind !== "range") {
       throw new Violation(name, `${describeOperation(op)} reads nothing`);
@@ -112,7 +116,7 @@ export class ResponseChecker {
     return this.#rows(op, [key], first.response, revision);
   }
 
-  /** A read of one key, or of all, linearizable unless `stale`. @returns values by key. */
+  /** Checks a read of one key or all, linearizable unless `stale`. @returns the values by key. */
   read(
     op: Operation,
     result: RangeResponse,
@@ -125,6 +129,7 @@ export class ResponseChecker {
       name,
       () => `${describeOperation(op)} returns a future revision, ${result.header.revision}`,
     );
+
     const revision = at > 0 ? at : result.header.revision;
     const keys = key === undefined ? this.#liveKeys(revision).sort() : [key];
     return this.#rows(op, keys, result, revision);
@@ -157,6 +162,7 @@ export class ResponseChecker {
       () =>
         `${describeOperation(op)} finds ${result.kvs.length} of ${liveKeys.length} at ${revision}`,
     );
+
     for (const [i, key] of liveKeys.entries()) {
       const value = this.#checkRow(op, key, result.kvs[i], revision);
       if (value !== undefined) seen.set(key, value);
@@ -172,10 +178,13 @@ export class ResponseChecker {
   ): string | undefined {
     const want = this.#history.at(key, revision);
     const found = row === undefined ? undefined : keyAndStateOf(row);
-    check(
+
+    const matches =
       found === undefined
         ? want === undefined
-        : found.key === key && isSameState(found.state, want),
+        : found.key === key && isSameState(found.state, want);
+    check(
+      matches,
       name,
       () =>
         `${describeOperation(op)} sees ${describe(found?.state)} at ${revision}, it is ${describe(want)}`,

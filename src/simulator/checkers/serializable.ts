@@ -29,7 +29,7 @@ export class Serializable {
   /**
    * @param options.revisionMin `lastRevisionOf` at the start of the read, which may outlast newer
    * ones.
-   * @param options.key undefined: all keys.
+   * @param options.key is undefined for a read of all keys.
    */
   read(
     id: MemberId,
@@ -43,6 +43,7 @@ export class Serializable {
       name,
       () => `${describeOperation(op)}: m${id} goes back from ${revisionMin} to ${revision}`,
     );
+
     this.#revisionMin.set(id, Math.max(this.lastRevisionOf(id), revision));
     this.#responses.read(op, result, { key, at: 0, stale: true });
   }

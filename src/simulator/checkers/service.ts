@@ -1,6 +1,6 @@
-// Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients,
-// the work of other clients finishes within its bound at every healthy member. The idle cluster
-// then sends little.
+// Liveness: the work of ordinary clients finishes within its bound at every healthy member, even
+// while a minority is faulty and other clients are slow, stalled or flooding. Afterwards, the idle
+// cluster sends little.
 import { LeaseId, noLease } from "../../base/brand.ts";
 import { errCompacted, errLeaseExists, errLeaseNotFound } from "../../base/errors.ts";
 import {
@@ -35,15 +35,14 @@ const resendUs = 2_000_000;
 
 type Work = "request" | "watcher" | "expiry" | "handover" | "compaction";
 
-/** Each counts from the start of the work, or from a later election. */
+/** Each bound counts from the start of the work, or from a later election. */
 const boundsUs: Readonly<Record<Work, number>> = {
   // It includes the client's retries after rejections.
   request: resendUs + 1_000_000,
   watcher: 2_000_000,
   // The TTL and 1.5 election timeouts (src/docs/internals/leases.md).
   expiry: 1_000_000 * holderTtlSec + 1_500_000 + resendUs,
-  // The lock connection rejects some reads, and then delays the removal of the key by up to a
-  // second.
+  // The lock connection rejects some reads, and then delays the key's removal by up to a second.
   handover: resendUs + 2_000_000,
   // A slow watcher may delay it for 5 s, and again with a long message that begins meanwhile. The
   // store then writes up to two batches.
@@ -51,15 +50,11 @@ const boundsUs: Readonly<Record<Work, number>> = {
 };
 /** Without this limit, elections could extend the bounds for ever. */
 const electionsMax = 4;
-/**
- * Per second. In each tick, a member may send a heartbeat and a probe of 2 KiB to each other one.
- */
+/** Bytes per second and link. In each tick, a link may carry a heartbeat and a probe of 2 KiB. */
 const idleLinkBytesMax = 25_000;
-/**
- * Per second, for each member that is behind. The leader repeats 32 KiB per tick (raft/backoff.ts).
- */
+/** Bytes per second and lagging member. The leader repeats 32 KiB per tick (raft/backoff.ts). */
 const idleRepeatedBytesMax = 400_000;
-/** Long enough to include data that is repeated after a pause. */
+/** The period is long enough to include data that is repeated after a pause. */
 const idlePeriodSec = 3;
 /** Members that are behind may still catch up at first. */
 const idlePeriodsMax = 3;
@@ -71,7 +66,7 @@ const retryUs = 50_000;
 const promptReadUs = 1_000;
 const slowReadUs = 600_000;
 const stalledReadUs = 2 ** 31;
-/** No larger than the large values of the workload. */
+/** A txn is no larger than the large values of the workload. */
 const txnBytesMax = 4_000;
 const holderLease = LeaseId(5n << 60n);
 const waiterLease = LeaseId(holderLease + 1n);
@@ -114,15 +109,18 @@ class ServiceCheck {
     if (flood > 0 && memoryBytes > 0) {
       for (const member of this.#serving) disturbing.fillWatchers(member);
     }
+
     const watchers = this.#serving.map(
       (member) => [member, this.#watch(member, promptReadUs)] as const,
     );
     // Reconnecting would cure a stall.
     for (const [, client] of watchers) client.stay();
+
     if (stalledClients > 0) this.#watch(this.#anyMember(), slowReadUs);
     this.#put([putRequest(copiedKey, copiedValue, false)]);
     if (stalledClients === 2) disturbing.pauseReader(this.#anyMember());
     if (flood > 0) disturbing.flood(this.#serving);
+
     this.#checkDeadHolder(() => {
       this.#putManyKeys();
       // It starts only now, so that it can stall in the middle of the deletion's events.
@@ -131,12 +129,14 @@ class ServiceCheck {
       if (config.features.largeDeletion === 1) this.#deleteManyKeys();
       for (const member of this.#serving) this.#checkWriteAndRead(member);
     });
+
     const revision = checkers.history.latest;
     const sinceUs = this.#cluster.queue.nowUs;
     for (const [member, client] of watchers) {
       this.#await("watcher", member, () => client.hasReached(revision), sinceUs);
     }
     this.#checkCompaction(revision);
+
     disturbing.end();
     for (const client of this.#watchClients) client.close();
     this.#checkIdle();
@@ -152,30 +152,31 @@ class ServiceCheck {
     const granter = grant(holderLease, holderTtlSec);
     const grantedUs = queue.nowUs;
     const isExpired = (): boolean => granter.member?.service.leases.exists(holderLease) === false;
+
     const holder = this.#anyMember();
     const waiter = this.#anyMember();
     const holds = this.#lock(holder, holderLease, isExpired);
     this.#await("handover", holder, () => holds() || isExpired());
     const hasTakenOver = this.#lock(waiter, waiterLease, () => false);
+
     meanwhile();
     this.#await("expiry", granter, isExpired, grantedUs);
     this.#await("handover", waiter, hasTakenOver);
     this.#propose(CommandKind.leaseRevoke, encodeLeaseIdRequest(new Writer(), { id: waiterLease }));
   }
 
-  /**
-   * Even without previous values, the events of their deletion exceed the memory for one revision.
-   */
+  /** Even without previous values, the events of deleting these keys exceed a revision's memory. */
   #putManyKeys(): void {
     const { features } = this.#cluster.config;
     if (features.largeDeletion === 0) return;
+
     const isByLease = features.largeDeletion === 2;
-    // The budget applies to revisions of more than 256 rows, unless the seed has lowered that
-    // number.
+    // The budget applies to revisions of more than 256 rows, unless the seed lowers that limit.
     const countMin = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
     const bytes = 1.1 * revisionBytesOf(features);
     const count = Math.max(countMin, Math.ceil(bytes / txnBytesMax));
     const keyBytes = Math.ceil(bytes / count);
+
     const puts = Array.from({ length: count }, (_, i) => ({
       ...putRequest(`${deletedPrefix}${i}`.padEnd(keyBytes, "."), `v${i}`, false),
       lease: isByLease ? holderLease : noLease,
@@ -194,6 +195,7 @@ class ServiceCheck {
   #checkWriteAndRead(member: SimMember): void {
     const { workload, disturbing, config } = this.#cluster;
     if (config.features.flood > 0) disturbing.burst(member);
+
     for (const isRead of [false, true]) {
       const isDone = this.#repeat((onEnd) =>
         workload.probe(member, (state) => onEnd(state === "done"), { isRead }),
@@ -207,6 +209,7 @@ class ServiceCheck {
     checkers.watches.onCompact(revision);
     const body = encodeCompactionRequest(new Writer(), { revision, physical: true });
     this.#propose(CommandKind.compact, body);
+
     const sinceUs = queue.nowUs;
     for (const member of this.#serving) {
       const isSwept = (): boolean => (member.applier?.store.sweptRevision ?? 0) >= revision;
@@ -221,6 +224,7 @@ class ServiceCheck {
     for (let period = 1; ; period++) {
       const before = network.sentBytes;
       this.#cluster.run(1_000_000 * idlePeriodSec);
+
       const behind = members.filter(({ applier }) => applier?.revision !== checkers.history.latest);
       const bytesMax = links * idleLinkBytesMax + behind.length * idleRepeatedBytesMax;
       const bytes = Math.round((network.sentBytes - before) / idlePeriodSec);
@@ -242,16 +246,18 @@ class ServiceCheck {
       readUsMax,
       isMeasured: readUsMax === promptReadUs,
     });
+
     this.#watchClients.push(client);
     client.begin();
     return client;
   }
 
-  /** @returns whether the lock has been granted. */
+  /** @returns a function that reports whether the lock has been granted. */
   #lock(member: SimMember, lease: LeaseId, isOver: () => boolean): () => boolean {
     const { world, checkers } = this.#cluster;
     const parts = { address: `client ${lease}`, member, checker: checkers.locks };
     const latest = (): number => checkers.history.latest;
+
     let connection: LockConnection | undefined;
     return this.#repeat((onEnd) =>
       member.withService((service) => {
@@ -264,8 +270,7 @@ class ServiceCheck {
   #put(requests: readonly PutRequest[]): void {
     const success = requests.map((request) => ({ kind: "put", request }) as const);
     const body = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    // With a small budget these are large writes, which compete with the flood for several slow
-    // batches.
+    // With a small budget, these large writes compete with the flood for several slow batches.
     const isStoreSlow = this.#cluster.members.some(({ disk }) => disk.isStoreSlow);
     this.#propose(CommandKind.txn, body, isStoreSlow ? 6 * slowStoreUs : 0);
   }
@@ -283,11 +288,12 @@ class ServiceCheck {
         }),
       ),
     );
+
     this.#await("request", member, isDone, this.#cluster.queue.nowUs + extraUs);
     return member;
   }
 
-  /** Sends a request until it succeeds. @returns whether it has. */
+  /** Sends a request until it succeeds. @returns a function that reports whether it has. */
   #repeat(send: (onEnd: (isDone: boolean) => void) => void): () => boolean {
     let hasSucceeded = false;
     const onEnd = (isDone: boolean): void => {
@@ -319,6 +325,7 @@ class ServiceCheck {
   #noticeElection(): void {
     const term = highestTerm(this.#cluster.members);
     if (term === this.#term) return;
+
     this.#term = term;
     this.#restartedUs = Math.max(this.#restartedUs, this.#cluster.queue.nowUs);
     const held = term - this.#termBefore;

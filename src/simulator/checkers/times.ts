@@ -9,14 +9,14 @@ import { clockSkewMsMax } from "../../state/apply/spanSeries.ts";
 import { check, Violation } from "./violation.ts";
 
 const name = "times";
-/** More than the duration of a run and the ordinary skew. */
+/** This exceeds the duration of a run plus the ordinary clock skew. */
 const farAheadMs = 3_600_000;
 
 export class TimeChecker {
   readonly #onMark: (mark: string) => void;
-  /** By term: what the leader's clock showed for the entries after `lastIndex`. */
+  /** For each term, what the leader's clock showed for the entries after `lastIndex`. */
   readonly #appends = new Map<number, { readonly lastIndex: number; readonly wallMs: number }[]>();
-  /** By revision: the leader's clock, and the time that the first member reported. */
+  /** For each revision, the leader's clock and the time that the first member reported. */
   readonly #revisions: { readonly wallMs: number; reported?: { timeMs: number | undefined } }[] =
     [];
   readonly #checkedRevisions = new Map<MemberId, number>();
@@ -32,7 +32,7 @@ export class TimeChecker {
     appends.push({ lastIndex, wallMs });
   }
 
-  /** Called while the entry that creates the revision is applied. */
+  /** Call it while the entry that creates the revision is being applied. */
   onRevision(revision: number, { applied, appliedTerm }: Applier): void {
     const append = this.#appends.get(appliedTerm)?.findLast(({ lastIndex }) => lastIndex < applied);
     check(append !== undefined, name, () => `entry ${applied} was appended without a clock`);
@@ -49,6 +49,7 @@ export class TimeChecker {
     const checked = this.#checkedRevisions.get(id) ?? 1;
     const { revision: last, compactedRevision } = applier.store;
     if (checked === last) return;
+
     this.#checkedRevisions.set(id, last);
     for (let revision = Math.max(checked + 1, compactedRevision); revision <= last; revision++) {
       this.#checkRevision(id, applier, revision);
@@ -58,6 +59,7 @@ export class TimeChecker {
   #checkRevision(id: MemberId, applier: Applier, revision: number): void {
     const known = this.#revisions[revision];
     if (known === undefined) return;
+
     const { wallMs, reported } = known;
     const timeMs = applier.revisionTimes.timeOf(revision);
     const claim = (): string => `m${id} dates revision ${revision} of ${wallMs} at ${timeMs}`;
@@ -65,17 +67,21 @@ export class TimeChecker {
       check(timeMs === reported.timeMs, name, () => `${claim()}, earlier at ${reported.timeMs}`);
       return;
     }
+
     known.reported = { timeMs };
     if (timeMs === undefined) {
       const laterCount = this.#revisions.filter((other) => other.wallMs > wallMs).length;
       check(laterCount >= seriesMax, name, () => `${claim()}, although a series is free`);
       return;
     }
+
     const isExact = timeMs > wallMs - timestampIntervalMs && timeMs <= wallMs + clockSkewMsMax;
     check(isExact, name, claim);
     if (timeMs > wallMs) this.#onMark("time.raised");
+
     const previousMs = applier.revisionTimes.timeOf(revision - 1) ?? 0;
     if (timeMs === previousMs) return;
+
     const earlier = lookUpTime(applier, wallMs - timestampIntervalMs, wallMs);
     const isExcluded = earlier.kind !== "found" || earlier.revision < revision;
     check(isExcluded, name, () => `${claim()}, and includes it a second earlier`);
@@ -89,11 +95,15 @@ export class TimeChecker {
     const lookup = lookUpTime(applier, timeMs, nowMs);
     if (lookup.kind === "conflict") this.#onMark("time.conflict");
     if (lookup.kind !== "found") return;
+
     const { revision: last, compactedRevision } = applier.store;
     for (let revision = Math.max(2, compactedRevision); revision <= last; revision++) {
       const datedMs = applier.revisionTimes.timeOf(revision);
       if (datedMs === undefined || datedMs > nowMs) continue;
-      if (datedMs <= timeMs === revision <= lookup.revision) continue;
+
+      const isOldEnough = datedMs <= timeMs;
+      const isIncluded = revision <= lookup.revision;
+      if (isOldEnough === isIncluded) continue;
       throw new Violation(
         name,
         `${timeMs} selects ${lookup.revision}, but ${revision} has ${datedMs}`,
@@ -106,6 +116,7 @@ export class TimeChecker {
     const lookup = lookUpTime(applier, timeMs, timeMs);
     const isFound = lookup.kind === "found" && lookup.revision >= revision;
     if (isFound) this.#onMark("time.recovered");
+
     const isSkewed = lookup.kind === "conflict" && lookup.earlier.timeMs < timeMs + farAheadMs;
     check(isFound || isSkewed, name, () => `revision ${revision} is ${lookup.kind} at its time`);
   }

@@ -27,6 +27,7 @@ export function checkUsage(result: ScanResult, history: History): void {
       );
     }
   };
+
   expect("all keys", total, () => true);
   for (const prefix of prefixes) expect(prefix.name, prefix, (key) => key.startsWith(prefix.name));
   for (const listed of [...largestKeys, ...mostRewrittenKeys]) {
@@ -50,6 +51,7 @@ export function countsByKey(
       revisions: revisions + 1,
     });
   };
+
   for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted })) {
     add(key, history.at(key, compacted)?.value);
   }

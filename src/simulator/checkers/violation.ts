@@ -16,7 +16,7 @@
 
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** Name of the checker's file. */
+  /** The name of the checker's file, or one of the names above. */
   readonly checker: string;
 
   constructor(checker: string, message: string, options?: ErrorOptions) {

@@ -52,6 +52,7 @@ export class WatchLag {
       ([id, start]) => this.#upToDate.has(id) && start <= this.#revision + 1,
     );
     if (!isDue || this.#startRevisions.size === 0) return;
+
     this.#pendingProgress++;
     this.#member.later(pollUs, () => this.#checkProgress());
   }
@@ -59,6 +60,7 @@ export class WatchLag {
   onProgress(id: WatchId | undefined): void {
     this.#noticeSnapshot();
     if (id === undefined && this.#pendingProgress > 0) this.#pendingProgress--;
+
     if (this.#isStalled) return;
     for (const each of id === undefined ? this.#startRevisions.keys() : [id]) {
       this.#upToDate.add(each);
@@ -82,6 +84,7 @@ export class WatchLag {
   #checkProgress(): void {
     this.#noticeSnapshot();
     if (!this.isProgressPending) return;
+
     const isWorking = this.#member.member?.internals.hub.isCatchingUp === true;
     check(isWorking, name, () => `m${this.#member.id} ignores a progress request`);
     this.#member.later(pollUs, () => this.#checkProgress());
@@ -92,6 +95,7 @@ export class WatchLag {
     // A raised revision arrives together with the history ID, and precedes the first write.
     const isRaised = this.#historyId !== applier?.historyId && this.#member.isRestored;
     if (this.#applier !== applier || isRaised) this.#onLag();
+
     this.#applier = applier;
     this.#historyId = applier?.historyId;
   }

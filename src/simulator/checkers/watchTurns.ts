@@ -28,9 +28,11 @@ export class WatchTurns {
   /** The stream accepts nothing more after a message for this watcher. */
   onFilled(id: WatcherId, watchers: ReadonlyMap<WatcherId, Watcher>): void {
     if (watchers.get(id)?.pace !== Pace.behind) return;
+
     this.#watchersMax = Math.max(this.#watchersMax, watchers.size);
     for (const { id: other, pace, next } of watchers.values()) {
       if (other === id || pace === Pace.live) continue;
+
       const wait = this.#waits.get(other);
       const fills = wait?.next === next ? wait.fills + 1 : 1;
       this.#waits.set(other, { next, fills });

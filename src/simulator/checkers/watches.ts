@@ -11,7 +11,7 @@ const name = "watches";
 /** A watcher's key range and options. */
 export interface Watched {
   readonly from: string;
-  /** undefined: the one key. */
+  /** The end of the range, or undefined for a single key. */
   readonly to: string | undefined;
   readonly prevKv: boolean;
   readonly noPut: boolean;
@@ -20,7 +20,7 @@ export interface Watched {
 
 export class WatchChecker {
   readonly #history: History;
-  /** Highest revision that any client requested to compact. */
+  /** The highest revision that any client requested to compact. */
   #compacted = 0;
 
   constructor(history: History) {
@@ -82,6 +82,7 @@ export class WatchView {
   ): void {
     this.#fragments.push(...events);
     if (fragment) return;
+
     const received = this.#fragments;
     this.#fragments = [];
     const last = revisionOf(received.at(-1));
@@ -154,7 +155,7 @@ export class WatchView {
     return type === EventType.put && matchesState(kv, state);
   }
 
-  /** It may be missing when it was compacted, and only then. */
+  /** The previous key-value may be missing only if it was compacted. */
   #matchesPrevious({ prevKv }: WatchEventMessage, key: string, at: number): boolean {
     const before = this.watched.prevKv ? this.#checker.history.at(key, at - 1) : undefined;
     if (prevKv === undefined) return before === undefined || at - 1 < this.#checker.compacted;
@@ -177,8 +178,10 @@ function matchesState(kv: KeyValue, { value, created, modified, version }: KeySt
   );
 }
 
-const describeEvent = (event: WatchEventMessage | undefined): string =>
-  event?.kv === undefined
-    ? "nothing"
-    : `${event.type === EventType.put ? "put" : "delete"} ${toLatin1(event.kv.key)} at ` +
-      `${event.kv.modRevision} (before: ${event.prevKv?.modRevision ?? "nothing"})`;
+function describeEvent(event: WatchEventMessage | undefined): string {
+  if (event?.kv === undefined) return "nothing";
+
+  const kind = event.type === EventType.put ? "put" : "delete";
+  const before = event.prevKv?.modRevision ?? "nothing";
+  return `${kind} ${toLatin1(event.kv.key)} at ${event.kv.modRevision} (before: ${before})`;
+}

@@ -14,8 +14,9 @@ interface Tombstone {
 
 export class Writes {
   readonly #byValue = new Map<string, Operation>();
-  /** Revision at which an operation was seen to happen, by its number, and the other way round. */
+  /** The revision at which each operation was applied, by operation ID. */
   readonly #revisions: (number | undefined)[] = [];
+  /** The operation that created each revision. */
   readonly #operations: (Operation | undefined)[] = [];
   readonly #deletes: Operation[] = [];
   /** Revisions that deleted a key and put nothing: only responses identify their operations. */
@@ -27,7 +28,7 @@ export class Writes {
     if (op.action.kind === "delete") this.#deletes.push(op);
   }
 
-  /** Where an operation was seen to happen, acknowledged or not; complete after `finish`. */
+  /** Returns the revision of a write, acknowledged or not. Some are known only after `finish`. */
   revisionOf(op: Operation): number | undefined {
     return this.#revisions[op.id];
   }
@@ -41,6 +42,7 @@ export class Writes {
       this.#tombstones.push({ key: first.key, revision, appliedUs: nowUs });
       return;
     }
+
     const op = this.#byValue.get(put.state.value);
     check(op !== undefined, name, () => `revision ${revision} puts a value that no client sent`);
     this.#claim(op, revision);
@@ -51,7 +53,7 @@ export class Writes {
     this.#claim(op, revision);
   }
 
-  /** At the end, when nothing can happen any more. */
+  /** Call it at the end of the run, when no further write can be applied. */
   finish(): void {
     for (const [revision, op] of this.#operations.entries()) {
       check(
@@ -75,10 +77,12 @@ export class Writes {
     if (before !== undefined && before !== revision) {
       return `${describeOperation(op)} happens at ${before} and at ${revision}`;
     }
+
     const other = this.#operations[revision];
     if (other !== undefined && other !== op) {
       return `revision ${revision} belongs to ${describeOperation(op)} and ${describeOperation(other)}`;
     }
+
     if (revision <= op.floor) {
       return `${describeOperation(op)} happens at ${revision}, before it was requested`;
     }
@@ -88,7 +92,7 @@ export class Writes {
     return undefined;
   }
 
-  // A deletion without a response must be that of a delete with unknown outcome, one each.
+  // Each deletion without a response must belong to a different delete with an unknown outcome.
   // All of these may happen arbitrarily late, so the earliest call that fits is as good as any.
   #explainTombstones(): void {
     const unknown = this.#deletes.filter(
@@ -96,6 +100,7 @@ export class Writes {
     );
     for (const { key, revision, appliedUs } of this.#tombstones) {
       if (this.#operations[revision] !== undefined) continue;
+
       const at = unknown.findIndex(
         ({ action, callUs, floor }) =>
           action.kind === "delete" && action.key === key && callUs <= appliedUs && floor < revision,

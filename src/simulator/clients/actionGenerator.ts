@@ -1,5 +1,4 @@
-// Generates client actions: few keys, unique values, and compares based on what the client has
-// read.
+// Generates client actions: few keys, unique values, and compares based on earlier reads.
 import type { Prng } from "../../base/prng.ts";
 import type { History } from "../checkers/history.ts";
 import type { LoadConfig, SeedConfig } from "../seedConfig.ts";
@@ -7,7 +6,7 @@ import { type Action, type Guard, keysFrom, type Operation } from "./operation.t
 
 interface Observation {
   readonly value: string | undefined;
-  /** 0 for a missing key. */
+  /** The mod revision, or 0 for a missing key. */
   readonly modified: number;
 }
 
@@ -33,7 +32,7 @@ export class ActionGenerator {
     this.keys = Array.from({ length: config.keys }, (_, i) => `${keysFrom}${i}`);
   }
 
-  /** Highest revision that any client requested to compact. */
+  /** The highest revision that any client requested to compact. */
   get compacted(): number {
     return this.#compacted;
   }
@@ -41,6 +40,7 @@ export class ActionGenerator {
   next(client: number): Action {
     const random = this.#random;
     if (random.oneIn(this.#config.compact)) return this.#compact();
+
     const kind = random.integer(100);
     const key = this.#key();
     if (kind < 10) return { kind: "delete", key };
@@ -81,6 +81,7 @@ export class ActionGenerator {
   learn(client: number, op: Operation): void {
     const { action, seen, revision } = op;
     if (seen === undefined || action.kind === "old") return;
+
     const keys = "key" in action ? [action.key] : this.keys;
     for (const key of keys) {
       const pair = this.#history.at(key, revision);

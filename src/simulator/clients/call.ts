@@ -47,7 +47,7 @@ import { decodeRead, drawReadForm, encodeRead, type ReadForm, wellFormed } from 
 import { type KvRequest, kvPaths, listRequest, type Requests } from "./requests.ts";
 
 const name = "call";
-/** Ticks of its member that a request may take: the time it has, and a tick at either end. */
+/** The number of ticks that a request may take: its timeout, plus one tick at either end. */
 const responseTicksMax = requestTicksMax(defaultTiming) + 2;
 /** Clients wait or cancel after up to 2^17 µs. All orders of magnitude are equally likely. */
 const delayBitsMax = 17;
@@ -56,11 +56,11 @@ export interface CallParts {
   readonly world: World;
   readonly checkers: CheckerSet;
   readonly requests: Requests;
-  /** Shared by all calls, like that of a server. */
+  /** All calls share one writer, as they do in a server. */
   readonly writer: Writer;
-  /** Highest revision that any client requested to compact. */
+  /** Returns the highest revision that any client requested to compact. */
   readonly compacted: () => number;
-  /** Called once, in the member's thread. `error` is set for a rejection. */
+  /** This runs once, in the member's thread. `error` is set for a rejection. */
   readonly onEnd: (call: Call, state: OperationState, error: EtcdError | undefined) => void;
 }
 
@@ -71,7 +71,8 @@ export class Call {
   readonly #world: World;
   readonly #isSlow: boolean;
   readonly #willCancel: boolean;
-  /** Undefined for a write. */
+
+  /** How a read is sent. It is undefined for a write. */
   #form: ReadForm | undefined;
   #cancelHandler = (): void => {};
   #isApplied = false;
@@ -99,6 +100,7 @@ export class Call {
     this.#beginTick = this.at.ticks;
     this.#applier = this.at.applier;
     this.#revisionMin = this.#parts.checkers.serializable.lastRevisionOf(this.at.id);
+
     const { method, message } = this.#encodeRequest();
     const member = this.#observed(service);
     const kv = new KvService(member, new Headers(service), this.#parts.writer);
@@ -109,6 +111,7 @@ export class Call {
       delays: (wait: Wait, resume: () => void) => this.#delays(wait, resume),
       onEnd: (error: EtcdError | undefined, bytes: Uint8Array) => this.#onResponse(error, bytes),
     };
+
     this.#cancelHandler =
       method === "rangeStream"
         ? callStreamHandler(member, { ...request, handler: kv.rangeStream })
@@ -123,6 +126,7 @@ export class Call {
       : [];
     const write = this.#parts.requests.write(op.action, more);
     if (write !== undefined) return write;
+
     this.#form = drawReadForm(this.#world, op);
     return { method: this.#form.method, message: encodeRead(this.#parts.writer, op, this.#form) };
   }
@@ -134,6 +138,7 @@ export class Call {
       this.#onStep();
       return service.state.step(read);
     };
+
     return override(service, {
       // Every learner serves the workload, as a read replica does.
       rejectsClients: false,
@@ -156,14 +161,18 @@ export class Call {
         if (this.#isApplied) this.#onStep();
         else if (this.#form === undefined) sites.count("read.fetchedCompares");
         if (action.kind === "clear") sites.count("read.prevKv");
-        if (action.kind !== "clear" || id % 5 > 0) return service.continueRead(read);
-        sites.count("write.responseLost");
-        rejectRead(read, id);
+
+        if (action.kind === "clear" && id % 5 === 0) {
+          sites.count("write.responseLost");
+          rejectRead(read, id);
+        } else {
+          service.continueRead(read);
+        }
       },
     });
   }
 
-  /** Such a call is a read and then a write, each with its own time limit. */
+  /** A call with a range guard is a read and then a write, each with its own time limit. */
   get #hasRangeGuard(): boolean {
     return this.#world.config.features.rangeGuards > 0 && this.op.action.kind === "swap";
   }
@@ -179,6 +188,7 @@ export class Call {
     const { random, sites } = this.#world;
     if (wait === "part") sites.count("read.twice");
     if (!this.#isSlow || !random.oneIn(3)) return false;
+
     sites.count(`call.awaited.${wait}`);
     this.#hasWaited = true;
     this.#afterDelay(resume);
@@ -213,6 +223,7 @@ export class Call {
   #onResponse(error: EtcdError | undefined, bytes: Uint8Array): void {
     // The client has cancelled the call.
     if (this.#hasEnded) return;
+
     if (!this.#isApplied && !this.#hasWaited) this.#checkInTime();
     if (error === undefined) {
       this.op.revision = this.#form ? this.#checkRead(this.#form, bytes) : this.#checkWrite(bytes);
@@ -242,6 +253,7 @@ export class Call {
       name,
       () => `m${this.at.id} serves ${describeOperation(op)} during log repair`,
     );
+
     const response = decodeRead(op, form, bytes);
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
     if (form.request.serializable) {
@@ -249,6 +261,7 @@ export class Call {
     } else {
       op.seen = responses.read(op, response, { key, at: form.request.revision, stale: false });
     }
+
     if (form.method !== "range") this.#world.sites.count(`read.${form.method}`);
     if (form.request.sortOrder !== SortOrder.none && response.kvs.length > 1) {
       this.#world.sites.count("read.sorted");
@@ -264,6 +277,7 @@ export class Call {
     // All parts of a response must come from the same store.
     const hasParts = isStream || this.#world.config.features.memoryBytes > 0;
     const isReplaced = error === errLeaderChanged && hasParts && this.at.applier !== this.#applier;
+
     check(
       isCompacted || isReplaced || isUnavailable(error),
       name,
@@ -275,13 +289,18 @@ export class Call {
     const { sites, config } = this.#world;
     const isOverQuota = error.message.includes("quota exceeded for prefix");
     if (isOverQuota) sites.count("prefixQuota.rejected");
+
+    const { kind } = this.op.action;
+    const isInvalidCompaction =
+      kind === "compact" && (error === errCompacted || error === errFutureRevision);
+    // A write can be proposed before authentication is enabled, and be applied afterwards.
+    const isUnauthenticated = error === errUserEmpty && config.features.userClients > 0;
+    const isOutOfSpace = error === errNoSpace && mayRunOutOfSpace(config.features);
     const isExpected =
-      (isOverQuota && this.op.action.kind !== "delete") ||
-      (this.op.action.kind === "compact" &&
-        (error === errCompacted || error === errFutureRevision)) ||
-      // It was proposed before authentication was enabled, and applied afterwards.
-      (error === errUserEmpty && config.features.userClients > 0) ||
-      (error === errNoSpace && mayRunOutOfSpace(config.features));
+      (isOverQuota && kind !== "delete") ||
+      isInvalidCompaction ||
+      isUnauthenticated ||
+      isOutOfSpace;
     check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);
   }
 
@@ -291,6 +310,7 @@ export class Call {
     const { action } = op;
     const { responses } = this.#parts.checkers;
     const { revision } = wellFormed(decodeCompactionResponse(bytes)).header;
+
     if (action.kind === "put") {
       responses.put(op, action.key, action.value, revision);
       responses.previous(op, action.key, wellFormed(decodePutResponse(bytes)).prevKv, revision);

@@ -40,6 +40,7 @@ export class ConfigClient {
   begin(): void {
     const { queue, random, config } = this.#world;
     if (config.features.configUs === 0) return;
+
     queue.after(this.#isRunning ? 1 + random.integer(2 * config.features.configUs) : liftUs, () => {
       const member = anyOf(this.#world, this.#members);
       member.request((service) => this.#act(member, service));
@@ -55,12 +56,14 @@ export class ConfigClient {
   #act({ id, applier }: SimMember, service: MemberService): void {
     const { random, sites } = this.#world;
     if (applier === undefined) return;
+
     if (!this.#isRunning) {
       for (const { prefix, bytesMax } of applier.store.quotas.all) {
         if (bytesMax !== looseBytes) this.#setQuota(service, prefix, looseBytes, QuotaLimit.none);
       }
       return;
     }
+
     if (checkQuotaUse(id, applier, this.#history)) sites.count("prefixQuota.verified");
     if (random.oneIn(3)) this.#changeSetting(service);
     else this.#changeQuota(service);
@@ -74,6 +77,7 @@ export class ConfigClient {
       // The other clients expect NOSPACE only with this feature.
       "storage-quota": quotaBytes > 0 ? ["", `${quotaBytes}B`, `${2 * quotaBytes}B`] : [""],
     };
+
     const [name, texts] = anyOf(this.#world, Object.entries(choices));
     const body = settingRequest.encode(new Writer(), { name, text: anyOf(this.#world, texts) });
     this.#propose(service, CommandKind.setting, body);

@@ -31,7 +31,7 @@ const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, p
 
 export class DisturbingClients {
   readonly #world: World;
-  /** Incremented to end the repeating puts. */
+  /** Incrementing this number ends the repeating puts. */
   #generation = 0;
   #paused: { readonly member: SimMember; readonly cancel: () => void } | undefined;
 
@@ -62,6 +62,7 @@ export class DisturbingClients {
       onDenied: () => this.#world.sites.count("watch.evicted"),
       onStopped: () => {},
     };
+
     this.#withKv(member, ({ watches }) => {
       const stream = watches.open(sink);
       for (let i = 0; ; i++) {
@@ -115,6 +116,7 @@ export class DisturbingClients {
   /** A member of an earlier release may put any number of copies into one batch. */
   readonly #putOrCopyMany = (member: SimMember): void => {
     this.burst(member, 1);
+
     const copies = this.#world.random.integer(burstPuts);
     const completion = { onOutcome: () => {}, onRejected: () => {} };
     this.#withKv(member, (service) => {

@@ -1,5 +1,4 @@
-// A client that sends bursts of puts to one member, and a bystander whose put must not wait behind
-// them.
+// A client that sends bursts of puts to one member, and a bystander that must not wait behind them.
 import { defaultTiming } from "../../member/events.ts";
 import { check } from "../checkers/violation.ts";
 import type { SimMember } from "../simMember.ts";
@@ -49,6 +48,7 @@ export class GreedyClient {
     const member = this.#members[this.#world.random.integer(this.#members.length)];
     const service = member?.member?.service;
     if (!this.#isRunning || member?.isUp !== true || service === undefined) return;
+
     const { ticks } = member;
     const { term, leader } = service.status();
     const revisions: number[] = [];
@@ -57,6 +57,7 @@ export class GreedyClient {
         if (state === "done") revisions.push(op.revision);
       });
     }
+
     this.#send(bystanderId, member, (state, op) => {
       // On a follower, the network can lose or reorder a batch, so that later ones overtake it.
       const isUndisturbed =
@@ -64,9 +65,9 @@ export class GreedyClient {
         service.term === term &&
         member.ticks - ticks < defaultTiming.electionTicks;
       if (state !== "done" || !isUndisturbed) return;
+
       this.#world.sites.count("fairness.verified");
-      // The order of revisions counts, since a response can wait for its previous row to be
-      // fetched.
+      // Revisions give the order, since a response can be delayed while its previous row is read.
       const served = revisions.filter((revision) => revision < op.revision).length;
       check(
         served <= overtakingPutsMax,

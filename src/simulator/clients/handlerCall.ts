@@ -49,11 +49,15 @@ export function callHandler(
   const call = new SimCall(request);
   const unary = new Map([[path, handler]]);
   const methods = withMethodRules(service, { unary, stream: new Map() });
-  lend(message, (lent) => (removals?.wrap(methods) ?? methods).unary.get(path)?.(call, lent));
+
+  lend(message, (lent) => {
+    const wrapped = removals?.wrap(methods) ?? methods;
+    wrapped.unary.get(path)?.(call, lent);
+  });
   return () => call.cancel();
 }
 
-/** The same for a method that responds to one request with a stream. */
+/** Works like `callHandler`, for a method that responds to one request with a stream. */
 export function callStreamHandler(
   service: MemberService,
   request: HandlerRequest & { readonly handler: StreamMethod },
@@ -62,6 +66,7 @@ export function callStreamHandler(
   const call = new SimCall(request);
   const stream = new Map([[path, handler]]);
   const methods = withMethodRules(service, { unary: new Map(), stream });
+
   call.stream = methods.stream.get(path)?.(call) ?? noopStreamHandler;
   lend(message, (lent) => call.stream.onMessage(lent));
   call.stream.onHalfClose();
@@ -81,6 +86,7 @@ class SimCall implements UnaryCall, StreamCall {
   readonly backlogBytes = 0;
   cancelled = false;
   stream = noopStreamHandler;
+
   readonly #request: HandlerRequest;
   readonly #received: Uint8Array[] = [];
   #onCancel = (): void => {};
@@ -159,6 +165,7 @@ class SimCall implements UnaryCall, StreamCall {
         this.#readPart(rest, announcedBytes);
       }
     };
+
     const request = (): void => rest.request({ onPart, onFailed: (error) => this.fail(error) });
     if (!this.#delays("part", request)) request();
   }

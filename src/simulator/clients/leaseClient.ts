@@ -24,12 +24,12 @@ import { putRequest } from "./requests.ts";
 const name = "leases";
 const ttlSecMin = 2;
 const ttlSecMax = 5;
-/** Once in so many a client renews late, perhaps too late. */
+/** One renewal in this many is late, perhaps too late. */
 const lateRenewalOneIn = 4;
-/** Request timeout. */
+/** The timeout of a request. */
 const timeoutUs = 1_500_000;
 const pauseUsMax = 1_000_000;
-/** Above all that the servers pick, and far beyond what a number holds exactly. */
+/** The IDs are above all that members choose, and far beyond what a number holds exactly. */
 const firstLease = 1n << 61n;
 
 /** Receives the outcome of a request; undefined if it is unknown. */
@@ -64,6 +64,7 @@ export class LeaseClient {
     const lease = this.#checker.open(id);
     const { sites, queue } = this.#world;
     const callUs = queue.nowUs;
+
     this.#propose(CommandKind.leaseGrant, body, {
       onOutcome: (outcome) => {
         if (outcome.kind !== "leaseGrant") throw new Violation(name, "a grant has no lease");
@@ -90,7 +91,7 @@ export class LeaseClient {
     });
   }
 
-  /** Keeps it for a while, mostly. */
+  /** After a delay, usually renews the lease, and sometimes queries, revokes or abandons it. */
   #hold(lease: HeldLease, ttlSec: number): void {
     const { random, sites } = this.#world;
     // A late renewal arrives at about the time of expiry.
@@ -171,7 +172,7 @@ export class LeaseClient {
     kind: CommandKind,
     body: Uint8Array,
     on: {
-      /** Applied, and not rejected. */
+      /** Receives the outcome of a command that was applied and not rejected. */
       readonly onOutcome: (outcome: Outcome) => void;
       readonly onRejected: (error: EtcdError) => void;
       readonly next: OnDone;
@@ -181,8 +182,10 @@ export class LeaseClient {
       service.propose(kind, body, {
         onOutcome: (outcome) => {
           if (outcome.kind === "rejected" && this.#isExpected(outcome.error)) {
-            return done(undefined);
+            done(undefined);
+            return;
           }
+
           if (outcome.kind === "rejected") on.onRejected(outcome.error);
           else on.onOutcome(outcome);
           done("done");
@@ -195,7 +198,7 @@ export class LeaseClient {
     );
   }
 
-  /** At any member; `then` is called once, also without a response. */
+  /** Sends a request to any member. `then` is called once, even if no response arrives. */
   #request(then: OnDone, act: (service: MemberService, done: OnDone) => void): void {
     let isOver = false;
     const done: OnDone = (result) => {
@@ -203,6 +206,7 @@ export class LeaseClient {
       isOver = true;
       if (this.#holder.isRunning) then(result);
     };
+
     this.#world.queue.after(timeoutUs, () => done(undefined));
     this.#holder.withAnyService((service) => act(service, done));
   }

@@ -1,4 +1,4 @@
-// Shared by clients with leases: delays, lease IDs and the choice of a member.
+// What all clients with leases share: delays, lease IDs and the choice of a member.
 import { LeaseId } from "../../base/brand.ts";
 import type { MemberService } from "../../member/service.ts";
 import { encodeLeaseGrantRequest } from "../../protocol/proto/leaseCodec.ts";
@@ -12,7 +12,7 @@ const idsPerClient = 1_000_000n;
 export interface LeaseholderParts {
   readonly id: number;
   readonly members: readonly SimMember[];
-  /** Of all clients of its kind. */
+  /** The lowest lease ID of all clients of this kind. */
   readonly firstLease: bigint;
   readonly ttlSecMin: number;
   readonly ttlSecMax: number;
@@ -57,7 +57,9 @@ export class Leaseholder {
 
   nextLease(): LeaseRequest {
     const { ttlSecMin, ttlSecMax } = this.#parts;
-    const id = LeaseId(this.#nextId++);
+    const id = LeaseId(this.#nextId);
+    this.#nextId++;
+
     const ttlSec = ttlSecMin + this.#world.random.integer(ttlSecMax - ttlSecMin + 1);
     return { id, ttlSec, body: encodeLeaseGrantRequest(this.writer, { id, ttlSec }).slice() };
   }

@@ -28,14 +28,14 @@ const newLeaseOneIn = 10;
 const duplicateOneIn = 4;
 /** Once in so many timeouts, the client does not repeat its call at once. */
 const pauseOneIn = 3;
-/** Between those of other clients and those that the servers pick. */
+/** These IDs collide neither with those of other clients nor with those that members choose. */
 const firstLease = 3n << 60n;
 
 export interface LockClientParts {
   readonly id: number;
   readonly members: readonly SimMember[];
   readonly checker: LockChecker;
-  /** Highest revision that any member has applied. */
+  /** Returns the highest revision that any member has applied. */
   readonly latest: () => number;
 }
 
@@ -43,7 +43,7 @@ export interface LockClientParts {
 interface Session {
   readonly lease: LeaseId;
   readonly isCampaign: boolean;
-  /** Otherwise, most of its calls time out soon. */
+  /** If this is false, most of its calls time out soon. */
   readonly isPatient: boolean;
   readonly isWritten: boolean;
 }
@@ -77,7 +77,7 @@ export class LockClient {
     this.#connections.delete(id);
   }
 
-  /** A key that remains would block the other clients until its lease expires. */
+  /** Usually revokes the old lease, since its key would block other clients until it expires. */
   #restart(): void {
     const lease = this.#session?.lease;
     if (lease !== undefined && !this.#world.random.oneIn(abandonOneIn)) {
@@ -87,6 +87,7 @@ export class LockClient {
         service.propose(CommandKind.leaseRevoke, body, ignored),
       );
     }
+
     this.#session = undefined;
     this.#holder.later(pauseUsMax, () => this.#grant());
   }
@@ -105,6 +106,7 @@ export class LockClient {
       if (!random.oneIn(expireOneIn)) this.#keepAlive(session, ttlSec);
       this.#lock(session, this.#holder.anyMember());
     };
+
     this.#holder.later(timeoutUsMax, () => first(() => this.#restart()));
     this.#holder.withAnyService((service) =>
       service.propose(CommandKind.leaseGrant, body, {
@@ -120,11 +122,13 @@ export class LockClient {
     const cancel = this.#sendLock(session, member, (isGranted) =>
       first(() => (isGranted ? this.#hold(session, member) : this.#restart())),
     );
+
     // The member may notice a timeout only after the client has repeated its call.
     this.#holder.later(session.isPatient ? timeoutUsMax : this.#anyScale(timeoutUsMax), () =>
       first(() => {
         if (random.oneIn(2)) cancel();
         else this.#holder.later(this.#anyScale(holdUsMax), cancel);
+
         const next = random.oneIn(2) ? member : this.#holder.anyMember();
         // Only a pause shows whether the cleanup leaves the key.
         if (random.oneIn(pauseOneIn)) {
@@ -134,6 +138,7 @@ export class LockClient {
         }
       }),
     );
+
     if (!random.oneIn(duplicateOneIn)) return;
     this.#holder.later(this.#anyScale(holdUsMax), () => {
       const cancelDuplicate = this.#sendLock(session, this.#holder.anyMember(), () => {});
@@ -161,9 +166,7 @@ export class LockClient {
     });
   }
 
-  /**
-   * The next call follows the response, or earlier: pipelined, or after the release is cancelled.
-   */
+  /** The next call may precede the response: it is then pipelined, or the release is cancelled. */
   #release(session: Session, member: SimMember): void {
     const { random } = this.#world;
     const first = this.#firstOnly();
@@ -174,6 +177,7 @@ export class LockClient {
         first(() => this.#continue(session, member)),
       );
     });
+
     this.#holder.later(this.#anyScale(pipelineUsMax), () =>
       first(() => {
         if (random.oneIn(3)) cancel();
@@ -192,16 +196,19 @@ export class LockClient {
     let cancel = (): void => {};
     let used: LockConnection | undefined;
     if (!member.isUp) return cancel;
+
     member.request((service) => {
       const { id, checker, latest } = this.#parts;
       used = this.#connections.get(member.id);
       if (used === undefined) {
-        const address = `lock client ${id}.${++this.#connectionCount}`;
+        this.#connectionCount++;
+        const address = `lock client ${id}.${this.#connectionCount}`;
         used = new LockConnection(this.#world, { address, member, service, checker, latest });
         this.#connections.set(member.id, used);
       }
       cancel = request(used);
     });
+
     return () =>
       member.later(0, () => {
         if (used === this.#connections.get(member.id)) cancel();
@@ -224,10 +231,7 @@ export class LockClient {
     return us >> this.#world.random.integer(9);
   }
 
-  /**
-   * Returns a function that runs only the first step that it is given, such as a response or a
-   * timeout.
-   */
+  /** Returns a function that runs only the first step it gets, such as a response or a timeout. */
   #firstOnly(): (step: () => void) => void {
     let isOver = false;
     return (step) => {

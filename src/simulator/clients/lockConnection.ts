@@ -36,13 +36,13 @@ import { callHandler, rejectRead } from "./handlerCall.ts";
 const rejectReadOneIn = 16;
 const cleanupUsMax = 1_000_000;
 const compareUsMax = 300_000;
-/** More than the commands that a call may need. */
+/** This exceeds the number of commands that a call may need. */
 const writesPerCallMax = 20;
 const name = Buffer.from(lockName);
 
 /**
- * Always true. A member checks it before it proposes the transaction, so later requests overtake
- * that.
+ * This compare always holds. A member evaluates it before it proposes the transaction, so later
+ * requests can overtake that transaction.
  */
 const longCompare: Compare = {
   result: CompareResult.less,
@@ -57,7 +57,7 @@ export interface LockConnectionParts {
   readonly member: SimMember;
   readonly service: MemberService;
   readonly checker: LockChecker;
-  /** Highest revision that any member has applied. */
+  /** Returns the highest revision that any member has applied. */
   readonly latest: () => number;
 }
 
@@ -92,7 +92,8 @@ export class LockConnection {
   readonly #writer = new Writer();
   readonly #queue: ObservedQueue;
   /**
-   * While the queue runs a check or the callback of a read: what a call that has waited must know.
+   * The revision that a call must have seen if it is granted the lock after waiting. It is set only
+   * while the queue runs a check or the callback of a read.
    */
   #floor = 0;
   /** The key that is written directly before each of its commands, and how many more times. */
@@ -101,6 +102,7 @@ export class LockConnection {
   constructor(world: World, parts: LockConnectionParts) {
     this.#world = world;
     this.#parts = parts;
+
     const service = override(parts.service, {
       readIndex: (read) => {
         const floor = parts.latest();
@@ -116,6 +118,7 @@ export class LockConnection {
       },
       as: (caller) => this.#withLateCommands(parts.service.as(caller)),
     });
+
     const defer = (run: () => void): void =>
       parts.member.later(0, () => this.#withFloor(parts.latest(), run));
     const commands = new QueueCommands(service, this.#writer);
@@ -124,8 +127,11 @@ export class LockConnection {
     });
     this.#queue = new ObservedQueue(service, commands, { defer, claims, removals: new Removals() });
     this.#queue.onCleanedUp = (call) => this.#onCleanedUp(call);
+
     service.txnObservers.add({
-      onTxn: () => service.status().isRepairing && this.#abandonCalls(),
+      onTxn: () => {
+        if (service.status().isRepairing) this.#abandonCalls();
+      },
       onReplaced: () => this.#abandonCalls(),
     });
     parts.member.drains.add((isTimeUp) => {
@@ -133,6 +139,7 @@ export class LockConnection {
       claims.stop();
       if (isTimeUp) this.#abandonCalls();
       if (claims.calls.size > 0) return false;
+
       // The member exits now, so it does nothing more for any call.
       for (const call of this.#queue.openCalls.keys()) this.#onCleanedUp(call);
       return true;
@@ -157,16 +164,19 @@ export class LockConnection {
     const request = checker.onCall(toLatin1(queueKey(name, lease)), lease, address);
     const isPipelined = this.#queue.removals.unfinished({ address, cancelled: false });
     if (isPipelined) sites.count("lock.pipelined");
+
     const onFirst = (place: QueuePlace, revision: number): void => {
       const { createRevision, enteredRevision } = place;
       const hasWaited = this.#queue.waitedPlaces.has(place);
       sites.count(hasWaited ? "lock.waited" : "lock.atOnce");
       if (enteredRevision > createRevision) sites.count("lock.repeated");
+
       // After waiting, a grant needs a quorum read or equally recent state.
       const floor = hasWaited ? this.#floor : enteredRevision;
       checker.onGrant(request, { createRevision, revision, floor });
       onEnd(true);
     };
+
     const spec = { name, lease, value, errExpired: errMutexExpired };
     let hasEntered = false;
     const handler: UnaryMethod = (call) => {
@@ -174,6 +184,7 @@ export class LockConnection {
       if (hasEntered) this.#queue.openCalls.set(call, request);
       this.#queue.enter(call, spec, { onFirst, onRejected: (error) => call.fail(error) });
     };
+
     return this.#call("/v3lockpb.Lock/Lock", handler, emptyBytes, (error) => {
       sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
       if (error !== undefined && isSafeToRepeat(error)) checker.onRejected(request);
@@ -193,6 +204,7 @@ export class LockConnection {
       onEnd();
     };
     if (form === "unlock") return this.#unlock(key, end);
+
     const deletion = { key, rangeEnd: emptyBytes, prevKv: false };
     const success = [{ kind: "deleteRange", request: deletion } as const];
     const txn = encodeTxnRequest(new Writer(), { compare: [longCompare], success, failure: [] });
@@ -213,6 +225,7 @@ export class LockConnection {
   #onCleanedUp(call: ClientCall): void {
     // A member cannot write once it learns of its removal.
     if (this.#parts.member.member?.internals.directory.isSelfRemoved) this.#abandonCalls();
+
     const request = this.#queue.openCalls.get(call);
     this.#queue.openCalls.delete(call);
     if (request) this.#world.queue.after(1, () => this.#parts.checker.onCleanedUp(request));
@@ -226,9 +239,11 @@ export class LockConnection {
     const { lease, remaining } = this.#written;
     const key = queueKey(name, lease);
     if (remaining === 0 || !toLatin1(command).includes(toLatin1(key))) return;
+
     this.#written.remaining--;
     this.#parts.checker.onWrite(toLatin1(key));
     this.#world.sites.count("lock.written");
+
     const exists = { ...isCreated({ key, createRevision: 0 }), result: CompareResult.greater };
     const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
     const success = [{ kind: "put", request: { key, value: name, lease, ...flags } } as const];
@@ -245,10 +260,7 @@ export class LockConnection {
     this.#floor = 0;
   }
 
-  /**
-   * Delays the cleanups of failed calls, as a partition does. Few seeds would have one at the right
-   * moment.
-   */
+  /** Delays the cleanups of failed calls, since few seeds have a partition at the right moment. */
   #withLateCommands(service: MemberService): MemberService {
     const { random } = this.#world;
     return override(service, {

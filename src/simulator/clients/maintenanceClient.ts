@@ -19,10 +19,7 @@ const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one chunk of a download. */
 const readUsMax = 100_000;
-/**
- * With the simulator's tiny steps, more scans of a long history would miss the deadline for
- * progress.
- */
+/** With the simulator's tiny steps, more scans of a long history would miss their deadline. */
 const openScansMax = 3;
 
 type RequestKind = "defragment" | "download" | "compaction" | "usage";
@@ -72,6 +69,7 @@ export class MaintenanceClient {
 
   #repeat(meanUs: number, request: (member: SimMember, service: MemberService) => void): void {
     if (meanUs === 0) return;
+
     const { queue, random } = this.#world;
     queue.after(1 + random.integer(2 * meanUs), () => {
       if (!this.#isRunning) return;
@@ -89,6 +87,7 @@ export class MaintenanceClient {
     const isCounted = kind === "download" || kind === "defragment";
     if (isCounted) coverage.open[kind]++;
     if (trace.on) trace.line(`m${id} receives a ${kind} request`);
+
     return () => {
       check(this.#open.delete(request), name, () => `m${id} responds twice to a ${kind} request`);
       if (isCounted) coverage.open[kind]--;
@@ -100,12 +99,14 @@ export class MaintenanceClient {
     const end = this.#track("defragment", member);
     const compacted = member.applier?.store.compactedRevision ?? -1;
     const { random, config } = this.#world;
+
     // A small store is replaced after a few writes to the disk.
     if (config.features.downloadUs > 0 && random.oneIn(4)) {
       member.later(random.integer(2 * config.disk.storeUsMax), () =>
         this.#download(member, service),
       );
     }
+
     service.defragment({
       onResult: () => {
         end();
@@ -131,9 +132,12 @@ export class MaintenanceClient {
     const { applier } = member;
     const { revision } = service.state;
     const stalls = random.oneIn(config.features.stalledDownload);
+
     const chunks: Buffer[] = [];
-    const resume = (): void =>
-      stalls && this.#mayStall ? member.later(5 * pollUs, resume) : run.resume();
+    const resume = (): void => {
+      if (stalls && this.#mayStall) member.later(5 * pollUs, resume);
+      else run.resume();
+    };
     const run = service.downloads.open({
       onBegin: () => {},
       onBytes: (bytes) => {
@@ -172,6 +176,7 @@ export class MaintenanceClient {
     const revision = this.#checkers.history.latest;
     this.#checkers.watches.onCompact(revision);
     const body = encodeCompactionRequest(this.#writer, { revision, physical: true });
+
     let isDone = false;
     const expectSwept = (expected: boolean): void =>
       check(
@@ -191,9 +196,13 @@ export class MaintenanceClient {
       // A member that stops responds early, and runs no later event.
       if (!isSwept(member, revision)) member.later(1, () => expectSwept(true));
     };
+
     service.propose(CommandKind.compact, body, {
       onOutcome: ({ kind }) => {
-        if (kind !== "compact") return end();
+        if (kind !== "compact") {
+          end();
+          return;
+        }
         service.compactionSettled(revision, onSettled);
         member.later(pollUs, poll);
       },

@@ -3,7 +3,7 @@
 /** The condition of a swap. */
 export type Guard =
   | { readonly kind: "value"; readonly value: string }
-  /** `value` is what the client saw at that mod revision. If the key did not exist, they are undefined and 0. */
+  /** `value` is what the client saw at that mod revision. A missing key has undefined and 0. */
   | { readonly kind: "mod"; readonly revision: number; readonly value: string | undefined }
   /** The key must not exist. */
   | { readonly kind: "absent" };
@@ -78,7 +78,8 @@ export function describeAction(action: Action): string {
     case "list":
       return `${action.serializable ? "serializable " : ""}list`;
     case "old":
-      return `${isOldList(action) ? "list" : `get ${action.key}`} at ${action.revision}`;
+      if (isOldList(action)) return `list at ${action.revision}`;
+      return `get ${action.key} at ${action.revision}`;
     case "compact":
       return `compact ${action.revision}`;
   }

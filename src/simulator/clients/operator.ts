@@ -15,9 +15,9 @@ const reuseIdOneIn = 3;
 
 export interface OperatorParts {
   readonly members: readonly SimMember[];
-  /** As committed. */
+  /** Returns the last committed membership. */
   readonly membership: () => Membership;
-  /** Those that were never members, in order. */
+  /** Returns the IDs that have never been members, in order. */
   readonly spares: () => readonly MemberId[];
   /** Former members, whose IDs must not be used again. */
   readonly removed: () => readonly MemberId[];
@@ -69,10 +69,12 @@ export class Operator {
     const request = this.#draw();
     const at = this.#chooseTarget();
     if (request === undefined || at?.isUp !== true) return;
+
     const { kind, id } = request;
     const target = { at: at.id };
     this.#open.add(target);
     if (trace.on) trace.line(`operator requests from m${at.id}: ${kind} m${id}`);
+
     const completion = {
       onResult: () => {
         this.#open.delete(target);
@@ -103,10 +105,12 @@ export class Operator {
     const pick = (ids: readonly MemberId[]): MemberId | undefined =>
       ids[random.integer(Math.max(1, ids.length))];
     const membership = this.#parts.membership();
+
     if (kind === "remove" || kind === "promote") {
       const id = pick(kind === "remove" ? everyMember(membership) : membership.learners);
       return id === undefined ? undefined : { kind, id };
     }
+
     const reusedId = random.oneIn(reuseIdOneIn) ? pick(this.#parts.removed()) : undefined;
     const id = reusedId ?? this.#parts.spares()[0];
     if (id === undefined) return undefined;

@@ -1,5 +1,4 @@
-// The ways in which a client can read the same keys: by Range, Txn or RangeStream, and in any
-// order.
+// The ways in which a client can read the same keys: by Range, Txn or RangeStream, in any order.
 import { joinBytes } from "../../base/bytes.ts";
 import { decodeRangeResponse, decodeTxnResponse } from "../../protocol/proto/decodeResponses.ts";
 import { encodeRangeRequest, encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";
@@ -28,8 +27,10 @@ export interface ReadForm {
 export function drawReadForm(world: World, { action }: Operation): ReadForm {
   const request = rangeRequestOf(action);
   if (world.config.features.readForms === 0) return { method: "range", request };
+
   const method = anyOf(world, ["range", "txn", "rangeStream"] as const);
   if (method === "rangeStream" || !world.random.oneIn(3)) return { method, request };
+
   const sortOrder = anyOf(world, [SortOrder.ascend, SortOrder.descend]);
   const sortTarget = anyOf(world, Object.values(SortTarget));
   return { method, request: { ...request, sortOrder, sortTarget } };
@@ -45,6 +46,7 @@ export function decodeRead(op: Operation, form: ReadForm, bytes: Uint8Array): Ra
   const response = rangeResponseOf(op, form, bytes);
   const { sortOrder, sortTarget } = form.request;
   if (sortOrder === SortOrder.none) return response;
+
   const ascending = sortOrder === SortOrder.ascend ? response.kvs : response.kvs.toReversed();
   check(
     ascending.every((kv, i) => compareBy(sortTarget, ascending[i - 1] ?? kv, kv) <= 0),
@@ -63,12 +65,14 @@ export function wellFormed<T>(response: T | Malformed): T {
 
 function rangeResponseOf(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
   if (form.method === "range") return wellFormed(decodeRangeResponse(bytes));
+
   if (form.method === "rangeStream") {
     const reader = new Reader(bytes);
     const parts = [] as Uint8Array[];
     while (reader.tag() !== 0) parts.push(reader.bytes());
     return wellFormed(reader.fault ?? decodeRangeResponse(joinBytes(parts)));
   }
+
   const { header, succeeded, responses } = wellFormed(decodeTxnResponse(bytes));
   const [first] = responses;
   check(first?.kind === "range", name, () => `${describeOperation(op)} reads nothing`);

@@ -1,4 +1,4 @@
-// Actions of the load as requests of the protocol.
+// Encodes the actions of the workload as requests of the protocol.
 
 import { noLease } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
@@ -20,7 +20,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { requestFor } from "../../state/read/range.ts";
 import { type Action, type Guard, isOldList, keysFrom, keysTo, markerKey } from "./operation.ts";
 
-/** By the name of the handler in `KvService`. */
+/** The path of each handler in `KvService`. */
 export const kvPaths = {
   range: "/etcdserverpb.KV/Range",
   rangeStream: "/etcdserverpb.KV/RangeStream",
@@ -32,7 +32,7 @@ export const kvPaths = {
 
 export interface KvRequest {
   readonly method: keyof typeof kvPaths;
-  /** Valid until the next request is made. */
+  /** The bytes are valid only until the next request is encoded. */
   readonly message: Uint8Array;
 }
 
@@ -106,11 +106,11 @@ export const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number)
   revision,
 });
 
-/** All keys of the load, ascending. */
+/** Builds a request for all keys of the workload, in ascending order. */
 export const listRequest = (revision = 0): RangeRequest =>
   rangeOf(bytesOf(keysFrom), bytesOf(keysTo), revision);
 
-/** Of an action that only reads. */
+/** Builds the request for an action that only reads. */
 export function rangeRequestOf(action: Action): RangeRequest {
   switch (action.kind) {
     case "get":

@@ -33,6 +33,7 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
   const service = withSmallScanSteps(parts.service, (store) => {
     compacted = store.compactedRevision;
   });
+
   const cancel = callStreamHandler(service, {
     path: usagePath,
     handler: (call) => usageStream(service, call),
@@ -42,8 +43,10 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
       isOpen = false;
       parts.onEnd();
       if (error !== undefined) {
-        return check(isUnavailable(error), name, () => `m${member.id} fails to scan: ${error}`);
+        check(isUnavailable(error), name, () => `m${member.id} fails to scan: ${error}`);
+        return;
       }
+
       const result: ScanResult = { ...JSON.parse(Buffer.from(response).toString()), compacted };
       check(
         result.revision >= revisionMin,
@@ -51,12 +54,14 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
         () => `m${member.id} scans revision ${result.revision}, requested at ${revisionMin}`,
       );
       checkUsage(result, history);
+
       sites.count("usage.verified");
       if (member.applier?.store.compactedRevision !== compacted) {
         sites.count("usage.overtakenByCompaction");
       }
     },
   });
+
   if (!random.oneIn(config.features.cancelledCalls)) return;
   member.later(random.integer(cancelUsMax), () => {
     if (!isOpen) return;
@@ -79,6 +84,7 @@ function withSmallScanSteps(service: MemberService, onScan: (store: Store) => vo
     views.set(store, view);
     return view;
   };
+
   const step: StateReader["step"] = (read) =>
     service.state.step(override(read, { step: (store, size) => read.step(viewOf(store), size) }));
   return override(service, {

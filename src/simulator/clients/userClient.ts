@@ -65,6 +65,7 @@ export class UserClient {
   #applySetup(changes: readonly Uint8Array[]): void {
     const [change, ...others] = changes;
     if (change === undefined || !this.#isRunning) return;
+
     let isDone = false;
     this.#withService((service) =>
       service.as(internalCaller).propose(CommandKind.auth, change, {
@@ -81,6 +82,7 @@ export class UserClient {
     const { queue, random } = this.#world;
     queue.after(1 + random.integer(pauseUsMax), () => {
       if (!this.#isRunning) return;
+
       const user = anyOf(this.#world, users);
       const key = anyOf(this.#world, keys);
       const roll = random.integer(20);
@@ -93,8 +95,10 @@ export class UserClient {
   }
 
   #put(user: string, key: string): void {
-    const value = `${this.#parts.id}-${++this.#values}`;
+    this.#values++;
+    const value = `${this.#parts.id}-${this.#values}`;
     const body = encodePutRequest(this.#writer, putRequest(key, value, false)).slice();
+
     this.#withService((service) =>
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {
@@ -136,9 +140,11 @@ export class UserClient {
         onDenied: () => this.#world.sites.count("permission.watchCancelled"),
         onStopped: () => {},
       };
+
       const as = service.as({ user, authRevision: undefined });
       const span = { key: Buffer.from(key), rangeEnd: emptyBytes };
       if (as.access.read(span) !== undefined) return;
+
       const stream = as.watches.open(sink);
       const wants = {
         prevKv: false,
@@ -148,6 +154,7 @@ export class UserClient {
         progress: false,
       };
       stream.create({ ...span, start: 0, wants, id: 0 });
+
       const { queue, random } = this.#world;
       queue.after(1 + random.integer(watchUsMax), () => stream.close());
     });
@@ -165,6 +172,7 @@ export class UserClient {
       () => this.#permission(role, key, kind),
       () => this.#change(AuthAction.roleRevoke, role, key),
     ])();
+
     this.#withService((service) =>
       service
         .as(internalCaller)
@@ -172,18 +180,19 @@ export class UserClient {
     );
   }
 
-  /** etcd's messages of one or two texts. */
+  /** Encodes one of etcd's auth requests that consist of at most two strings. */
   #change(action: AuthAction, first = "", second = ""): Uint8Array {
     this.#writer.string(0x12, second);
     this.#writer.string(0x0a, first);
     return encodeAuthChange(action, this.#writer.finish());
   }
 
-  /** AuthRoleGrantPermissionRequest */
+  /** Encodes an AuthRoleGrantPermissionRequest. */
   #permission(role: string, key: string, kind: number): Uint8Array {
     const permission = new Writer();
     permission.string(0x12, key);
     permission.integer(0x08, kind);
+
     this.#writer.bytes(0x12, permission.finish());
     this.#writer.string(0x0a, role);
     return encodeAuthChange(AuthAction.roleGrant, this.#writer.finish());

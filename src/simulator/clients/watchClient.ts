@@ -18,17 +18,15 @@ import type { World } from "../world.ts";
 import { keysFrom, keysTo } from "./operation.ts";
 
 const name = "watches";
-/** Before a client tries another member. */
+/** The longest delay before a client tries another member. */
 const retryUs = 20_000;
-/** Messages that wait to be read; with more the client takes nothing. */
+/** With this many unread messages, the client signals backpressure. */
 const inboxMax = 4;
 const watchersMax = 3;
-/** A watcher that begins in the past begins at most so far back, and so far ahead in the future. */
+/** How far in the past or in the future a watcher may start. */
 const pastRevisionsMax = 40;
 const futureRevisionsMax = 15;
-/**
- * Between two actions of a client: it leaves its member, cancels a watcher, or requests progress.
- */
+/** The longest time between two actions: leaving, replacing a watcher, or requesting progress. */
 const actionUsMax = 2_000_000;
 
 type Received =
@@ -43,7 +41,7 @@ interface Connection {
   readonly member: SimMember;
   readonly stream: WatchCalls;
   readonly lag: WatchLag;
-  /** Watchers that the client has heard to be created. */
+  /** The watchers whose confirmation the client has read. */
   readonly views: Map<WatchId, WatchView>;
   readonly inbox: Received[];
   /** The client has signalled backpressure to the hub. */
@@ -58,7 +56,7 @@ export interface WatchClientParts {
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;
-  /** Replaces the keys of the workload. */
+  /** A range to watch instead of the keys of the workload. */
   readonly range?: Pick<Watched, "from" | "to">;
   /** Its watchers start at once, and have no filter. */
   readonly isMeasured?: boolean;
@@ -162,17 +160,20 @@ export class WatchClient {
     const lag = new WatchLag(member);
     const turns = new WatchTurns(member.id, this.#world.sites);
     const take = (received: Received): boolean => {
-      if (inbox.push(received) === 1) this.#readLater();
+      inbox.push(received);
+      if (inbox.length === 1) this.#readLater();
       if (received.kind === "progress") lag.onProgress(received.id);
       if (received.kind === "compacted") lag.onCompacted(received.id);
-      const takesMore = inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0;
-      if (!takesMore) lag.setStalled(true);
-      if (!takesMore && received.kind === "events" && isLast(received.message)) {
+      if (inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0) return true;
+
+      lag.setStalled(true);
+      if (received.kind === "events" && isLast(received.message)) {
         turns.onFilled(received.id, stream.watchers);
       }
-      if (!takesMore && connection) connection.stalled = true;
-      return takesMore;
+      if (connection) connection.stalled = true;
+      return false;
     };
+
     const sink: WatchSink = {
       mustPostpone: () => this.#postpones(connection),
       onEvents: (id, message) => take({ kind: "events", id, message }),
@@ -184,18 +185,23 @@ export class WatchClient {
           name,
           () => `m${member.id} cancels watcher ${id}: ${error.message}`,
         );
+
         this.#world.sites.count("watch.interrupted");
         connection.isEnded = true;
         lag.setStalled(true);
         member.later(0, () => stream.close());
         take({ kind: "stopped" });
       },
-      onStopped: () => void take({ kind: "stopped" }),
+      onStopped: () => {
+        take({ kind: "stopped" });
+      },
     };
+
     const stream = service.watches.open(sink);
     const connection: Connection = { member, stream, lag, views: new Map(), inbox, stalled: false };
     this.#connection = connection;
     this.#world.sites.count("watch.connect");
+
     for (const view of this.#views) this.#resume(connection, view);
     while (this.#views.length < 1 + (this.#parts.id % watchersMax)) {
       this.#watch(connection, service);
@@ -206,6 +212,7 @@ export class WatchClient {
   #postpones(connection: Connection): boolean {
     const { config, random, sites, queue } = this.#world;
     if (config.features.memoryBytes === 0 || !random.oneIn(8)) return false;
+
     sites.count("watch.postponed");
     connection.lag.setStalled(true);
     queue.after(1 + random.integer(this.#readUsMax), () => this.#drain(connection));
@@ -217,7 +224,9 @@ export class WatchClient {
     const now = service.state.revision + 1;
     const start = this.#parts.isMeasured ? 0 : this.#drawStart(now);
     const next = start === 0 ? now : start;
-    const title = `watcher ${id}.${++this.#watcherCount}`;
+
+    this.#watcherCount++;
+    const title = `watcher ${id}.${this.#watcherCount}`;
     const view = new WatchView(title, this.#drawWatched(), { checker, next });
     this.#views.push(view);
     this.#create(connection, view, start);
@@ -235,6 +244,7 @@ export class WatchClient {
     const rangeEnd = Buffer.from(to ?? "", "latin1");
     const id = connection.stream.create({ key, rangeEnd, start, wants, id: 0 });
     if (typeof id === "string") throw new Violation(name, `a watch of ${from} is rejected: ${id}`);
+
     connection.lag.onCreate(id, start);
     connection.inbox.push({ kind: "created", id, view });
     if (connection.inbox.length === 1) this.#readLater();
@@ -245,7 +255,7 @@ export class WatchClient {
     }
   }
 
-  /** Mostly from now on; 0 says so. */
+  /** Returns a revision in the future or the past, or, half of the time, 0 for "from now on". */
   #drawStart(now: number): number {
     const { random, sites } = this.#world;
     const kind = random.integer(4);
@@ -254,6 +264,7 @@ export class WatchClient {
       return now + random.integer(futureRevisionsMax);
     }
     if (kind > 1) return 0;
+
     sites.count("watch.past");
     return Math.max(1, now - random.integer(pastRevisionsMax));
   }
@@ -281,6 +292,7 @@ export class WatchClient {
   #read(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
+
     for (const received of connection.inbox.splice(0)) {
       if (received.kind === "stopped") {
         this.#disconnect();
@@ -288,6 +300,7 @@ export class WatchClient {
       }
       this.#handle(connection, received);
     }
+
     if (!connection.stalled) return;
     connection.stalled = false;
     this.#world.sites.count("watch.stall");
@@ -337,10 +350,12 @@ export class WatchClient {
   #replaceOne(connection: Connection): void {
     const [first] = connection.views;
     if (first === undefined) return;
+
     const [id, view] = first;
     this.#world.sites.count("watch.cancel");
     connection.views.delete(id);
     this.#views.splice(this.#views.indexOf(view), 1);
+
     this.#runAtMember(connection, (service) => {
       connection.lag.onCancel(id);
       check(connection.stream.cancel(id), name, () => `cannot cancel watcher ${id}`);
@@ -348,7 +363,7 @@ export class WatchClient {
     });
   }
 
-  /** In the member's thread, if the stream is still there then. */
+  /** Runs `act` in the member's thread, if the stream is still open by then. */
   #runAtMember(connection: Connection, act: (service: MemberService) => void): void {
     const { member } = connection;
     member.later(0, () => {
@@ -365,9 +380,11 @@ export class WatchClient {
       for (const view of connection.views.values()) view.onProgress(received.revision);
       return;
     }
-    // Ignores messages for a cancelled watcher.
+
+    // Messages for a cancelled watcher are ignored.
     const view = received.id === undefined ? undefined : connection.views.get(received.id);
     if (view === undefined) return;
+
     const { sites } = this.#world;
     switch (received.kind) {
       case "events":

@@ -1,5 +1,4 @@
-// Clients: each has one request at a time, at any member, and tries the next member when that
-// fails.
+// Clients that each send one request at a time to any member, and try the next member if it fails.
 
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace } from "../../base/errors.ts";
@@ -13,7 +12,7 @@ import { bystanderId, GreedyClient } from "./greedyClient.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
 
-/** Before a client tries another member. */
+/** The delay before a client tries another member. */
 const retryUs = 20_000;
 
 /** A client switches members once in this many requests, to spread the load. */
@@ -44,6 +43,7 @@ export class Workload {
     this.#world = world;
     this.#checkers = checkers;
     this.#members = members;
+
     this.#actions = new ActionGenerator(world.random, world.config, checkers.history);
     this.#greedy = new GreedyClient(world, members, (client, member, onEnd) => {
       const action = client === bystanderId ? this.#actions.smallPut() : this.#actions.put();
@@ -74,7 +74,7 @@ export class Workload {
     }
   }
 
-  /** No new requests; pending ones continue. */
+  /** Stops sending requests. Pending ones continue. */
   end(): void {
     this.#running = false;
     this.#greedy.end();
@@ -109,6 +109,7 @@ export class Workload {
   #act(client: Client, action: Action): void {
     const member = this.#members[client.at % this.#members.length];
     if (!this.#running || member === undefined) return;
+
     const retry = (): void => {
       client.at = (client.at + 1) % this.#members.length;
       this.#world.queue.after(retryUs, () => this.#act(client, this.#actions.again(action)));
@@ -117,6 +118,7 @@ export class Workload {
       retry();
       return;
     }
+
     const onEnd = (state: OperationState, op: Operation, error?: EtcdError): void => {
       if (state === "unknown" || error === errNoLeader || error === errNoSpace) {
         retry();
@@ -126,13 +128,14 @@ export class Workload {
       }
     };
     this.#issue({ client: client.id, action, member, onEnd });
+
     const { random, config } = this.#world;
     if (action.kind === "clear" && random.oneIn(config.features.compactAfterClear)) {
       this.#writeAndCompact(member);
     }
   }
 
-  /** Pipelined, so that the compaction is applied while the deletion is still in progress. */
+  /** Pipelines the requests, so that the compaction is applied while the deletion is running. */
   #writeAndCompact(member: SimMember): void {
     const compact = { kind: "compact", revision: this.#checkers.history.latest + 3 } as const;
     for (const action of [this.#actions.put(), this.#actions.put(), compact]) {
@@ -160,12 +163,14 @@ export class Workload {
       seen: undefined,
       swapped: false,
     };
+
     this.operations.push(op);
     this.#checkers.writes.onCall(op);
     if (action.kind === "compact") this.#checkers.watches.onCompact(action.revision);
     if (trace.on) {
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
     }
+
     const call = new Call(op, member, this.#callParts, client <= prober);
     this.#open.set(call, (state, error) => onEnd(state, op, error));
     member.request((service) => call.begin(service));
@@ -184,16 +189,17 @@ export class Workload {
     const then = this.#open.get(call);
     if (then === undefined) return;
     this.#open.delete(call);
+
     const { queue, trace } = this.#world;
     const { op } = call;
     op.state = state;
     if (state === "done") op.returnUs = queue.nowUs;
     if (trace.on) {
       const revision = state === "done" ? ` at ${op.revision}` : "";
-      trace.line(
-        `client ${op.client} receives #${op.id}: ${state}${revision}${error ? ` (${error.message})` : ""}`,
-      );
+      const reason = error ? ` (${error.message})` : "";
+      trace.line(`client ${op.client} receives #${op.id}: ${state}${revision}${reason}`);
     }
+
     then(state, error);
   }
 }

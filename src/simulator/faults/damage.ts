@@ -8,13 +8,14 @@ export const damageKinds = ["flip", "lost", "misdirected"] as const;
 export type DamageKind = (typeof damageKinds)[number];
 
 export class LogCorrupter {
-  /** By file: bytes from the start that lie before what the last opening wrote and synced. */
+  /** For each file, the number of bytes before the data that the last opening wrote and synced. */
   readonly #ends = new Map<string, number>();
 
-  /** @param disk right after a log was opened on it: the opening has sealed what it found. */
+  /** @param disk one on which a log has just been opened, which seals the existing entries. */
   constructor(disk: FaultyDisk) {
     for (const [name, { current }] of disk.files) {
       if (!name.endsWith(".log")) continue;
+
       const writes = disk.writes.filter((write) => write.name === name);
       const used = current.findLastIndex((byte) => byte !== 0) + 1;
       const end = Math.min(used, ...writes.map(({ offset }) => offset));
@@ -27,17 +28,20 @@ export class LogCorrupter {
     const names = [...this.#ends.keys()].filter((name) => disk.files.has(name));
     const name = names[random.integer(names.length)];
     if (name === undefined) return undefined;
+
     const end = this.#ends.get(name) ?? 0;
     if (kind === "flip") {
       const offset = random.integer(end);
       disk.flip(name, offset, random.integer(8));
       return `a bit of ${name} flips at ${offset}`;
     }
+
     const at = sectorWithin(end, random);
     if (kind === "lost") {
       disk.patch(name, at, new Uint8Array(sector));
       return `a sector of ${name} is empty at ${at}`;
     }
+
     const from = sectorWithin(end, random);
     const bytes =
       disk.files.get(name)?.current.slice(from, from + sector) ?? new Uint8Array(sector);

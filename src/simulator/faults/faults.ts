@@ -11,7 +11,7 @@ import { crashSites, snapshotSites } from "./sites.ts";
 const hitsMax = 30;
 const slowSyncUsMax = 600_000;
 const slownessMax = 400;
-/** Longer than an election, so that messages arrive from an earlier term. */
+/** This exceeds an election, so that messages arrive from an earlier term. */
 const slowLinkUsMax = 4_000_000;
 /** A link that gets slower and slower does so in steps. */
 const slowerByUs = 200_000;
@@ -32,6 +32,7 @@ export class Faults {
   readonly #members: readonly SimMember[];
   readonly #network: Network;
   readonly #weightedKinds: readonly FaultKind[];
+
   readonly #injectors: Readonly<Record<FaultKind, (member: SimMember) => void>> = {
     crash: (member) => this.#crash(member),
     crashLeader: (member) => this.#crash(this.#leader() ?? member),
@@ -82,6 +83,7 @@ export class Faults {
     reconnect: (member) =>
       this.partial.reconnect(this.#world.random.oneIn(2) ? (this.#leader() ?? member) : member),
   };
+
   #running = true;
   #hasLeader = false;
 
@@ -100,6 +102,7 @@ export class Faults {
     for (const member of this.#members) this.#skew(member);
     const { queue, config } = this.#world;
     if (config.faults.gapUs > 0) this.#next();
+
     const { preVoteFromUs } = config;
     if (preVoteFromUs === 0) return;
     queue.after(preVoteFromUs, () => {
@@ -114,6 +117,7 @@ export class Faults {
     const isFirst = !this.#hasLeader;
     this.#hasLeader = true;
     if (!this.#running || isFirst || !random.oneIn(config.faults.partitionAtElection)) return;
+
     sites.count("partitionAtElection");
     // The previous leader may be isolated, so heal before the new partition.
     this.#network.healLinks();
@@ -125,6 +129,7 @@ export class Faults {
     this.#running = false;
     const { trace, sites } = this.#world;
     if (trace.on) trace.line("heal");
+
     this.#network.heal();
     this.partial.end();
     for (const member of this.#members) {
@@ -172,6 +177,7 @@ export class Faults {
 
   #crashAgain(member: SimMember, crashesLeft: number): void {
     if (crashesLeft === 0 || !this.#running) return;
+
     member.crash("loop");
     member.restartLater(1_000);
     this.#world.queue.after(this.#upTo(loopUptimeUsMax), () =>
@@ -183,9 +189,11 @@ export class Faults {
   #rollBack(member: SimMember): void {
     // As with damage, the minority that may be affected is undefined while the members change.
     if (!member.isUp || this.#world.config.operator.gapUs > 0) return;
+
     member.crash("disk image");
     const restore = member.disk.saveImage();
     member.restartLater(1_000);
+
     this.#undoLater(this.#upTo(imageAgeUsMax), () => {
       if (!member.isUp) return;
       this.#crash(member);
@@ -198,12 +206,17 @@ export class Faults {
   #stop(member: SimMember, pollsLeft = drainPollsMax): void {
     let isDrained = true;
     member.run(() => {
-      for (const drain of member.drains) isDrained = drain(pollsLeft === 0) && isDrained;
+      for (const drain of member.drains) {
+        if (!drain(pollsLeft === 0)) isDrained = false;
+      }
     });
     if (!isDrained && pollsLeft > 0) {
-      member.later(drainPollUs, () => this.#running && this.#stop(member, pollsLeft - 1));
+      member.later(drainPollUs, () => {
+        if (this.#running) this.#stop(member, pollsLeft - 1);
+      });
       return;
     }
+
     member.handle({ kind: "stop" });
     this.#crash(member);
   }
@@ -215,11 +228,13 @@ export class Faults {
     const armed = random.integer(kinds) === 0 ? crashSites : snapshotSites;
     const site = armed[random.integer(armed.length)];
     if (site === undefined || !member.isUp) return;
+
     if (armed === snapshotSites) {
-      // It passes there only when it has missed so much that it needs a snapshot.
+      // A member passes these sites only if it has missed so much that it needs a snapshot.
       member.crash("lags behind");
       member.restartLater(lagUs + this.#upTo(this.#world.config.faults.downUsMax));
     }
+
     // Logs are compacted only a few times per incarnation.
     const isRare = armed === snapshotSites || site.startsWith("log.compact");
     sites.arm(member.id, site, this.#upTo(isRare ? 1 : hitsMax));
@@ -258,6 +273,7 @@ export class Faults {
   #delayThenIsolate(member: SimMember): void {
     const slowUsMax = this.#upTo(slowLinkUsMax);
     const others = this.#members.filter((each) => each !== member);
+
     // The delay grows gradually, so that the member sees no gap.
     const slowDown = (us: number): void => {
       if (!this.#running) return;
@@ -266,6 +282,7 @@ export class Faults {
         this.#world.queue.after(slowerEachUs, () => slowDown(us + slowerByUs));
         return;
       }
+
       for (const { id } of others) this.#network.partition(member.id, id);
       this.#healLater();
     };

@@ -6,7 +6,7 @@ import type { World } from "../world.ts";
 const packetBytesMax = 1_400;
 const flapUs = 500_000;
 const stepUsMax = 2_500_000;
-/** From the exit of a process until a peer has evidence of it. */
+/** The longest time from the exit of a process until a peer has evidence of it. */
 const evidenceUsMax = 100_000;
 const redialUsMax = 100_000;
 
@@ -14,7 +14,7 @@ export class PartialFaults {
   readonly #world: World;
   readonly #members: readonly SimMember[];
   readonly #network: Network;
-  /** Incremented to end the repeating faults. */
+  /** Incrementing this number ends the repeating faults. */
   #generation = 0;
 
   constructor(world: World, members: readonly SimMember[], network: Network) {
@@ -126,6 +126,7 @@ export class PartialFaults {
       },
       (): void => member.start(),
     ];
+
     let atUs = 0;
     for (const step of steps) {
       queue.after(atUs, step);

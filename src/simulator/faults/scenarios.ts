@@ -18,7 +18,7 @@ export interface Scenario {
   /** The number of new terms, and by how many it may be exceeded. */
   readonly elections: 0 | 1;
   readonly moreElections?: number;
-  /** From then on, writes have normal latency. Missing: there is no healthy majority. */
+  /** The time until writes have normal latency. It is absent if there is no healthy majority. */
   readonly recoveryMs?: number;
   /** The member that need not serve its clients. */
   readonly unavailable?: "leader" | "follower";

@@ -1,5 +1,4 @@
-// Named and counted fault injection points. A member can be set to crash the nth time it passes
-// one.
+// Named and counted fault injection points. A member can be set to crash on its nth pass of one.
 import type { MemberId } from "../../base/brand.ts";
 
 /** Steps of a member between which it may die. */
@@ -26,7 +25,7 @@ export const snapshotSites: readonly CrashSite[] = crashSites.filter((site) =>
 );
 export type CrashSite = (typeof crashSites)[number];
 
-/** Unwinds a member that dies at a site. Members do not catch what they do not know. */
+/** Unwinds the stack of a member that crashes at a site. Members never catch unknown errors. */
 export class CrashSignal extends Error {
   override readonly name = "CrashSignal";
 }
@@ -49,7 +48,7 @@ export class Sites {
     this.#counts.set(fault, (this.#counts.get(fault) ?? 0) + 1);
   }
 
-  /** The member will die at its n-th passage of the site, from 1. */
+  /** The member will crash when it has reached the site `hits` times. */
   arm(member: MemberId, site: CrashSite, hits: number): void {
     this.#armed.set(member, { site, hitsLeft: hits });
   }
@@ -58,13 +57,15 @@ export class Sites {
     this.#armed.delete(member);
   }
 
-  /** @throws {CrashSignal} when the member was to die here. */
+  /** @throws {CrashSignal} if the member is due to crash here. */
   pass(member: MemberId, site: CrashSite): void {
     if (this.#armed.size === 0) return;
     const armed = this.#armed.get(member);
     if (armed?.site !== site) return;
+
     armed.hitsLeft--;
     if (armed.hitsLeft > 0) return;
+
     this.#armed.delete(member);
     this.count(`crash at ${site}`);
     throw new CrashSignal(`${member} crashes at ${site}`);

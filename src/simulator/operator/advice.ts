@@ -22,14 +22,20 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
     }
     observations = yield* settled(operator);
   }
+
   if (!observations.some(isServing)) {
     yield* recoverMajority(operator);
     observations = yield* settled(operator);
   }
+
   const serving = allHosts.filter((host) => isServing(observations[host]));
   const via = serving[random.integer(serving.length)] ?? 0;
   const kept = observations[via];
-  if (!isServing(kept)) return operator.expect(false, "no member serves after the recovery");
+  if (!isServing(kept)) {
+    operator.expect(false, "no member serves after the recovery");
+    return;
+  }
+
   const isKept = (one: Observation | undefined): boolean =>
     isServing(one) && one.historyId === kept.historyId;
   // A host that has returned to an earlier membership has the same history ID.
@@ -38,6 +44,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
   const others = allHosts.filter(
     (host) => !isKept(observations[host]) || hasOtherMembers(observations[host]),
   );
+
   if (others.length > 0) operator.note("advice: replace the other members");
   for (const host of others) yield* operator.stop(host);
   for (const host of others) yield* operator.retry("a removal", () => operator.remove(host, via));
@@ -45,6 +52,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
     yield* operator.retry("a join", () => operator.join(host, via));
     yield* operator.expectSoon([host], "the new member serves", ([one]) => isKept(one));
   }
+
   const isHealthy = (one: Observation): boolean =>
     isKept(one) &&
     isServing(one) &&
@@ -73,14 +81,16 @@ export function* settled(operator: Operator): Steps<readonly Observation[]> {
   }
 }
 
-/** The runbook "The majority", or "From a snapshot file" if no host has data. */
+/** Follows the runbook "The majority", or "From a snapshot file" if no host has data. */
 function* recoverMajority(operator: Operator): Steps {
   operator.note("advice: recover from the loss of the majority");
   for (const host of allHosts) yield* operator.stop(host);
+
   for (const host of allHosts) {
     if (operator.diskOf(host).hasServed && (yield* operator.force(host))) return;
     yield* operator.stop(host);
   }
+
   const restored = operator.hosts.kind === "init" || operator.hosts.isGrown ? [0] : allHosts;
   for (const host of restored) yield* operator.restore(host, "right");
   for (const host of restored) yield* operator.start(host);

@@ -22,7 +22,7 @@ export type Observation =
       readonly state: "serving";
       readonly clusterId: string;
       readonly memberId: string;
-      /** All that it lists. */
+      /** The IDs in its member list. */
       readonly memberIds: readonly string[];
       readonly historyId: string;
       readonly keys: readonly string[];
@@ -38,6 +38,7 @@ export interface Hosts {
   readonly unreachableHost: number | undefined;
   /** Whether the initial cluster of each host is that host alone, as with kubeadm. */
   readonly isGrown: boolean;
+
   /** Starts the cluster for the first time; with `isGrown`, only its first member. */
   create(): Result<void>;
   /** Does not wait for the member. A frozen one resumes, and a running one is not affected. */
@@ -46,6 +47,7 @@ export interface Hosts {
   freeze(host: number): Result<void>;
   /** Cuts the power. */
   stop(host: number): Result<void>;
+
   /** Replaces the disk with an empty one, and keeps the previous one. */
   wipe(host: number): Result<void>;
   /** Takes an image of the disk. */
@@ -54,8 +56,9 @@ export interface Hosts {
   putBack(host: number): Result<void>;
   /** From the next start on, the host runs Quorlet, with --from-etcd if it has etcd's data. */
   convert(host: number): Result<void>;
-  /** Takes the step that a member which has given way names for its next start, if it names one. */
+  /** If the member has yielded to another cluster, follows its advice for starting it again. */
   resume(host: number): Result<void>;
+
   save(host: number, file: SnapshotFile): Result<void>;
   /**
    * Writes to an empty disk. With `init` or `isGrown`, the member is the only one of its cluster.
@@ -63,10 +66,12 @@ export interface Hosts {
   restore(host: number, file: SnapshotFile): Result<void>;
   /** Forces a copy of the disk on another address, writes to it if it serves, and discards it. */
   runClone(host: number): Result<void>;
+
   /** @returns whether the cluster of `via` now has no member on that host. */
   remove(host: number, via: number): Result<boolean>;
   /** Adds a member for an empty disk, which the next start uses. @returns false if that fails. */
   join(host: number, via: number): Result<boolean>;
+
   /** @returns whether the put was acknowledged. */
   put(host: number, key: string): Result<boolean>;
   observe(host: number): Result<Observation>;

@@ -43,11 +43,13 @@ function* findUnreportedConflict(operator: Operator): Steps<string | undefined> 
   for (const host of allHosts) {
     if (isServing(yield* operator.observe(host))) keys.set(host, yield* operator.put(host));
   }
+
   const writers: (Serving & { readonly host: number; readonly key: string })[] = [];
   for (const [host, key] of keys) {
     const observation = yield* operator.observe(host);
     if (key !== undefined && isServing(observation)) writers.push({ ...observation, host, key });
   }
+
   for (const from of writers) {
     for (const to of writers) {
       const dials =
@@ -69,15 +71,18 @@ function* findUnreportedConflict(operator: Operator): Steps<string | undefined> 
  */
 export function* checkFormerMembersStayDown(operator: Operator): Steps<boolean> {
   if (operator.hosts.kind !== "init") return false;
+
   const observations = yield* settled(operator);
   const former = allHosts.filter((host) => observations[host]?.state === "otherCluster");
   if (former.length === 0) return false;
+
   for (const host of allHosts) yield* operator.stop(host);
   for (const host of former) yield* operator.start(host);
   yield* settled(operator);
   for (const host of former) {
     operator.expect(!(yield* operator.put(host)), `h${host} gave way, but accepts writes again`);
   }
+
   for (const host of allHosts) yield* operator.start(host);
   return true;
 }

@@ -44,6 +44,7 @@ export class Operator {
   readonly attemptedPuts: Disk[] = [];
   /** The hosts that start etcd. */
   readonly etcdHosts = new Set<number>();
+
   #hasForced = false;
   readonly #wipedDisks = new Map<number, Disk>();
   readonly #trace: (line: string) => void;
@@ -83,11 +84,13 @@ export class Operator {
   *force(host: number): Steps<boolean> {
     yield* this.stop(host);
     yield* this.convert(host);
+
     this.note(`force h${host}`);
     this.#hasForced = true;
     const disk = this.diskOf(host);
     this.startedDisks[host]?.add(disk);
     yield* resultOf(this.hosts.start(host, { force: true }));
+
     const [result] = yield* this.until([host], ([one]) => one?.state !== "waiting");
     disk.isForced ||= result?.state === "serving";
     return result?.state === "serving";
@@ -123,6 +126,7 @@ export class Operator {
   *putBack(host: number): Steps {
     const disk = this.#wipedDisks.get(host);
     if (disk === undefined) return;
+
     yield* this.stop(host);
     this.note(`put back the previous disk of h${host}`);
     yield* resultOf(this.hosts.putBack(host));
@@ -147,6 +151,7 @@ export class Operator {
     yield* this.wipe(host);
     this.note(`join h${host} through h${via}`);
     if (!(yield* resultOf(this.hosts.join(host, via)))) return false;
+
     this.disks[host] = { origin: "joined" };
     yield* this.start(host);
     return true;
@@ -154,10 +159,12 @@ export class Operator {
 
   /** @returns the key, if the put was acknowledged. */
   *put(host: number): Steps<string | undefined> {
-    const key = `key${this.attemptedPuts.push(this.diskOf(host))}`;
+    this.attemptedPuts.push(this.diskOf(host));
+    const key = `key${this.attemptedPuts.length}`;
     const isAcknowledged = yield* resultOf(this.hosts.put(host, key));
     this.note(`put ${key} through h${host}: ${isAcknowledged ? "acknowledged" : "failed"}`);
     if (!isAcknowledged) return undefined;
+
     this.puts.set(key, this.diskOf(host));
     yield* this.observe(host);
     return key;
@@ -175,6 +182,7 @@ export class Operator {
     if (observation.state === "lostLog" || observation.state === "otherCluster") {
       this.#checkStopIsJustified(host);
     }
+
     const hasData = disk.hasServed || disk.origin === "right" || disk.origin === "wrong";
     const isWrong = observation.state === "removed" && hasData && !this.removedHosts.has(host);
     this.expect(!isWrong, `h${host} has left for good, although nobody removed it`);
@@ -184,10 +192,12 @@ export class Operator {
   /** Losing one disk of three voters loses no acknowledged write. */
   #checkNothingIsLost(host: number, { keys }: Serving): void {
     if (this.wipedHosts.size > 1 || this.removedHosts.size > 1 || this.#hasForced) return;
-    // There, a restore creates a cluster of one member.
+
+    // With `init`, or in a grown cluster, a restore creates a cluster of one member.
     const isRestored = ({ origin }: Disk): boolean => origin === "right" || origin === "wrong";
     const disks = this.startedDisks.flatMap((started) => [...started]);
     if ((this.hosts.kind === "init" || this.hosts.isGrown) && disks.some(isRestored)) return;
+
     const lost = [...this.puts.keys()].filter((key) => !keys.includes(key));
     this.expect(lost.length === 0, `h${host} serves without the acknowledged ${lost.join(", ")}`);
   }

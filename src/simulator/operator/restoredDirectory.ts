@@ -25,6 +25,7 @@ export function fillDirectory({ members, log, backend }: DataDirectory, contents
   const { rows, entries = [], hardState = { term, vote: noMember, commit: index } } = contents;
   const membership = { voters: members.map(({ id }) => id), outgoing: [], learners: [] };
   log.save({ hardState, entries, snapshot: { index, term, membership } }, true, () => {});
+
   const metaRows = [
     ...rows,
     { key: configurationsKey, value: encodeConfigurations([{ index, membership }]) },

@@ -56,7 +56,7 @@ const conversionThemes = [
   ["convert", "convert", "import", "restore", "putBack"],
   ["convertAndForce", "convert", "force"],
 ] as const;
-/** These do so for a cluster that began with one member. */
+/** These take the place of `themes` for a cluster that began with one member. */
 const grownThemes = [
   ["restoreFirst", "put"],
   ["restoreUnused", "put"],
@@ -102,10 +102,12 @@ class Sequence {
     if (this.#hosts.isGrown) yield* this.#grow();
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
+
     for (const file of ["wrong", "right", undefined] as const) {
       if (!this.#beginsUnused) yield* operator.retry("a put", () => operator.put(0));
       if (file !== undefined) yield* resultOf(this.#hosts.save(0, file));
     }
+
     // A member stores its commit index with a delay.
     yield* resultOf(this.#hosts.pause(1));
   }
@@ -140,6 +142,7 @@ class Sequence {
       yield* operator.start(host);
       yield* resultOf(this.#hosts.pause(this.#random.integer(4)));
     }
+
     if (operator.removedHosts.size > 0) return;
     if (this.#hosts.kind === "conversion") return yield* this.#checkConvertedCluster();
     yield* this.#checkFlagsReplaceNothing();
@@ -152,6 +155,7 @@ class Sequence {
     const other = (host + 1 + this.#random.integer(2)) % allHosts.length;
     const others = allHosts.filter((one) => one !== host);
     if (action === "repeat") return yield* this.#perform(...this.#last);
+
     this.#last = [action, host];
     switch (action) {
       case "stop":
@@ -192,9 +196,8 @@ class Sequence {
       case "restoreAndForce":
       case "convertAndForce":
         for (const one of allHosts) {
-          yield* action === "convertAndForce"
-            ? operator.convert(one)
-            : operator.restore(one, "right");
+          if (action === "convertAndForce") yield* operator.convert(one);
+          else yield* operator.restore(one, "right");
         }
         yield* operator.force(host);
         yield* operator.put(host);
@@ -209,7 +212,8 @@ class Sequence {
         return yield* this.#startUnused(0, "unusedRestore");
       case "restoreFirst":
         for (const one of [1, 2]) {
-          yield* this.#random.oneIn(3) ? operator.freeze(one) : operator.stop(one);
+          if (this.#random.oneIn(3)) yield* operator.freeze(one);
+          else yield* operator.stop(one);
         }
         return yield* this.#restoreWithout([1, 2], "oldMajority");
       case "rollBackMembers":
@@ -284,6 +288,7 @@ class Sequence {
     yield* resultOf(this.#hosts.pause(1));
     yield* operator.copy(host);
     yield* operator.start(host);
+
     for (const one of others) {
       yield* operator.until([host], ([first]) => isServing(first));
       if (!(yield* operator.join(one, host))) return;
@@ -304,20 +309,19 @@ class Sequence {
     const { operator } = this;
     yield* operator.start(host);
     if (!this.#isFirstAction || host === this.#hosts.unreachableHost) return;
+
     yield* operator.expectSoon([host], "a host without new writes stands by", (all) =>
       all.every(({ state }) => state === "isolated"),
     );
     this.#onChecked(rule);
   }
 
-  /**
-   * Two hosts that have kept their disks serve. `Operator.observe` checks that they have every
-   * write.
-   */
+  /** Two hosts that kept their disks serve. `Operator.observe` checks that they lost no write. */
   *#checkConvertedCluster(): Steps {
     const { operator } = this;
     const isForced = operator.startedDisks.some((disks) => [...disks].some((one) => one.isForced));
     if (operator.wipedHosts.size > 1 || isForced) return;
+
     const survivors = allHosts.filter((host) => !operator.wipedHosts.has(host));
     yield* operator.expectSoon(survivors, "the converted members serve", (all) =>
       all.every(isServing),
@@ -349,11 +353,13 @@ class Sequence {
   *#clone(host: number): Steps {
     const { operator } = this;
     const isHealthy = yield* this.#serveFirstCluster(allHosts);
+
     yield* operator.stop(host);
     operator.note(`force a clone of h${host}`);
     yield* resultOf(this.#hosts.runClone(host));
     yield* operator.start(host);
     if (!isHealthy) return;
+
     yield* operator.expectSoon(allHosts, "a clone has no effect on the cluster", (all) =>
       all.every((one) => isServing(one) && !one.reportsDifference && !one.keys.includes("clone")),
     );
@@ -365,16 +371,14 @@ class Sequence {
     const { disks, removedHosts } = this.operator;
     const isFirst = disks.every(({ origin, isForced }) => origin === "first" && !isForced);
     if (!isFirst || removedHosts.size > 0) return false;
+
     for (const host of hosts) {
       if (!isServing(yield* this.operator.observe(host))) return false;
     }
     return true;
   }
 
-  /**
-   * Without a restore or a force, a host that has kept its disk prevails over those that lost
-   * theirs.
-   */
+  /** Without a restore or a force, a host that kept its disk prevails over emptied ones. */
   *#checkFlagsReplaceNothing(): Steps {
     const { operator } = this;
     const survivors = allHosts.filter((host) => !operator.wipedHosts.has(host));
@@ -382,16 +386,20 @@ class Sequence {
     const hasDecided = started.some(
       ({ origin, isForced }) => isForced || (origin !== "first" && origin !== "empty"),
     );
-    // An empty cluster that has accepted writes cannot be told from one that was created on
-    // purpose.
+    // An empty cluster that has accepted writes looks like one that was created on purpose.
     const hasNewWrites = operator.attemptedPuts.some(({ origin }) => origin === "empty");
     const isContested = this.#hosts.kind === "flags" && hasNewWrites;
     if (survivors.length === 0 || hasDecided || isContested) return;
-    if (this.#beginsUnused) return this.#onChecked("unusedImport");
+    if (this.#beginsUnused) {
+      this.#onChecked("unusedImport");
+      return;
+    }
+
     const emptied = allHosts.filter((host) => operator.diskOf(host).origin === "empty");
     yield* operator.expectSoon(emptied, "members with empty disks stop", (all) =>
       all.every(({ state }) => state === "lostLog" || state === "refused"),
     );
+
     const keys = [...operator.puts].flatMap(([key, disk]) => (disk.origin === "first" ? key : []));
     yield* operator.expectSoon(survivors, "the members with the data keep it available", (all) =>
       all.every((one) =>
@@ -409,6 +417,7 @@ class Sequence {
     const first = allHosts.filter((host) => operator.diskOf(host).origin === "first");
     const forced = first.filter((host) => operator.diskOf(host).isForced);
     if (forced.every((host) => host === this.#hosts.unreachableHost)) return;
+
     const left = first.filter((host) => !forced.includes(host));
     yield* operator.expectSoon(left, "the members that a force has removed stop", (all) =>
       all.every(({ state }) => state === "otherCluster" || state === "lostLog"),
@@ -427,6 +436,7 @@ class Sequence {
       (disk.origin === "right" && !operator.disks.includes(disk));
     const isDisturbed = operator.startedDisks.some((disks) => [...disks].some(disturbs));
     if (this.#hosts.kind === "init" || restored.length < 2 || isDisturbed) return;
+
     // A member exits if it has met only members with other data, and tells the operator to restore
     // those.
     for (const host of restored) yield* operator.stop(host);
@@ -434,9 +444,11 @@ class Sequence {
     yield* operator.expectSoon(restored, "the members with the right file serve", (all) =>
       all.every(isServing),
     );
+
     const wasWrong = (host: number): boolean =>
       [...(operator.startedDisks[host] ?? [])].some(({ origin }) => origin === "wrong");
     if (restored.some(wasWrong)) this.#onChecked("corrected");
+
     const missed = allHosts.filter((host) => operator.diskOf(host).origin === "first");
     // An imported cluster has another cluster ID than the restored one.
     if (this.#hosts.kind === "import" || missed.length === 0) return;

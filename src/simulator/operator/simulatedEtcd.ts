@@ -1,5 +1,4 @@
-// A model of the etcd cluster that is converted: a majority of running members appends each put to
-// its logs.
+// A model of the etcd cluster to be converted: a running majority appends each put to its logs.
 
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
 import { majorityOf } from "../../raft/quorum.ts";
@@ -67,6 +66,7 @@ export class SimulatedEtcd {
       return { kind: EntryKind.normal, term: etcdTerm, index, data };
     });
     this.#logs.delete(directory);
+
     const commit = LogIndex(logStart.index + Math.max(0, entries.length - 1));
     const hardState = { term: convertedTerm, vote: noMember, commit };
     fillDirectory(directory, { rows: [restoredRow(convertedState)], entries, hardState });

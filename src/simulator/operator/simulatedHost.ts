@@ -39,9 +39,9 @@ const tickUs = defaultTiming.tickMs * 1_000;
 const frameUs = 500;
 
 export class SimulatedHost {
-  /** Also its peer URL. */
+  /** The name also serves as its peer URL. */
   readonly name: string;
-  /** Undefined while the disk is empty. */
+  /** This is undefined while the disk is empty. */
   directory: DataDirectory | undefined;
   member: Member | undefined;
   /** Why the member has exited since its last start. */
@@ -49,9 +49,10 @@ export class SimulatedHost {
   /** The members that it dials. */
   links: readonly LinkInfo[] = [];
   readonly connections = new Map<MemberId, { readonly peer: SimulatedHost }>();
+
   readonly #parts: HostParts;
   #isTurnDue = false;
-  /** Set while the host is frozen: the events that wait for it. */
+  /** The events that wait for a frozen host. It is undefined at other times. */
   #heldEvents: MemberEvent[] | undefined;
 
   constructor(name: string, parts: HostParts) {
@@ -66,6 +67,7 @@ export class SimulatedHost {
     const incarnation = 1 + queue.nowUs;
     const identity = { clusterId, id, incarnation, members, attributes, isImported, forceAlone };
     const compaction = compacts ? { snapshotEntries: 4, catchUpEntries: 4 } : {};
+
     this.directory = directory;
     this.exit = undefined;
     this.links = [];
@@ -91,6 +93,7 @@ export class SimulatedHost {
       this.exit = exitOf(error);
       return;
     }
+
     this.#requestTurn();
     this.#tickLater(this.member, random.integer(tickUs));
   }
@@ -101,6 +104,7 @@ export class SimulatedHost {
     this.member = undefined;
     this.#heldEvents = undefined;
     for (const id of [...this.connections.keys()]) this.#disconnect(id);
+
     if (directory === undefined) return;
     directory.log = directory.log.afterCrash();
     directory.backend = directory.backend.afterCrash(directory.log.base());
@@ -131,6 +135,7 @@ export class SimulatedHost {
     const send = (to: MemberId, frame: Uint8Array): boolean => {
       const connection = this.connections.get(to);
       if (connection === undefined) return false;
+
       const bytes = Uint8Array.from(frame);
       const incoming = connection.peer.connections.get(self);
       this.#parts.queue.after(frameUs, () => {
@@ -140,6 +145,7 @@ export class SimulatedHost {
       });
       return true;
     };
+
     const connected = (peer: MemberId): boolean => this.connections.has(peer);
     return { send, sendBulk: send, connected, onFrame: undefined, close: () => {} };
   }
@@ -155,6 +161,7 @@ export class SimulatedHost {
     const peer = this.connections.get(id)?.peer;
     const self = this.directory?.id;
     if (peer === undefined || self === undefined) return;
+
     this.connections.delete(id);
     peer.connections.delete(self);
     peer.handle({ kind: "peerDisconnected", peer: self });

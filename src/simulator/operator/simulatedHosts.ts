@@ -36,7 +36,9 @@ export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, see
   const { done } = runSequence({
     hosts: new SimulatedHosts(random),
     random,
-    trace: (line) => world.trace.on && world.trace.line(`operator: ${line}`),
+    trace: (line) => {
+      if (world.trace.on) world.trace.line(`operator: ${line}`);
+    },
     onChecked: (rule) => world.sites.count(`operator.${rule}`),
   }).next();
   check(done === true, "operator", () => "a simulated host has returned a promise");
@@ -52,6 +54,7 @@ export class SimulatedHosts implements Hosts {
   readonly kind: ClusterKind;
   readonly isGrown: boolean;
   readonly unreachableHost: number | undefined;
+
   readonly #queue = new EventQueue();
   readonly #random: Prng;
   readonly #hosts: readonly SimulatedHost[];
@@ -69,6 +72,7 @@ export class SimulatedHosts implements Hosts {
     this.isGrown = this.kind === "flags" && random.oneIn(3);
     this.unreachableHost = random.oneIn(4) ? random.integer(allHosts.length) : undefined;
     this.#random = random;
+
     const parts = { queue: this.#queue, random, compacts: random.oneIn(2) };
     this.#hosts = allHosts.map((host) => new SimulatedHost(`h${host}`, parts));
     this.#spare = new SimulatedHost("spare", parts);
@@ -89,6 +93,7 @@ export class SimulatedHosts implements Hosts {
     const host = this.#host(index);
     if (host.isFrozen) host.unfreeze();
     if (host.member !== undefined) return;
+
     if (host.directory !== undefined && this.#etcd.owns(host.directory)) {
       if (!this.#converted.has(index)) {
         this.#etcd.start(host.directory);
@@ -96,6 +101,7 @@ export class SimulatedHosts implements Hosts {
       }
       this.#etcd.convert(host.directory, putOf);
     }
+
     if (host.directory === undefined && this.#joined.has(index)) {
       host.exit = "refused";
     } else {
@@ -146,6 +152,7 @@ export class SimulatedHosts implements Hosts {
   runClone(index: number): void {
     const { directory } = this.#host(index);
     if (directory === undefined) return;
+
     this.#boot(this.#spare, this.#copyOf(directory), true);
     this.#put(this.#spare, "clone");
     this.pause(2);
@@ -155,6 +162,7 @@ export class SimulatedHosts implements Hosts {
   remove(index: number, via: number): boolean {
     const { member } = this.#host(via);
     if (member === undefined || !this.#read(member)) return false;
+
     const { name } = this.#host(index);
     const listed = member.service.members().find(({ peerUrls }) => peerUrls.includes(name));
     return listed === undefined || this.#change(member, { kind: "remove", id: listed.id });
@@ -163,10 +171,12 @@ export class SimulatedHosts implements Hosts {
   join(index: number, via: number): boolean {
     const host = this.#host(index);
     const { member } = this.#host(via);
-    const id = MemberId(++this.#lastId);
+    this.#lastId++;
+    const id = MemberId(this.#lastId);
     if (!member || !this.#change(member, { kind: "addVoter", id, peerUrls: [host.name] })) {
       return false;
     }
+
     const { clusterId } = member.service;
     const members = member.service.members();
     host.directory = this.#directory({ clusterId, id, members }, []);
@@ -182,10 +192,12 @@ export class SimulatedHosts implements Hosts {
     const host = this.#host(index);
     if (host.directory && this.#etcd.runs(host.directory)) return this.#observeEtcd(host.directory);
     if (host.isFrozen) return { state: "off" };
+
     const isServing = host.member !== undefined && this.#read(host.member);
     const { member, exit } = host;
     if (exit !== undefined || member === undefined) return { state: exit ?? "off" };
     if (!isServing) return { state: member.service.isIsolated ? "isolated" : "waiting" };
+
     const { applier, divergence } = member.internals;
     const { store, historyId = "" } = applier;
     const keys = this.#keys.filter((key) => store.read.versionAt(key, store.revision));
@@ -208,6 +220,7 @@ export class SimulatedHosts implements Hosts {
   #observeEtcd({ clusterId, id, members }: DataDirectory): Observation {
     const { keys } = this.#etcd;
     if (keys === undefined) return { state: "waiting" };
+
     return {
       state: "serving",
       clusterId: `${clusterId}`,
@@ -222,6 +235,7 @@ export class SimulatedHosts implements Hosts {
 
   #boot(host: SimulatedHost, directory: DataDirectory, force: boolean): void {
     host.start(directory, force);
+
     const { member } = host;
     const dialLater = (delayUs: number): void =>
       this.#queue.after(delayUs, () => {
@@ -236,11 +250,11 @@ export class SimulatedHosts implements Hosts {
     const to = this.#hosts.find(({ name }, at) => name === url && at !== this.unreachableHost);
     const dialler = from.member;
     const acceptor = to?.member;
-    if (!to || !dialler || acceptor?.id !== id || id === dialler.id || from.exit || to.exit) return;
-    if (from.isFrozen || to.isFrozen) return;
-    if (from.connections.has(id) || acceptor.service.clusterId !== dialler.service.clusterId) {
-      return;
-    }
+    if (!to || !dialler || acceptor?.id !== id || id === dialler.id) return;
+    if (from.exit || to.exit || from.isFrozen || to.isFrozen) return;
+    if (from.connections.has(id)) return;
+    if (acceptor.service.clusterId !== dialler.service.clusterId) return;
+
     const greeting = ({ member, directory }: SimulatedHost, peer: Member): Greeting => ({
       logId: directory?.logId ?? 0,
       statement: member?.internals.handshakes.statementFor(peer.id),
@@ -248,10 +262,10 @@ export class SimulatedHosts implements Hosts {
     const status = acceptor.internals.handshakes.onGreeting(dialler.id, greeting(from, acceptor));
     const rejection = status === "removed" || status === "logReplaced" ? status : undefined;
     const response = { ...greeting(to, dialler), rejection };
+    const responseStatus = dialler.internals.handshakes.onGreeting(id, response);
     const isAccepted = (one: PeerStatus): boolean => one === "member" || one === "unknown";
-    if (!isAccepted(dialler.internals.handshakes.onGreeting(id, response)) || !isAccepted(status)) {
-      return;
-    }
+    if (!isAccepted(responseStatus) || !isAccepted(status)) return;
+
     from.connections.set(id, { peer: to });
     to.connections.set(dialler.id, { peer: from });
     from.handle({ kind: "peerConnected", peer: id });
@@ -269,6 +283,7 @@ export class SimulatedHosts implements Hosts {
     const voters = members.map(({ id }) => id);
     const directory = this.#directory({ clusterId, id: idOf(index), members }, voters);
     if (file === undefined) return directory;
+
     const rows = [restoredRow({ revision: 1, isProvisional: false }), fingerprintRow(file)];
     fillDirectory(directory, { rows });
     return { ...directory, isImported: file === "etcd" };
@@ -337,10 +352,12 @@ export class SimulatedHosts implements Hosts {
     request: (member: Member, end: (hasSucceeded: boolean) => void) => void,
   ): boolean {
     if (member === undefined) return false;
+
     let result: boolean | undefined;
     request(member, (hasSucceeded) => {
       result = hasSucceeded;
     });
+
     for (let us = 0; us < electionUs && result === undefined; us += pollUs) {
       this.#queue.runUntil(this.#queue.nowUs + pollUs);
     }

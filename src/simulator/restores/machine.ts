@@ -37,7 +37,7 @@ interface Disk {
 
 export class Machine {
   readonly id: MemberId;
-  /** Undefined while the machine is off, or the member has stopped. */
+  /** This is undefined while the machine is off, or after the member has stopped. */
   member: Member | undefined;
 
   #isReplaying = false;
@@ -63,6 +63,7 @@ export class Machine {
     this.member = undefined;
     this.#disk = this.#newDisk();
     this.#inputs = [...image];
+
     this.#isReplaying = true;
     for (const input of image) this.#perform(input);
     this.#isReplaying = false;
@@ -82,7 +83,10 @@ export class Machine {
 
   /** Everything that can change the member must go through this method. */
   act(action: (member: Member) => void): void {
-    if (this.member !== undefined) this.#record(() => this.member && action(this.member));
+    if (this.member === undefined) return;
+    this.#record(() => {
+      if (this.member !== undefined) action(this.member);
+    });
   }
 
   handle(event: MemberEvent): void {
@@ -121,6 +125,7 @@ export class Machine {
     link.onFrame = (from, bytes) => this.member?.handle({ kind: "frame", from, bytes });
     link.onRelayed = (peer) => this.member?.handle({ kind: "peerConnected", peer });
     this.#relay = link;
+
     const turn = (): void => this.member?.turn();
     const identity = { clusterId: 9n, id, incarnation: 1 + Math.floor(this.#nowMs), members };
     this.#work.push(turn);
@@ -157,7 +162,11 @@ export class Machine {
     const idsOf = (isLearner: boolean): readonly MemberId[] =>
       members.filter((one) => one.isLearner === isLearner).map(({ id }) => id);
     const membership = { voters: idsOf(false), outgoing: [], learners: idsOf(true) };
-    const backend = new MemoryBackend({ defer: (run) => void this.#work.push(run) });
+
+    const defer = (run: () => void): void => {
+      this.#work.push(run);
+    };
+    const backend = new MemoryBackend({ defer });
     backend.engine.adopt(engineWith(rows));
     return { log: new MemoryLog({ membership }), backend };
   }

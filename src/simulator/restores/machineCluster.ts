@@ -30,19 +30,18 @@ const pollUs = 5_000;
 export class MachineCluster {
   readonly queue = new EventQueue();
   readonly machines: readonly Machine[];
-  /** Called after a machine has handled a tick or a frame. */
+  /** A hook that runs after a machine has handled a tick or a frame. */
   afterEvent: (machine: Machine) => void = () => {};
+
   readonly #options: MachineClusterOptions;
-  /**
-   * The machines that are on, each with a token for this period. Frames of earlier periods are
-   * lost.
-   */
+  /** A token for each machine that is on, new at each start. Frames with an old token are lost. */
   readonly #periods = new Map<Machine, object>();
   #putCount = 0;
 
   constructor(options: MachineClusterOptions) {
     const { voters, learners = 0, settingsOf, rowsOf } = options;
     this.#options = options;
+
     const members = Array.from({ length: voters + learners }, (_, i) => {
       const id = MemberId(BigInt(i + 1));
       return { id, name: `m${id}`, peerUrls: [], clientUrls: [], isLearner: i >= voters };
@@ -80,6 +79,7 @@ export class MachineCluster {
       const period = {};
       this.#periods.set(machine, period);
       if (machine.member === undefined) machine.boot(random.integer(2 ** 32));
+
       for (const peer of peers) {
         for (const kind of ["peerDisconnected", "peerConnected"] as const) {
           peer.handle({ kind, peer: machine.id });
@@ -109,7 +109,8 @@ export class MachineCluster {
 
   /** @returns the key, if the put was acknowledged in time. */
   put(machine: Machine | undefined, usMax: number): string | undefined {
-    const key = utf8Bytes(`key${++this.#putCount}`);
+    this.#putCount++;
+    const key = utf8Bytes(`key${this.#putCount}`);
     const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
     const body = encodePutRequest(new Writer(), {
       key,
@@ -117,6 +118,7 @@ export class MachineCluster {
       lease: noLease,
       ...flags,
     });
+
     let result: string | undefined;
     const complete = (kind: string): void => {
       result = kind;
@@ -127,6 +129,7 @@ export class MachineCluster {
         onRejected: () => complete("rejected"),
       }),
     );
+
     this.runUntil(() => result !== undefined, usMax);
     return result === "put" ? utf8Text(key) : undefined;
   }
@@ -148,6 +151,7 @@ export class MachineCluster {
     const to = this.machines[Number(id) - 1];
     const delayUs = delayUsOf(from.id, id, bytes);
     if (to === undefined || delayUs === undefined || !this.#periods.has(to)) return;
+
     const sender = this.#periods.get(from);
     const receiver = this.#periods.get(to);
     this.queue.after(delayUs, () => {

@@ -54,8 +54,9 @@ class Restores {
     this.#world = world;
     this.#random = random;
     this.#hasMemory = kind === RestoreKind.memory;
+
     const voters = kind === RestoreKind.files ? 3 : ([1, 2, 3, 3, 3, 5][random.integer(6)] ?? 3);
-    const learners = Number(voters === 1 || random.oneIn(4));
+    const learners = voters === 1 || random.oneIn(4) ? 1 : 0;
     // A leader that was resumed is only detected while the log has the entries (consensus.md).
     const catchUpEntries = this.#hasMemory ? 80 : 2 + random.integer(20);
     this.#compactionPuts = catchUpEntries + 10;
@@ -63,6 +64,7 @@ class Restores {
     const hasArbiter = random.oneIn(4);
     const delayUsMax = random.oneIn(2) ? 500 : 20_000;
     const loss = random.oneIn(3) ? 100 : 0;
+
     this.#cluster = new MachineCluster({
       random,
       voters,
@@ -78,11 +80,14 @@ class Restores {
         ];
         return kind === RestoreKind.files ? rows.map((row) => ({ table: Table.meta, ...row })) : [];
       },
-      delayUsOf: (from, to) =>
-        (isRelayed && from + to === 3n) || random.oneIn(loss)
-          ? undefined
-          : 1 + random.integer(delayUsMax),
+      delayUsOf: (from, to) => {
+        // The link between m1 and m2 is down, so that they need a relay.
+        const isLinkDown = isRelayed && from + to === 3n;
+        if (isLinkDown || random.oneIn(loss)) return undefined;
+        return 1 + random.integer(delayUsMax);
+      },
     });
+
     this.#cluster.afterEvent = (machine) => this.#checkNotOverwritten(machine);
     this.#voters = this.#cluster.machines.slice(0, voters);
     this.#quorum = majorityOf(voters);
@@ -96,6 +101,7 @@ class Restores {
       cluster.run(this.#random.integer(3 * secondUs));
     }
     check(this.#write(1), name, () => "the members with the same file accept no writes");
+
     const [odd, ...others] = cluster.machines;
     const hasStopped = cluster.runUntil(() => odd?.member === undefined, putUsMax);
     check(hasStopped, name, () => "m1 runs although it was restored from another file");
@@ -110,14 +116,17 @@ class Restores {
     cluster.start(...cluster.machines);
     const images = this.#takeImages();
     this.#live();
-    const order = [...this.#shuffled()];
+
+    let order = this.#shuffled();
     // A minority that returns to an image while the others have a leader has only fallen behind.
     const isHarmless = !this.#hasMemory && this.#voters.length > 2 && this.#random.oneIn(4);
     const restored = isHarmless ? order.slice(-1) : order.filter(() => !this.#random.oneIn(3));
     // The members that were missed often start last.
     if (!isHarmless && this.#random.oneIn(2)) {
-      order.sort((a, b) => Number(restored.includes(b)) - Number(restored.includes(a)));
+      const missed = order.filter((machine) => !restored.includes(machine));
+      order = [...restored, ...missed];
     }
+
     this.#powerOff(...order);
     for (const machine of restored) {
       machine.restore(images.get(machine) ?? []);
@@ -126,6 +135,7 @@ class Restores {
         `m${machine.id} returns to its image ${machine.member ? "with" : "without"} memory`,
       );
     }
+
     if (isHarmless || !this.#random.oneIn(5)) {
       this.#startInTurn(order, isHarmless);
     } else {
@@ -134,6 +144,7 @@ class Restores {
       cluster.run(putUsMax);
       this.#checkSides(cluster.runUntil(() => cluster.leader !== undefined, electionUsMax));
     }
+
     const isolated = this.#checkSides();
     check(
       !isHarmless || isolated.length === 0,
@@ -154,7 +165,7 @@ class Restores {
     return new Map(images);
   }
 
-  /** Some restarts and writes. */
+  /** Runs some restarts of the whole cluster, and some writes. */
   #live(): void {
     const cluster = this.#cluster;
     for (let odds = 2; this.#random.oneIn(odds); odds++) {
@@ -163,6 +174,7 @@ class Restores {
       this.#powerOff(...cluster.machines);
       cluster.start(...cluster.machines);
     }
+
     check(
       this.#write(1 + this.#random.integer(4)),
       name,
@@ -186,8 +198,12 @@ class Restores {
         if (this.#random.oneIn(2)) cluster.put(machine, this.#random.integer(secondUs / 4));
         continue;
       }
-      if (isWritable) this.#checkPutThrough(machine);
-      if (isWritable) cluster.run(this.#random.integer(secondUs));
+
+      if (isWritable) {
+        this.#checkPutThrough(machine);
+        cluster.run(this.#random.integer(secondUs));
+      }
+
       const count =
         this.#hasMemory || this.#random.oneIn(2)
           ? 1 + this.#random.integer(5)
@@ -220,9 +236,11 @@ class Restores {
       cluster.machines.filter(({ member }) => member?.service.isIsolated);
     const isSettled = (): boolean =>
       !isWritable || serving().length + isolated().length === cluster.machines.length;
+
     for (let i = 0; i < 10 && !(agree() && isSettled()); i++) cluster.run(secondUs);
     check(agree(), name, () => `members serve different data: ${this.#describe()}`);
     check(isSettled(), name, () => `a member does not catch up: ${this.#describe()}`);
+
     const isReported = cluster.machines.some(
       ({ member }) => member?.internals.divergence.differences.size,
     );
@@ -243,13 +261,16 @@ class Restores {
       check(this.#write(count), name, () => "the quorum stops writing");
       cluster.run(3 * secondUs);
     }
+
     this.#trace("all members restart");
     this.#powerOff(...cluster.machines);
     cluster.start(...cluster.machines);
     check(this.#write(1), name, () => `the quorum does not restart: ${this.#describe()}`);
+
     const stillIsolated = this.#checkSides().filter((machine) => isolated.includes(machine));
     const { leader } = cluster;
     if (this.#votersAmong(stillIsolated) === 0) return;
+
     const followers = this.#voters.filter(
       (one) => one !== leader && !one.member?.service.isIsolated,
     );
@@ -265,6 +286,7 @@ class Restores {
     const index = machine.member?.internals.applier.applied;
     const before = this.#applied.get(machine);
     if (index === undefined || index === before?.index) return;
+
     const keys = this.#cluster.historyOf(machine);
     check(
       isPrefix(before?.keys ?? [], keys),
@@ -287,6 +309,7 @@ class Restores {
         cluster.run(1_000);
       } while (cluster.put(cluster.leader, secondUs) === undefined);
     }
+
     this.#trace(`${count} puts have succeeded`);
     return true;
   }

@@ -48,9 +48,11 @@ export class SimColdReads implements ColdReads {
     let rowsLeft = 1 + this.#parts.random.integer(runRowsMax);
     let end: Uint8Array | undefined;
     this.#engine.scan({ table: Table.key, from }, (key) => {
-      if (rowsLeft-- === 0) end = copyBytes(key);
+      if (rowsLeft === 0) end = copyBytes(key);
+      rowsLeft--;
       return end === undefined;
     });
+
     this.#parts.sites.count("read.fetchedRun");
     this.#finishLater(() => done(end));
   }

@@ -44,7 +44,7 @@ export interface DiskParts {
   readonly onStoreWrite: () => void;
   /** Whether enough other members are intact to repair this one. */
   readonly mayDamage: () => boolean;
-  /** What the disk holds for certain has changed. */
+  /** Reports that the durable content of the disk has changed. */
   readonly onDurable: () => void;
   /** The disk is about to forget its latest terms and votes. */
   readonly onRollback: () => void;
@@ -52,7 +52,7 @@ export interface DiskParts {
 
 const healed = { syncUsMax: 500, storeUsMax: 5_000, stall: 0, fail: 0, damage: 0 } as const;
 const stallFactor = 100;
-/** The slowest disk, at its worst. */
+/** The upper limit of any random delay. */
 const delayUsMax = 15_000_000;
 const storePollUs = 100_000;
 
@@ -63,10 +63,12 @@ export class SimDisk {
   #backend: MemoryBackend;
   #isStoreLost = false;
   #preloaded: readonly TableRow[] = [];
+
   /** When the last save so far will be durable. */
   #lastSyncEndsAtUs = 0;
-  /** When the store will have done the slowest of what it was given. */
+  /** When the store will have finished all writes submitted so far. */
   #storeIdleAtUs = 0;
+
   /** Everything takes this many times longer. */
   slowness = 1;
   #extraSyncUs = 0;
@@ -94,7 +96,7 @@ export class SimDisk {
     this.#backend.engine.adopt(engineWith(puts));
   }
 
-  /** When log and store will have done what they were given so far. */
+  /** The time at which the log and the store will have finished all writes submitted so far. */
   get idleUs(): number {
     return Math.max(this.#lastSyncEndsAtUs, this.#storeIdleAtUs);
   }
@@ -128,17 +130,19 @@ export class SimDisk {
     const { durable, onDurable } = this.#parts;
     this.#lastSyncEndsAtUs = 0;
     this.#storeIdleAtUs = 0;
-    this.#hungSyncs &&= [];
+    if (this.#hungSyncs !== undefined) this.#hungSyncs = [];
+
     const survived = this.#store.crash();
     this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
+
     const damage = this.#damage();
     durable.reload(this.#store.log);
     onDurable();
     return damage === undefined ? survived : `${survived}; ${damage}`;
   }
 
-  /** It lost acknowledged data and is not repaired yet. */
+  /** Whether it has lost acknowledged data and is not repaired yet. */
   get isDamaged(): boolean {
     const { forgotten, hasRepairFloor } = this.#parts.durable;
     if (this.#isStoreLost || forgotten !== undefined || hasRepairFloor) return true;
@@ -151,15 +155,19 @@ export class SimDisk {
    */
   saveImage(): () => boolean {
     if (this.#isStoreLost) return () => false;
+
     const { durable, sites, mayDamage, onRollback, onDurable } = this.#parts;
     const restoreLog = this.#store.saveImage();
     const engine = copyOf(this.#backend.engine);
+
     return () => {
       // No leader could reveal a term in which the member has acknowledged nothing.
       if (this.isDamaged || !mayDamage() || durable.hardState.term > durable.end.term) return false;
+
       sites.count("disk.rollback");
       durable.onRollback();
       onRollback();
+
       restoreLog();
       this.#backend = this.#newBackend();
       this.#backend.engine.adopt(engine);
@@ -182,6 +190,7 @@ export class SimDisk {
   #damage(): string | undefined {
     const { random, sites, durable, mayDamage } = this.#parts;
     if (!random.oneIn(this.#config.damage) || !mayDamage()) return undefined;
+
     durable.onDamage();
     const kind = damageKinds[random.integer(damageKinds.length + 1)];
     if (kind === undefined) {
@@ -191,6 +200,7 @@ export class SimDisk {
       sites.count("disk.store lost");
       return "the store is lost";
     }
+
     const damage = this.#store.damage(kind);
     if (damage !== undefined) sites.count(`disk.${kind}`);
     if (this.isDamaged) sites.count("disk.logRepair");
@@ -203,9 +213,12 @@ export class SimDisk {
       defer: (run) => {
         const us = this.#delayUs(this.#config.storeUsMax);
         this.#storeIdleAtUs = Math.max(this.#storeIdleAtUs, queue.nowUs + us);
+
         const sinceUs = queue.nowUs;
-        const complete = (): void =>
-          queue.nowUs < sinceUs + this.#extraStoreUs ? later(storePollUs, complete) : run();
+        const complete = (): void => {
+          if (queue.nowUs < sinceUs + this.#extraStoreUs) later(storePollUs, complete);
+          else run();
+        };
         later(us, complete);
       },
     });
@@ -246,6 +259,7 @@ export class SimDisk {
     this.#extraSyncUs = 0;
     this.#extraStoreUs = 0;
     this.#isFull = false;
+
     const hung = this.#hungSyncs ?? [];
     this.#hungSyncs = undefined;
     for (const complete of hung) this.#whenSynced(complete);
@@ -294,6 +308,7 @@ export class SimDisk {
       this.#coldReadUs > 0
         ? new SimColdReads(this.#parts, engine, () => this.#coldReadUs)
         : undefined;
+
     return {
       cold,
       get: (table, key) => {
@@ -308,12 +323,14 @@ export class SimDisk {
       submit: (batch, done) => {
         pass("store.submit");
         this.#parts.onStoreWrite();
+
         const { random, sites, later } = this.#parts;
         if (random.oneIn(this.#config.fail)) {
           sites.count("store.fail");
           later(1, () => done(new EngineFault({ kind: "io", reason: "EIO" })));
           return;
         }
+
         engine.submit(batch, (error) => {
           pass("store.done");
           done(error);
@@ -330,7 +347,10 @@ export class SimDisk {
 export function copyOf(engine: Engine): MemoryEngine {
   const puts: TableRow[] = [];
   for (const table of Object.values(Table)) {
-    engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);
+    engine.scan({ table, from: emptyBytes }, (key, value) => {
+      puts.push({ table, key, value });
+      return true;
+    });
   }
   return engineWith(puts);
 }
@@ -372,6 +392,7 @@ class InstrumentedLog implements RaftLog {
       check(wasRolledBack, "durability", () => `m${id} detects a rollback of an intact disk`);
       sites.count("rollback.detected");
     }
+
     this.#unsynced.push(write);
     const onDone = (error?: Error): void => {
       if (error === undefined) this.#synced(write);
@@ -383,6 +404,7 @@ class InstrumentedLog implements RaftLog {
     this.#store.afterSave();
     if (isDurable) this.#synced(write);
     sites.pass(id, "log.saved");
+
     if (!isDurable || !this.#failed) return isDurable;
     later(1, () => done(this.#fault()));
     return false;
@@ -444,6 +466,7 @@ class InstrumentedLog implements RaftLog {
       "durability",
       () => `m${this.#parts.id} discards its log although its disk is undamaged`,
     );
+
     this.#inner.restart(base, floor);
     this.#allSynced();
     this.#parts.sites.count("log.restart");
@@ -461,7 +484,7 @@ class InstrumentedLog implements RaftLog {
     this.#parts.onDurable();
   }
 
-  /** This save is durable, and with it all before. */
+  /** Records that this save and all earlier ones are durable. */
   #synced(write: LogWrite): void {
     const { durable, onDurable } = this.#parts;
     for (let left = this.#unsynced.indexOf(write) + 1; left > 0; left--) {

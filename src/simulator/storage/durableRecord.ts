@@ -1,4 +1,4 @@
-// What one member's disk holds for certain, kept apart from the log that claims it.
+// The durable content of one member's disk, tracked independently of what its log reports.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { HardState, RepairFloor } from "../../raft/types.ts";
 import type { LogWrite, RaftLog } from "../../storage/wal/log.ts";
@@ -9,14 +9,13 @@ export class DurableRecord {
    * Whether a restart would find a repair floor. The write that removes it may not be synced yet.
    */
   hasRepairFloor = false;
+
   /** Everything up to here is in a snapshot or in the store. */
   #base = 0;
   #baseTerm = Term(0);
-  /** Terms of entries; position is index - base - 1. */
+  /** The terms of the entries after `#base`. */
   #terms: Term[] = [];
-  /**
-   * Held and acknowledged once, then lost by damage: a leader may still count on it, and be right.
-   */
+  /** Entries that were acknowledged before the disk was damaged. A leader may still count them. */
   #lost = new Map<number, Term>();
   #hardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
   #rolledBackPosition: RepairFloor | undefined;
@@ -38,13 +37,13 @@ export class DurableRecord {
     return this.#base + this.#terms.length;
   }
 
-  /** The entry is there, or what it did, or it was there until the disk was damaged. */
+  /** Whether the entry is in the log or the store, or was in the log until the disk was damaged. */
   holds(index: LogIndex, term: Term): boolean {
     if (index <= this.#base || this.#lost.get(index) === term) return true;
     return this.#terms[index - this.#base - 1] === term;
   }
 
-  /** The next save in order is on the disk. */
+  /** Records that a save has become durable. Saves must be reported in order. */
   saved({ hardState, entries, snapshot, repair, repaired }: LogWrite): void {
     if (repair !== undefined) this.hasRepairFloor = true;
     else if (repaired) this.hasRepairFloor = false;
@@ -54,16 +53,18 @@ export class DurableRecord {
       this.#baseTerm = snapshot.term;
       this.#terms = [];
     }
+
     const [first] = entries;
     if (first !== undefined) this.#terms.length = first.index - this.#base - 1;
     for (const { term } of entries) this.#terms.push(term);
     this.#checkRecovered(repair);
   }
 
-  /** What the log holds is durable, all of it: after a crash, and after an operation that syncs. */
+  /** Records the whole log as durable, as it is after a crash or an operation that syncs. */
   reload(log: RaftLog): void {
     this.#hardState = log.initialState().hardState;
     this.hasRepairFloor = log.initialState().repair !== undefined;
+
     this.#base = log.base().index;
     this.#baseTerm = log.base().term;
     this.#terms = [];
@@ -83,6 +84,7 @@ export class DurableRecord {
   #checkRecovered(floor: RepairFloor | undefined): void {
     const lost = this.#rolledBackPosition;
     if (lost === undefined) return;
+
     const covers = ({ index, term }: RepairFloor): boolean =>
       term > lost.term || (term === lost.term && index >= lost.index);
     if (covers(floor ?? this.end)) this.#rolledBackPosition = undefined;

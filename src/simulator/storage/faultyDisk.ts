@@ -9,36 +9,38 @@ export const sector = 512;
 interface Write {
   readonly offset: number;
   readonly bytes: Uint8Array;
-  /** What it replaced, as far as that was ever written: what a power cut may bring back. */
+  /** The previously written bytes that it replaced, which a power cut may bring back. */
   readonly before: Uint8Array;
 }
 
-/** One array for what a read gives and what a sync has kept: what is not synced can be undone. */
+/**
+ * A file. One array holds its current content, and undoing unsynced writes gives the durable one.
+ */
 class FileState {
   readonly length: number;
-  /** In order; a sync takes the oldest. */
+  /** The writes since the last sync, oldest first. */
   unsynced: Write[] = [];
   /** The beginning of the file; the rest is unwritten zeros. */
   #bytes: Uint8Array;
-  /** The bytes are also those of another disk: to be copied before anything is written. */
+  /** Whether another disk shares the bytes, so that they must be copied before a write. */
   #isShared = false;
   #end: number;
 
-  /** @param head where the file begins; behind it are zeros. */
+  /** @param head the first bytes of the file, which are followed by zeros. */
   constructor(length: number, head: Uint8Array) {
     this.length = length;
     this.#bytes = head;
     this.#end = head.length;
   }
 
-  /** What a read gives. */
+  /** The content that a read returns. */
   get current(): Uint8Array {
     const contents = new Uint8Array(this.length);
     contents.set(this.#bytes.subarray(0, this.#end));
     return contents;
   }
 
-  /** What a power cut is certain to leave. */
+  /** The content that is certain to survive a power cut. */
   get durable(): Uint8Array {
     const contents = this.current;
     this.#undo(contents);
@@ -62,13 +64,13 @@ class FileState {
     this.unsynced.push({ offset, bytes, before });
   }
 
-  /** As if it had always been so. */
+  /** Changes the durable content directly, without recording a write. */
   patch(offset: number, bytes: Uint8Array): void {
     assert(this.unsynced.length === 0, "corruption requires a fully synced file");
     this.#overwrite(bytes, offset);
   }
 
-  /** A file after a power cut: each sector of each unsynced write has landed, or not. */
+  /** Returns the file after a power cut. `landed` decides which unsynced sectors survive. */
   crash(landed: (write: number, sectorNumber: number) => boolean): FileState {
     // Most files are fully synced, and are copied only on the next write.
     if (this.unsynced.length === 0) {
@@ -78,6 +80,7 @@ class FileState {
       same.#isShared = true;
       return same;
     }
+
     const bytes = this.#bytes.slice(0, this.#end);
     this.#undo(bytes);
     this.unsynced.forEach((write, number) => {
@@ -105,12 +108,13 @@ class FileState {
       this.#bytes = larger;
       this.#isShared = false;
     }
+
     this.#bytes.set(bytes, offset);
     this.#end = Math.max(this.#end, end);
   }
 }
 
-/** Errors with which the next operation of a kind ends, for good. */
+/** While an error code is set here, every operation of that kind fails with it. */
 export interface Faults {
   write?: string | undefined;
   sync?: string | undefined;
@@ -126,12 +130,13 @@ export class FaultyDisk implements LogDisk {
   readonly syncs: (() => void)[] = [];
   readonly prepared: number[] = [];
   #unfilledSpareBytes: number | undefined;
+
   syncCount = 0;
   /** Every write, in order. */
   readonly writes: { readonly name: string; readonly offset: number; readonly bytes: number }[] =
     [];
   closedFiles = 0;
-  /** Changes until the power is cut: from then on everything fails. */
+  /** The number of changes until the power is cut. From then on, everything fails. */
   stepsLeft = Number.POSITIVE_INFINITY;
 
   list(): readonly string[] {
@@ -145,6 +150,7 @@ export class FaultyDisk implements LogDisk {
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
     this.step();
     if (this.faults.create) throw systemError(this.faults.create);
+
     this.files.set(name, new FileState(bytes, head.slice()));
     const isUnfilled = this.#unfilledSpareBytes === bytes;
     if (isUnfilled) this.#unfilledSpareBytes = undefined;
@@ -194,7 +200,7 @@ export class FaultyDisk implements LogDisk {
     this.syncs.shift()?.();
   }
 
-  /** The disk after a power cut: each sector of each unsynced write has landed, or not. */
+  /** Returns the disk after a power cut. `landed` decides which unsynced sectors survive. */
   crash(landed: (write: number, sectorNumber: number) => boolean): FaultyDisk {
     const after = new FaultyDisk();
     let before = 0;
@@ -209,12 +215,12 @@ export class FaultyDisk implements LogDisk {
     return after;
   }
 
-  /** The disk as it is, for another opening. */
+  /** Returns a copy that includes all unsynced writes, so that the log can be opened again. */
   clone(): FaultyDisk {
     return this.crash(() => true);
   }
 
-  /** Overwrites what is on the disk, as if it had always been so. */
+  /** Changes the durable content of a file directly, without recording a write. */
   patch(name: string, offset: number, bytes: Uint8Array): void {
     this.#file(name).patch(offset, bytes);
   }
@@ -257,6 +263,7 @@ class FaultyFile implements SegmentFile {
     this.#disk.step();
     if (this.#disk.faults.write) throw systemError(this.#disk.faults.write);
     if (offset + count > this.bytes) throw systemError("EFBIG");
+
     this.#disk.writes.push({ name: this.name, offset, bytes: count });
     this.#file.write(from, count, offset);
   }
@@ -273,14 +280,18 @@ class FaultyFile implements SegmentFile {
     this.#file.unsynced = [];
   }
 
-  // What is durable at the end is what had been written at the start.
+  // A sync covers only the writes that were made before it started.
   sync(done: (error: Error | undefined) => void): void {
     const newest = this.#file.unsynced.at(-1);
     this.#disk.syncs.push(() => {
-      if (this.#disk.faults.sync) return done(systemError(this.#disk.faults.sync));
+      if (this.#disk.faults.sync) {
+        done(systemError(this.#disk.faults.sync));
+        return;
+      }
+
       this.#disk.syncCount++;
       const { unsynced } = this.#file;
-      // Not there any more: another sync has taken it along with all before.
+      // If the write is no longer listed, another sync has covered it and all earlier ones.
       const count = newest === undefined ? 0 : unsynced.indexOf(newest) + 1;
       unsynced.splice(0, count);
       done(undefined);

@@ -1,5 +1,4 @@
-// A member's log across restarts: in memory, or in real segment files on a disk that tears unsynced
-// writes.
+// A member's log across restarts: in memory, or in segments on a disk that tears unsynced writes.
 
 import type { MemberId } from "../../base/brand.ts";
 import { silentLog } from "../../base/ports.ts";
@@ -24,11 +23,11 @@ export interface LogStoreParts {
 export interface LogStore {
   /** The log as the current incarnation finds it. */
   readonly log: RaftLog;
-  /** To be called whenever the log was written to. */
+  /** Call it after every write to the log. */
   afterSave(): void;
   /** Simulates a crash. @returns what survived of the writes that were not finished. */
   crash(): string;
-  /** Corrupts the log, while the member is down. @returns what; undefined: nothing. */
+  /** Corrupts the log while the member is down. @returns a description of the damage, if any. */
   damage(kind: DamageKind): string | undefined;
   /** Call it after `crash`. @returns a function that returns the log to this state, once. */
   saveImage(): () => void;
@@ -74,7 +73,7 @@ export class MemoryStore implements LogStore {
   makeSpace(): void {}
 }
 
-/** Small, so that a run fills several. */
+/** Segments are small, so that a run fills several. */
 const segmentBytesMax = 64 * 1024;
 const recentBytesMax = 2 * 1024;
 const uncopiedBytesMin = 100;
@@ -86,7 +85,7 @@ export class SegmentStore implements LogStore {
   readonly #sync: "inline" | "pooled";
   #disk = new FaultyDisk();
   #log: DiskRaftLog;
-  /** Syncs of the disk that have a time. */
+  /** The number of the disk's pending syncs whose completion is already scheduled. */
   #scheduledSyncCount = 0;
 
   constructor(parts: LogStoreParts, sync: "inline" | "pooled") {
@@ -110,16 +109,18 @@ export class SegmentStore implements LogStore {
     }
   }
 
-  /** Each sector of what was not synced has landed or not, mostly alike. */
+  /** Of the unsynced sectors, either none, all, about half or about an eighth survive. */
   crash(): string {
     const { random } = this.#parts;
     const survivesOneIn = [0, 1, 2, 8][random.integer(4)] ?? 0;
     this.#disk.undoRemovals(random.integer(4));
+
     let sectors = 0;
     this.#disk = this.#disk.crash(() => {
       sectors++;
       return random.oneIn(survivesOneIn);
     });
+
     this.#reopen();
     return `${sectors} unsynced sectors, of which 1 in ${survivesOneIn} survives, the log ends at ${this.#log.lastIndex()}`;
   }
@@ -129,6 +130,7 @@ export class SegmentStore implements LogStore {
     // The crash has just reopened the log, so all data before that point was intact.
     const corrupter = new LogCorrupter(this.#disk);
     this.#log.close();
+
     const disk = this.#disk.clone();
     const damage = corrupter.damage(disk, kind, random);
     this.#disk = disk;
@@ -147,7 +149,7 @@ export class SegmentStore implements LogStore {
   fill(): void {
     const { faults } = this.#disk;
     faults.prepare = "ENOSPC";
-    faults.create = faults.prepare;
+    faults.create = "ENOSPC";
   }
 
   makeSpace(): void {
