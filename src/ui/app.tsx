@@ -41,14 +41,20 @@ export function App() {
   const [credentials, setCredentials] = useState<Credentials>();
   const session = useMemo(() => new Session(credentials), [credentials]);
   useEffect(() => () => session.close(), [session]);
+
   const route = useRoute(discardEdit);
   useUnloadWarning(() => unsavedEdit.peek() !== undefined);
   const view = views.find(({ name }) => name === route.view) ?? views[0];
   useEffect(() => {
     document.title = `${view.title} · Quorlet`;
   }, [view]);
+
   const phase = view.isStandalone ? "open" : session.phase.value;
   const isLive = phase === "open" && !view.isStandalone;
+
+  function logOut(): void {
+    if (discardEdit()) setCredentials(undefined);
+  }
 
   return (
     <>
@@ -68,7 +74,7 @@ export function App() {
           <div class="row">
             <Status session={session} />
             {credentials && (
-              <button type="button" onClick={() => discardEdit() && setCredentials(undefined)}>
+              <button type="button" onClick={logOut}>
                 Log out {credentials.user}
               </button>
             )}

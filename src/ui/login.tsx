@@ -12,6 +12,7 @@ interface LoginProps {
 export function Login({ rejectedUser, onLogIn }: LoginProps) {
   const [user, setUser] = useState(rejectedUser ?? "");
   const [password, setPassword] = useState("");
+
   return (
     <Card title="Log in" class="login">
       <Form class="stack" onSubmit={() => onLogIn({ user, password })}>

@@ -11,6 +11,7 @@ export function Status({ session }: { readonly session: Session }) {
   const leader = scene && leaderOf(scene);
   const isResponsive = scene?.members.some(({ health }) => health === "up");
   const without = isResponsive ? "No leader" : "Cluster unreachable";
+
   return (
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
@@ -29,6 +30,7 @@ export function Banners({ session }: { readonly session: Session }) {
   const conflict = session.conflict.value;
   const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
+
   return (
     <>
       <Problem text={isUnreachable ? session.connectionError.value : ""} />

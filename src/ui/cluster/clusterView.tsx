@@ -20,7 +20,7 @@ import { Storage } from "./storage.tsx";
 const spanMsMin = 20_000;
 const transportNames = { port: "MessagePorts", ws: "WebSockets" } as const;
 
-/** While one looks back, the history on screen stands still. */
+/** A copy of the history, which stays fixed while the user looks at the past. */
 interface FrozenHistory {
   readonly scenes: readonly LiveScene[];
   readonly position: number;
@@ -29,6 +29,7 @@ interface FrozenHistory {
 export function ClusterView({ session }: ViewProps) {
   const [past, setPast] = useState<FrozenHistory>();
   const [chosenId, choose] = useState<Id>();
+
   const scenes = past?.scenes ?? session.history.scenes.value;
   const position = past?.position ?? scenes.length - 1;
   const first = scenes[0];
@@ -44,6 +45,7 @@ export function ClusterView({ session }: ViewProps) {
   const chosen = scene.members.find(({ id }) => id === chosenId) ?? scene.members[0];
   const upCount = scene.members.filter(({ health }) => health === "up").length;
   const transport = session.hello.value?.transport;
+
   const summary = (
     <>
       {transport && (

@@ -29,15 +29,18 @@ export function FaultButtons({
   const action = useAction();
   const [chosenPeer, choosePeer] = useState<Id>();
   const [preset, choosePreset] = useState<(typeof linkPresets)[number]>(linkPresets[0]);
+
   const peers = scene.members.map(({ id }) => id).filter((id) => id !== member);
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
+
   const give = (order: DashboardAction): void => action.run(() => session.order(order));
   const button = (label: string, order: DashboardAction, isPossible = true) => (
     <button type="button" disabled={!isPossible} onClick={() => give(order)}>
       {label}
     </button>
   );
+
   return (
     <fieldset
       class="faults"

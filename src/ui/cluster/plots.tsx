@@ -14,7 +14,7 @@ interface Second {
 interface Measure {
   readonly title: string;
   readonly unit: string;
-  /** NaN if nothing was observed. */
+  /** Returns the value for one second, or NaN if nothing was observed. */
   readonly of: (second: Second) => number;
 }
 
@@ -67,12 +67,15 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
   const peak = Math.max(0, ...points.map(({ value }) => value || 0));
   const shown =
     points.findLast((point) => secondOf(point.atMs) <= secondOf(atMs))?.value ?? Number.NaN;
+
   // The line has gaps where nothing was observed. A lone point is a line of no length.
   const line = points.map((point, i) => {
     if (Number.isNaN(point.value)) return "";
-    const place = `${percentOf(span, point.atMs).toFixed(2)} ${(100 - (92 * point.value) / (peak || 1)).toFixed(1)}`;
-    return Number.isFinite(points[i - 1]?.value) ? `L${place}` : `M${place}h0`;
+    const x = percentOf(span, point.atMs).toFixed(2);
+    const y = (100 - (92 * point.value) / (peak || 1)).toFixed(1);
+    return Number.isFinite(points[i - 1]?.value) ? `L${x} ${y}` : `M${x} ${y}h0`;
   });
+
   return (
     <figure class="plot">
       <figcaption>
@@ -90,7 +93,7 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
   );
 }
 
-/** The seconds that are over. */
+/** Omits the last second, because it is not over yet. */
 function secondsOf(scenes: readonly LiveScene[]): readonly Second[] {
   const seconds = new Map<number, Second>();
   for (const { atMs, spanMs, works } of scenes) {

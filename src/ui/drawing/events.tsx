@@ -1,4 +1,4 @@
-// Elections and faults in words, newest first. Each leads to its moment.
+// Lists elections and faults, newest first. Each has a link that moves the timeline to it.
 import { Card, Empty, Scroller } from "../kit/parts.tsx";
 import type { ClusterEvent } from "./story.ts";
 

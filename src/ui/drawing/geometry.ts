@@ -17,7 +17,7 @@ export interface Track extends Link {
 }
 
 const ringRadius = 38;
-/** Each direction keeps to its right by so much. */
+/** Each track is shifted this far to its right, so that the two directions do not overlap. */
 const trackOffset = 1.3;
 
 export const seatRadius = ({ members }: Scene): number => (members.length <= 5 ? 12 : 10.5);
@@ -51,6 +51,7 @@ function trackBetween(a: Seat, b: Seat, rim: number): Track {
   const length = Math.hypot(b.x - a.x, b.y - a.y);
   const dx = (b.x - a.x) / length;
   const dy = (b.y - a.y) / length;
+
   const at = (way: number): Point => ({
     x: a.x + dx * way - dy * trackOffset,
     y: a.y + dy * way + dx * trackOffset,

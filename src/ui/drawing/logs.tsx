@@ -35,7 +35,9 @@ function Tail({
   // Members report at different moments. Under load their ends are too far apart to be aligned.
   const isApart = newest - last >= tailEntriesMax;
   const first = Math.max(1, (isApart ? last + 2 : newest + 1) - tailEntriesMax);
-  const cells = Array.from({ length: tailEntriesMax - Number(isApart) }, (_, i) => {
+  const cellCount = isApart ? tailEntriesMax - 1 : tailEntriesMax;
+
+  const cells = Array.from({ length: cellCount }, (_, i) => {
     const index = first + i;
     const term = tail[tail.length - 1 - (last - index)];
     if (term === undefined) return <i key={i}>{index <= last && "·"}</i>;
@@ -45,6 +47,7 @@ function Tail({
       </i>
     );
   });
+
   return (
     <span class="tail" role="img" aria-label={`${last - commit} not committed`}>
       {cells}

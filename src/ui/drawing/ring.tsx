@@ -5,7 +5,7 @@ import { cutsText, isCut, statusOf } from "./story.ts";
 import { cutShare, families, Traffic, type TrafficProps } from "./traffic.tsx";
 
 interface RingProps extends TrafficProps {
-  /** Makes the members buttons. */
+  /** If this is given, each member is a button that selects it. */
   readonly choice?: { readonly id: Id | undefined; choose(id: Id): void } | undefined;
 }
 
@@ -65,6 +65,7 @@ function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonl
       {member.indirect && <small>via peers</small>}
     </>
   );
+
   if (choice === undefined) return <div {...classes}>{words}</div>;
   return (
     <button

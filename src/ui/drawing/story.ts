@@ -20,9 +20,9 @@ export interface LeaderTerm {
 }
 
 interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isTimeUpperBound"> {
-  /** Set if the event is known to precede its scene. */
+  /** The time of the event, if it is known to precede its scene. */
   readonly atMs?: number;
-  /** Set for the result of an election. */
+  /** The new term, if the event is the result of an election. */
   readonly term?: number;
 }
 
@@ -37,7 +37,7 @@ const obstacleTexts: Readonly<Record<string, { disk?: string; long: string } | u
 export const diskFaultOf = (obstacle: string | undefined): string | undefined =>
   obstacle && (obstacleTexts[obstacle] ?? { disk: obstacle }).disk;
 
-/** "has a full disk"; undefined if nothing prevents writes. */
+/** Returns a phrase such as "has a full disk", or undefined if nothing prevents writes. */
 export const obstacleOf = ({ storage }: SceneMember): string | undefined =>
   storage?.obstacle && (obstacleTexts[storage.obstacle]?.long ?? `reports: ${storage.obstacle}`);
 
@@ -104,6 +104,7 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
   for (const member of scenes.flatMap(({ members }) => members)) {
     if (member.electedAtMs !== undefined) electedAtMs.set(leaderTermOf(member), member.electedAtMs);
   }
+
   const reportedTerms = new Set<number>();
   let latestMs = 0;
   const events = scenes.flatMap((scene, position) => {
@@ -114,6 +115,7 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
         before ? one : { ...one, isTimeUpperBound: true },
       );
     cachedEvents.set(scene, added);
+
     return added.flatMap(({ term, ...one }) => {
       if (term === undefined) {
         if (!one.isTimeUpperBound) latestMs = Math.max(latestMs, one.atMs ?? scene.atMs);
@@ -121,17 +123,14 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
       }
       if (reportedTerms.has(term)) return [];
       reportedTerms.add(term);
-      // The causes of an election have the time at which they were seen, which may be after its
-      // end.
+
+      // The causes of an election are dated when they were seen, which may be after its end.
       const electedMs = electedAtMs.get(term);
-      const atMs = electedMs && Math.max(electedMs, latestMs);
-      return {
-        ...one,
-        position,
-        ...(atMs ? { atMs, isTimeUpperBound: false } : { atMs: scene.atMs }),
-      };
+      if (!electedMs) return { ...one, position, atMs: scene.atMs };
+      return { ...one, position, atMs: Math.max(electedMs, latestMs), isTimeUpperBound: false };
     });
   });
+
   return events.sort((a, b) => a.atMs - b.atMs);
 }
 
@@ -152,6 +151,7 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
       added.push({ text: `${name} was removed`, tone: "warn" });
     }
   }
+
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
   if (before.cuts.some((cut) => !isCut(now, cut))) {
     added.push({ text: "Partition healed", tone: "good" });
@@ -159,15 +159,19 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
   if (cuts.length > 0) {
     added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
   }
+
   // Within one scene, faults precede the steps of an election, and its result is last.
-  const stageOf = ({ term, tone }: EventSummary): number =>
-    term === undefined ? Number(tone === "warn") : 2;
+  const stageOf = ({ term, tone }: EventSummary): number => {
+    if (term !== undefined) return 2;
+    return tone === "warn" ? 1 : 0;
+  };
   return added.sort((a, b) => stageOf(a) - stageOf(b));
 }
 
 function memberEvents(before: SceneMember | undefined, member: SceneMember): EventSummary[] {
   const { name, health, raft, storage } = member;
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
+
   const added: EventSummary[] = [];
   const was = before.raft;
   const silentSinceMs =
@@ -175,10 +179,12 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
   if (health !== before.health && (was ?? before.indirect) !== undefined) {
     added.push({ ...healthTexts[health], ...(silentSinceMs && { atMs: silentSinceMs }) });
   }
+
   const term = leaderTermOf(member);
   if (term !== undefined && term !== leaderTermOf(before)) {
     added.push({ text: `is leader in term ${term}`, tone: "good", term });
   }
+
   const obstacle = obstacleOf(member);
   if (storage !== undefined && obstacle !== obstacleOf(before)) {
     const isTimeUpperBound = before.storage === undefined;
@@ -188,6 +194,7 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
         : { text: "can write again", tone: "good" },
     );
   }
+
   if (
     raft !== undefined &&
     term === undefined &&
@@ -202,10 +209,11 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
       added.push({ text: "stepped down", tone: "warn" });
     }
   }
+
   return added.map((one) => ({ ...one, text: `${name} ${one.text}` }));
 }
 
-/** "m1 ↔ m2, m1 → m3" */
+/** Lists the partitioned links, as in "m1 ↔ m2, m1 → m3". */
 export function cutsText(scene: Scene): string {
   const texts = scene.members.flatMap((a, i) =>
     scene.members.flatMap((b, j) => {

@@ -36,8 +36,10 @@ export function Timeline({ span, leaderTerms, atMs, atText, onSeek, onStep }: Ti
     event.preventDefault();
     onStep(by);
   }
+
   const timeAt = (percent: number): number =>
     span.toMs - (1 - percent / 100) * (span.toMs - span.fromMs);
+
   return (
     <div class="timeline">
       <div class="band" aria-hidden="true">

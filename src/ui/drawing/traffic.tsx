@@ -5,7 +5,7 @@ import type { Flight, Scene } from "../../server/inspect/scene.ts";
 import { along, headingOf, type Track, tracksOf } from "./geometry.ts";
 import { isCut } from "./story.ts";
 
-/** The rarest first: it is the one that a track shows. */
+/** The families of messages, rarest first. A track shows the rarest one that it carries. */
 export const families = ["vote", "snapshot", "entries", "heartbeat"] as const;
 
 const familyOf: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
@@ -30,38 +30,45 @@ const prefersReducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 export interface TrafficProps {
   readonly scene: Scene;
   readonly isMoving: boolean;
-  /** Time of a mark from member to member. */
+  /** The time that a mark takes from one member to another. */
   readonly travelMs?: number;
 }
 
 export function Traffic({ scene, isMoving, travelMs = 700 }: TrafficProps) {
   const layer = useRef<HTMLDivElement>(null);
   const moves = isMoving && !prefersReducedMotion.matches;
+
   useLayoutEffect(() => {
     const marks = layer.current;
     if (marks === null || (moves && document.hidden)) return undefined;
+
     if (!moves) marks.replaceChildren();
     for (const track of tracksOf(scene)) {
       const mark = markOf(scene, track);
       if (mark === undefined || marks.childElementCount >= marksMax) continue;
+
       const reach = isCut(scene, track) ? cutShare : 1;
       marks.append(mark);
       mark.style.transform = placed(track, moves ? reach : reach / 2);
       if (!moves) continue;
+
       const transform = [placed(track, 0), placed(track, reach)];
       mark.animate({ transform }, travelMs * reach).onfinish = () => mark.remove();
     }
     return moves ? undefined : () => marks.replaceChildren();
   }, [scene, moves]);
+
   return <div class="traffic" ref={layer} aria-hidden="true" />;
 }
 
 function markOf({ flights }: Scene, track: Track): HTMLElement | undefined {
-  const rankOf = ({ kind }: Flight): number => families.indexOf(familyOf[kind]);
-  const [flight] = flights
-    .filter(({ from, to }) => from === track.from && to === track.to)
-    .sort((a, b) => rankOf(a) - rankOf(b) || b.count - a.count);
+  const onTrack = flights.filter(({ from, to }) => from === track.from && to === track.to);
+  const rarest = families.find((family) => onTrack.some(({ kind }) => familyOf[kind] === family));
+  const [flight] = onTrack
+    .filter(({ kind }) => familyOf[kind] === rarest)
+    .sort((a, b) => b.count - a.count);
   if (flight === undefined) return undefined;
+
   const mark = document.createElement("i");
   mark.classList.add("mark", familyOf[flight.kind]);
   mark.classList.toggle("reply", flight.kind.endsWith("Reply"));

@@ -32,6 +32,7 @@ export function DeleteCard({ client }: { readonly client: Client }) {
 
   async function deleteKeys({ revision }: Preview): Promise<void> {
     setPreview(undefined);
+
     const hasNoNewKeys = {
       ...compare(range.prefix).createRevision("<", revision + 1),
       ...rangeOf(range),
@@ -39,6 +40,7 @@ export function DeleteCard({ client }: { readonly client: Client }) {
     const {
       results: [result],
     } = await client.txn().if(hasNoNewKeys).then(op.delete(range)).commit();
+
     if (result?.kind !== "delete") {
       throw new Error("Nothing was deleted, because keys were added. Count them again.");
     }

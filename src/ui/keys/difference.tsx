@@ -28,6 +28,7 @@ function partsOf({ before, after }: Sides) {
     .filter(({ length }) => length > 0)
     .map(formsOf);
   const form = ofOne.find((each) => ofOther.includes(each)) ?? "Bytes";
+
   const linesOf = (bytes: Uint8Array): string =>
     bytes.length === 0 ? "" : `${textIn(form, bytes)}\n`;
   const old = linesOf(before);
@@ -36,6 +37,7 @@ function partsOf({ before, after }: Sides) {
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },
   ];
+
   return changes.map(({ value, added, removed }, i) => {
     if (added) {
       return (

@@ -12,7 +12,7 @@ import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
 interface EditorProps {
   readonly client: Client;
-  /** Counts only as it is when the editor opens. */
+  /** The version to edit. Changes of this property after the editor has opened are ignored. */
   readonly seen: Seen;
   readonly onDone: () => void;
 }
@@ -25,6 +25,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   const wasJson = useMemo(() => isJson(original.text), []);
   const [conflict, setConflict] = useState<Seen>();
   const action = useAction();
+
   const area = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => {
     const opener = document.activeElement;
@@ -42,10 +43,18 @@ export function Editor({ client, seen, onDone }: EditorProps) {
 
   async function save(): Promise<void> {
     const other = await writeIfUnchanged(client, conflict ?? initial, bytesOfDraft(draft));
-    if (other !== undefined) return setConflict(other);
+    if (other !== undefined) {
+      setConflict(other);
+      return;
+    }
+
     // During a slow write, the user may have started to edit another key.
     if (unsavedEdit.peek()?.initial === initial) unsavedEdit.value = undefined;
     onDone();
+  }
+
+  function cancel(): void {
+    if (discardEdit()) onDone();
   }
 
   return (
@@ -84,7 +93,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         <button type="submit" class="primary" disabled={action.isBusy}>
           {conflict ? "Overwrite" : "Save"}
         </button>
-        <button type="button" onClick={() => discardEdit() && onDone()}>
+        <button type="button" onClick={cancel}>
           Cancel
         </button>
         {!draft.isEscaped && isJson(draft.text) && (

@@ -6,7 +6,7 @@ import { compare, op } from "../../client/kv/txn.ts";
 /** The version of a key that the user last saw. */
 export interface Seen {
   readonly key: Uint8Array;
-  /** undefined: it did not exist. */
+  /** The key-value, or undefined if the key did not exist. */
   readonly pair: Pair | undefined;
 }
 

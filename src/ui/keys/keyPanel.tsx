@@ -18,7 +18,7 @@ import { Value } from "./value.tsx";
 
 interface KeyPanelProps {
   readonly session: Session;
-  /** In latin1. */
+  /** The key as a latin1 string. */
   readonly name: string;
   /** Whether the name ends with the separator. */
   readonly isPrefix: boolean;
@@ -29,13 +29,14 @@ export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
   const [isEditing, setEditing] = useState(unsavedEdit.peek() !== undefined);
   const action = useAction();
 
-  // A member serves these without a quorum. The value is read only if it has changed.
+  // Serializable reads work without a quorum. The value is read only if it has changed.
   async function read(_signal: AbortSignal, known: Seen | undefined): Promise<Seen> {
     const key = fromLatin1(name);
     const head = known && (await client.get(key, { serializable: true, keysOnly: true }));
     if (known !== undefined && head?.modRevision === known.pair?.modRevision) return known;
     return { key, pair: await client.get(key, { serializable: true }) };
   }
+
   const { value: seen, problem, reload } = useLoaded(read, [client, name], refreshMs);
   if (seen === undefined) {
     return (
@@ -51,10 +52,12 @@ export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
       reload();
       if (conflict) throw new Error("Another client changed the key. Nothing was written.");
     });
+
   function onDone(): void {
     setEditing(false);
     reload();
   }
+
   const { pair } = seen;
   const absentText = isPrefix
     ? "No key has exactly this name. The tree shows the keys with this prefix."
@@ -98,6 +101,7 @@ function Facts({ pair }: { readonly pair: Pair }) {
     Changed: `revision ${numberText(pair.modRevision)}`,
     Lease: pair.lease === 0n ? "none" : pair.lease.toString(16),
   };
+
   return (
     <dl class="facts">
       {Object.entries(facts).map(([name, text]) => (

@@ -12,11 +12,11 @@ export interface Place {
   readonly from: string;
 }
 
-/** Reading at its place loads the row, or loads it again. */
+/** A row is also the `Place` from which a read loads or refreshes it. */
 export interface Row extends Place {
   readonly id: string;
   readonly depth: number;
-  /** undefined: the rest of the folder, which is not loaded yet. */
+  /** This is undefined in a placeholder for the part of a folder that is not loaded yet. */
   readonly entry: KeyEntry | undefined;
   readonly isOpen: boolean;
 }
@@ -37,13 +37,15 @@ export class KeyTree {
 
   toggle(prefix: string): void {
     const folders = new Map(this.#folders.value);
-    if (!folders.delete(prefix)) folders.set(prefix, unread);
+    if (folders.has(prefix)) folders.delete(prefix);
+    else folders.set(prefix, unread);
     this.#folders.value = folders;
   }
 
   /** Opens the folders that hold a key. */
   reveal(key: string, separator: string): void {
     if (separator === "") return;
+
     let prefix = "";
     for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
       prefix += name + separator;
@@ -67,6 +69,7 @@ export class KeyTree {
   async load(place: Place, signal: AbortSignal): Promise<void> {
     const { prefix, from } = place;
     const read = await this.#read({ prefix, from }, signal);
+
     const known = this.#folders.value.get(prefix);
     // The folder was closed or shortened meanwhile: what was read would follow a gap.
     if (known === undefined || (known.next !== undefined && from > known.next)) return;
@@ -82,6 +85,7 @@ export class KeyTree {
       const row = { id: `${depth} ${entry.key}`, prefix, from, depth, entry, isOpen };
       return isOpen ? [row, ...this.#rowsOf(entry.key, depth + 1)] : [row];
     });
+
     if (next === undefined) return rows;
     return [
       ...rows,
@@ -90,7 +94,7 @@ export class KeyTree {
   }
 }
 
-/** What was known behind the part that was read stays only if it joins that part. */
+/** Merges a new read into a listing. Later entries are kept only if they follow without a gap. */
 function spliced(known: Listing, from: string, read: Listing): Listing {
   const items = [...known.items.filter(({ key }) => key < from), ...read.items];
   const joint = known.items.findIndex(({ key }) => key === read.next);

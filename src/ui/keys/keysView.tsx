@@ -13,10 +13,10 @@ import { KeyTree, type ReadFolder } from "./keyTree.ts";
 import { ExportCard, ImportCard } from "./transferCards.tsx";
 import { TreeList } from "./treeList.tsx";
 
-/** More than a screen shows. */
+/** One request lists more keys than fit on a screen. */
 const listedAtOnce = 120;
 
-/** As typed. */
+/** The search form, as the user has typed it. */
 interface Query {
   readonly text: string;
   readonly separator: string;
@@ -32,6 +32,7 @@ export function KeysView({ session, subject }: ViewProps) {
     withDeleted: false,
   });
   const change = (part: Partial<Query>): void => setQuery((old) => ({ ...old, ...part }));
+
   const tree = useMemo(() => new KeyTree(readerOf(session, query)), [session, query]);
   useLoaded(
     async (signal) => {
@@ -40,11 +41,13 @@ export function KeysView({ session, subject }: ViewProps) {
     },
     [tree, subject],
   );
+
   // On a phone the key lies below the tree.
   const detail = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (subject !== "") detail.current?.firstElementChild?.scrollIntoView({ block: "nearest" });
   }, [subject]);
+
   const noKeys = session.isRoot.value
     ? "There are no keys yet."
     : "No keys are visible to this user.";
@@ -129,6 +132,7 @@ function OpenCard({ title }: { readonly title: string }) {
 function readerOf(session: Session, { inValues, withDeleted, ...query }: Query): ReadFolder {
   const text = typed(query.text);
   const separator = typed(query.separator);
+
   return ({ prefix, from }, signal) => {
     const list = (from: string) =>
       session.request("List", { prefix, separator, from, withDeleted });

@@ -1,4 +1,4 @@
-// The revisions of a key, the difference between two of them, and the way back to one.
+// Lists the revisions of a key, compares two of them, and restores an earlier value.
 
 import { useRef, useState } from "preact/hooks";
 import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
@@ -26,12 +26,14 @@ export function Revisions(props: RevisionsProps) {
     () => session.request("History", { key: name, from }),
     [from, current],
   );
+
   // Keep the list on screen while a newer one loads.
   const kept = useRef(value);
   kept.current = value ?? kept.current;
   const { items = [], next } = kept.current ?? {};
   const chosen = items.find(({ revision }) => revision === picked) ?? items[0];
   if (chosen === undefined && from === 0) return <Problem text={problem} />;
+
   const paging = (
     <>
       {from > 0 && (
@@ -48,6 +50,7 @@ export function Revisions(props: RevisionsProps) {
       )}
     </>
   );
+
   return (
     <Card title="Revisions" aside={paging}>
       <Problem text={problem} />
@@ -74,8 +77,11 @@ export function Revisions(props: RevisionsProps) {
   );
 }
 
-const changeLabelOf = ({ version }: KeyRevision): string =>
-  ["deleted", "created"][version] ?? `version ${numberText(version)}`;
+function changeLabelOf({ version }: KeyRevision): string {
+  if (version === 0) return "deleted";
+  if (version === 1) return "created";
+  return `version ${numberText(version)}`;
+}
 
 interface ComparisonProps extends RevisionsProps {
   readonly chosen: KeyRevision;
@@ -85,6 +91,7 @@ interface ComparisonProps extends RevisionsProps {
 function Comparison({ session, name, current, onRevert, chosen, items }: ComparisonProps) {
   const others = items.filter((item) => item !== chosen).map(({ revision }) => revision);
   const [base, setBase] = useState(others.find((revision) => revision < chosen.revision));
+
   async function valueAt(revision: number | undefined): Promise<Uint8Array> {
     const item = items.find((each) => each.revision === revision);
     const pair =
@@ -92,11 +99,13 @@ function Comparison({ session, name, current, onRevert, chosen, items }: Compari
       (await session.client.get(fromLatin1(name), { revision: item.readAt, serializable: true }));
     return pair?.value ?? emptyBytes;
   }
+
   const { value: sides, problem } = useLoaded(
     async () => ({ before: await valueAt(base), after: await valueAt(chosen.revision) }),
     [base],
   );
   const isPastPut = chosen.version > 0 && chosen.revision !== current;
+
   return (
     <div class="stack">
       <div class="row">

@@ -11,7 +11,7 @@ export interface ParsedLines {
 
 const lineFeed = 10;
 
-/** @throws {SyntaxError} naming the first line that is no pair. */
+/** @throws {SyntaxError} naming the first line that is not a valid key-value. */
 export function parseLines(file: Uint8Array): ParsedLines {
   const pairs = { [Symbol.iterator]: () => pairsOf(file) };
   let count = 0;
@@ -25,10 +25,12 @@ export function parseLines(file: Uint8Array): ParsedLines {
 
 function* pairsOf(file: Uint8Array): Generator<FilePair, void> {
   for (let start = 0, number = 1; start < file.length; number++) {
-    const end = file.indexOf(lineFeed, start) + 1 || file.length;
+    const lineFeedAt = file.indexOf(lineFeed, start);
+    const end = lineFeedAt < 0 ? file.length : lineFeedAt + 1;
     // A lenient decoder would import other bytes than those of the file.
     const line = utf8Of(file.subarray(start, end))?.trim();
     if (line === undefined) throw new SyntaxError("The file must be encoded in UTF-8.");
+
     start = end;
     if (line !== "") yield parseLine(line, number);
   }

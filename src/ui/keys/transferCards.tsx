@@ -27,6 +27,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
   const [prefix, setPrefix] = useState("");
   const [notice, setNotice] = useState("");
   const action = useAction();
+
   async function run(): Promise<void> {
     setNotice("");
     const lines: string[] = [];
@@ -34,11 +35,14 @@ export function ExportCard({ session }: { readonly session: Session }) {
     for await (const { line } of exportLines(session.client, fromLatin1(typed(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
-      if (lines.push(line) % 10_000 === 0) setNotice(`Read ${counted(lines.length, "key")}…`);
+      lines.push(line);
+      if (lines.length % 10_000 === 0) setNotice(`Read ${counted(lines.length, "key")}…`);
     }
+
     download(new File(lines, "keys.jsonl"));
     setNotice(`Exported ${counted(lines.length, "key")}.`);
   }
+
   return (
     <Card title="Export" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
@@ -59,15 +63,18 @@ export function ImportCard({ session }: { readonly session: Session }) {
   const [notice, setNotice] = useState("");
   const action = useAction();
   useUnloadWarning(() => action.isBusy);
+
   const { value: parsed, problem } = useLoaded(async () => file && pairsIn(file), [file]);
   const { pairs: all = [], count: total = 0, leased = 0 } = parsed ?? {};
   const count = skipsLeased ? total - leased : total;
+
   async function run(): Promise<void> {
     const pairs = skipsLeased ? withoutLeased(all) : all;
     for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
       setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }
   }
+
   return (
     <Card title="Import" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>

@@ -9,7 +9,7 @@ import { numberText } from "../text/numbers.ts";
 import type { KeyTree, Place, Row } from "./keyTree.ts";
 
 const rowPx = 28;
-/** Drawn above and below what is in sight. */
+/** The number of rows that are drawn above and below the visible ones. */
 const spareRows = 15;
 
 interface TreeProps {
@@ -27,6 +27,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
   useLayoutEffect(() => {
     box.current?.scrollTo(0, 0);
   }, [tree]);
+
   const rows = tree.rows.value;
   const first = Math.max(0, Math.min(topRow, rows.length) - spareRows);
   const drawn = rows.slice(first, topRow + Math.ceil(innerHeight / rowPx) + spareRows);
@@ -56,6 +57,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
     let to = Math.max(0, Math.min(wanted, rows.length - 1));
     if (rows[to]?.entry === undefined) to--;
     setCursorId(rows[to]?.id);
+
     if (box.current === null) return;
     const { scrollTop, clientHeight } = box.current;
     box.current.scrollTop = Math.min(
@@ -68,6 +70,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
     const row = rows[cursor];
     const move = moveOf(event.key, rows, cursor);
     if (row === undefined || move === undefined || event.altKey) return;
+
     event.preventDefault();
     if (move === "choose") choose(row);
     else moveTo(move);
@@ -130,10 +133,12 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
     [tree, rest?.prefix, rest?.from],
     refreshMs,
   );
+
   const inSight = useRef(drawn);
   inSight.current = drawn;
   async function refresh(signal: AbortSignal): Promise<void> {
     if (!isLive) return;
+
     const firstOfFolder = new Map<string, Place>();
     if (inSight.current.length === 0) firstOfFolder.set("", { prefix: "", from: "" });
     for (const row of inSight.current.toReversed()) {
@@ -142,8 +147,10 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
         firstOfFolder.set(row.entry.key, { prefix: row.entry.key, from: "" });
       }
     }
+
     for (const place of firstOfFolder.values()) await tree.load(place, signal);
   }
+
   const fresh = useLoaded(refresh, [tree], refreshMs);
   return more.problem ?? fresh.problem;
 }
@@ -152,6 +159,9 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
 function moveOf(key: string, rows: readonly Row[], cursor: number): number | "choose" | undefined {
   const { entry, isOpen, depth = 0 } = rows[cursor] ?? {};
   const parent = rows.findLastIndex((row, i) => i < cursor && row.depth < depth);
+  const parentOrSelf = parent < 0 ? cursor : parent;
+  const childOrSelf = isOpen ? cursor + 1 : cursor;
+
   const moves: Readonly<Record<string, number | "choose">> = {
     ArrowDown: cursor + 1,
     ArrowUp: cursor - 1,
@@ -159,8 +169,8 @@ function moveOf(key: string, rows: readonly Row[], cursor: number): number | "ch
     PageUp: cursor - spareRows,
     Home: 0,
     End: rows.length - 1,
-    ArrowRight: entry?.kind === "folder" && !isOpen ? "choose" : cursor + Number(isOpen),
-    ArrowLeft: isOpen ? "choose" : parent < 0 ? cursor : parent,
+    ArrowRight: entry?.kind === "folder" && !isOpen ? "choose" : childOrSelf,
+    ArrowLeft: isOpen ? "choose" : parentOrSelf,
     Enter: "choose",
     " ": "choose",
   };

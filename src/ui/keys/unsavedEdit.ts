@@ -1,5 +1,4 @@
-// The edit that has not been saved. It outlives its editor, which a request to log in again
-// removes.
+// The unsaved edit. It is kept outside the editor, which is removed if the user must log in again.
 import { signal } from "@preact/signals";
 import type { Draft } from "../text/valueText.ts";
 import type { Seen } from "./guardedWrite.ts";

@@ -12,6 +12,7 @@ export function Value({ bytes }: { readonly bytes: Uint8Array }) {
   const [charsMax, setCharsMax] = useState(charsAtOnce);
   const form = useMemo(() => picked ?? formsOf(bytes)[0] ?? "Bytes", [picked, bytes]);
   const text = useMemo(() => textIn(form, bytes), [form, bytes]);
+
   return (
     <>
       <Choice<ValueForm>

@@ -45,7 +45,7 @@ interface ChoiceProps<Value> extends Control<Value> {
   readonly textOf?: (option: Value) => string;
 }
 
-/** One of a few, side by side. */
+/** A row of buttons that selects one of a few options. */
 export function Choice<Value>({
   label,
   value,
@@ -69,7 +69,7 @@ export function Choice<Value>({
   );
 }
 
-/** One of many, in a list. */
+/** A drop-down list that selects one of many options. */
 export function Select<Value>({
   label,
   value,
@@ -97,6 +97,7 @@ export function Form(props: Parent & { readonly class: string; readonly onSubmit
     event.preventDefault();
     props.onSubmit();
   }
+
   return (
     <form class={props.class} onSubmit={onSubmit}>
       {props.children}
@@ -104,7 +105,7 @@ export function Form(props: Parent & { readonly class: string; readonly onSubmit
   );
 }
 
-/** A button for what destroys something: the first press asks, the second one acts. */
+/** A button for a destructive action: the first press asks, and the second one acts. */
 export function Confirm({
   label,
   onConfirm,
@@ -113,10 +114,12 @@ export function Confirm({
   readonly onConfirm: () => void;
 }) {
   const [isAsking, setAsking] = useState(false);
+
   function onClick(): void {
     if (isAsking) onConfirm();
     setAsking(!isAsking);
   }
+
   return (
     <button type="button" class="danger" onClick={onClick} onBlur={() => setAsking(false)}>
       {isAsking ? `Really ${label.toLowerCase()}?` : label}

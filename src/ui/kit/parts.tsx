@@ -1,4 +1,4 @@
-// What every view is made of.
+// The components that all views share.
 import type { ComponentChildren } from "preact";
 import { shownKey } from "../text/byteText.ts";
 import { hrefOf } from "./route.ts";
@@ -9,7 +9,7 @@ export interface Parent {
 
 interface CardProps extends Parent {
   readonly title: string;
-  /** Stands beside the title. */
+  /** The content that is shown beside the title. */
   readonly aside?: ComponentChildren;
   readonly class?: string;
 }
@@ -65,7 +65,7 @@ export function Table({ columns, children }: Parent & { readonly columns: readon
   );
 }
 
-/** @param name in latin1. */
+/** @param name the key as a latin1 string. */
 export function KeyLink({ name }: { readonly name: string }) {
   return (
     <a class="code" href={hrefOf("keys", name)}>

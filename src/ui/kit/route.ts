@@ -18,12 +18,12 @@ export function hrefOf(view: string, subject: string): string {
 export function useRoute(mayLeave: () => boolean): Route {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    // A hashchange cannot be cancelled. Each history entry stores its position, so that it can be
-    // undone.
+    // A hashchange cannot be cancelled, only undone, so each history entry stores its position.
     let shown = { hash, position: -1 };
     const onChange = (): void => {
       const position: number = history.state ?? shown.position + 1;
       history.replaceState(position, "");
+
       const from = routeOf(shown.hash);
       const to = routeOf(location.hash);
       if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
@@ -33,10 +33,12 @@ export function useRoute(mayLeave: () => boolean): Route {
         history.go(shown.position - position);
       }
     };
+
     onChange();
     addEventListener("hashchange", onChange);
     return () => removeEventListener("hashchange", onChange);
   }, []);
+
   return routeOf(hash);
 }
 

@@ -1,4 +1,4 @@
-// Hooks for work that takes time: reads that follow their inputs, and acts that a person starts.
+// Hooks for asynchronous work: reads that follow their inputs, and actions that the user starts.
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { errorMessage } from "../../base/builtins.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -6,7 +6,7 @@ import { pause } from "../../client/connection/retry.ts";
 export const refreshMs = 1_000;
 
 export interface Loaded<T> {
-  /** The last that was loaded for these inputs. */
+  /** The last value that was loaded for these inputs. */
   readonly value?: T | undefined;
   /** Why the last attempt failed. */
   readonly problem?: string;
@@ -35,9 +35,11 @@ export function useLoaded<T>(
       } catch (error) {
         if (!signal.aborted) setState({ subject, value, problem: errorMessage(error) });
       }
+
       if (againMs === undefined) return;
-      do await pause(againMs, signal);
-      while (document.hidden && !signal.aborted);
+      do {
+        await pause(againMs, signal);
+      } while (document.hidden && !signal.aborted);
     }
   }
 
@@ -46,12 +48,13 @@ export function useLoaded<T>(
     void run(running.signal);
     return () => running.abort();
   }, [subject, reloads]);
+
   return { ...current, reload: () => setReloads((count) => count + 1) };
 }
 
 export interface Action {
   readonly isBusy: boolean;
-  /** Why the last act failed. */
+  /** Why the last action failed. */
   readonly problem: string | undefined;
   run(act: () => Promise<unknown>): void;
 }
@@ -59,6 +62,7 @@ export interface Action {
 export function useAction(): Action {
   const [running, setRunning] = useState(0);
   const [problem, setProblem] = useState<string>();
+
   function run(act: () => Promise<unknown>): void {
     setRunning((count) => count + 1);
     setProblem(undefined);
@@ -66,5 +70,6 @@ export function useAction(): Action {
       .catch((error: unknown) => setProblem(errorMessage(error)))
       .finally(() => setRunning((count) => count - 1));
   }
+
   return { isBusy: running > 0, problem, run };
 }

@@ -21,6 +21,10 @@ export function LeasesView({ session }: ViewProps) {
   const action = useAction();
   const revoke = (id: string): void =>
     action.run(() => session.client.revokeLease(BigInt(id)).then(reload));
+
+  const columns = ["Lease", "Time left", "Keys"];
+  if (session.mayWrite) columns.push("Action");
+
   const next = value?.next;
   const paging = (
     <>
@@ -36,13 +40,14 @@ export function LeasesView({ session }: ViewProps) {
       )}
     </>
   );
+
   return (
     <Card title="Leases" class="leases" aside={paging}>
       <Problem text={problem ?? action.problem} />
       {value?.leases.length === 0 ? (
         <Empty>No leases to show.</Empty>
       ) : (
-        <Table columns={["Lease", "Time left", "Keys", ...(session.mayWrite ? ["Action"] : [])]}>
+        <Table columns={columns}>
           {value?.leases.map((lease) => (
             <tr key={lease.id}>
               <td>
@@ -102,6 +107,7 @@ function Keys({ lease: { keys, keyCount } }: LeaseProps) {
 async function readLeases(session: Session, from: number, signal: AbortSignal) {
   const list = (from: number) => session.request("Leases", { from });
   const { items, next } = await gather(list, { from, signal, count: listedAtOnce });
+
   const timed = items.map(async (lease) => {
     const { ttl } = await session.client.timeToLive(BigInt(lease.id), { signal });
     return { ...lease, leftSec: ttl };

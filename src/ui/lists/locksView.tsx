@@ -37,6 +37,7 @@ export function LocksView({ session }: ViewProps) {
     [session, count],
     refreshMs,
   );
+
   return (
     <>
       <Problem text={problem} />
@@ -64,10 +65,13 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
   const isLock = pairs.every(({ value }) => value.length === 0);
   const [isElection, setIsElection] = useState(false);
   const isQueue = isLock || isElection;
-  const [kind, first] = isLock ? ["lock", "holder"] : ["election", "leader"];
+
+  const kind = isLock ? "lock" : "election";
+  const first = isLock ? "holder" : "leader";
   const summary = isQueue
     ? `${kind} · ${numberText(count - 1)} waiting`
     : `${numberText(count)} registered`;
+
   return (
     <Card title={shownKey(name)} aside={summary}>
       <ol class="stack">
@@ -100,6 +104,7 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
   }
   const { items, next } = await gather(list, { from: 0, count, signal });
   const names = [...new Set(items)].sort();
+
   const oldestFirst = {
     sortBy: "create",
     order: "ascend",
@@ -113,6 +118,7 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
       ...(await session.client.getAll({ prefix: fromLatin1(`${name}/`) }, oldestFirst)),
     }),
   );
+
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
   return { queues, pauseMs, hasMore: next !== undefined || names.length > count };
 }

@@ -23,6 +23,7 @@ export function UsersView({ session }: ViewProps) {
   );
   const [picked, pick] = useState<string>();
   if (list === undefined) return <Problem text={problem} />;
+
   const user = list.users.find(({ name }) => name === picked) ?? list.users[0];
   return (
     <>
@@ -97,6 +98,9 @@ function UserPermissions({
 }) {
   const [key, setKey] = useState("");
   const onKey = rights.filter(({ keys }) => contains(keys, typed(key)));
+  const readRight = onKey.find(({ mayRead }) => mayRead);
+  const writeRight = onKey.find(({ mayWrite }) => mayWrite);
+
   const verdict = (deed: string, right: Right | undefined) => (
     <p class={`status ${right ? "good" : "bad"}`}>
       {right
@@ -104,21 +108,14 @@ function UserPermissions({
         : `${name} cannot ${deed} this key.`}
     </p>
   );
+
   return (
     <Card title={`Permissions of ${name}`}>
       <Rights rights={rights} />
       <Field label="Check a key" value={key} onInput={setKey} />
       <div role="status">
-        {key !== "" &&
-          verdict(
-            "read",
-            onKey.find(({ mayRead }) => mayRead),
-          )}
-        {key !== "" &&
-          verdict(
-            "write",
-            onKey.find(({ mayWrite }) => mayWrite),
-          )}
+        {key !== "" && verdict("read", readRight)}
+        {key !== "" && verdict("write", writeRight)}
       </div>
     </Card>
   );

@@ -17,7 +17,7 @@ const shownMax = 50;
 const drawMs = 250;
 
 interface Feed {
-  /** Newest first. */
+  /** The latest events, newest first. */
   readonly events: readonly WatchEvent[];
   readonly count: number;
 }
@@ -30,6 +30,7 @@ export function WatchView({ session, subject }: ViewProps) {
     setText(escaped(subject));
     setPrefix(subject);
   }, [subject]);
+
   const [feed, setFeed] = useState<Feed>();
   const { problem } = useLoaded(
     async (signal) => {
@@ -38,16 +39,10 @@ export function WatchView({ session, subject }: ViewProps) {
     [session, prefix],
   );
   const isWatching = prefix === typed(text);
+
   return (
     <>
-      <Card
-        title="Changes"
-        class="changes"
-        aside={
-          feed &&
-          `${counted(feed.count, "event")}${feed.count > shownMax ? `, the last ${shownMax} below` : ""}`
-        }
-      >
+      <Card title="Changes" class="changes" aside={feed && summarizeFeed(feed)}>
         <Form class="row" onSubmit={() => setPrefix(isWatching ? undefined : typed(text))}>
           <Field label="Prefix" placeholder="All keys" value={text} onInput={setText} />
           <button type="submit" class="primary">
@@ -63,6 +58,11 @@ export function WatchView({ session, subject }: ViewProps) {
       <Watchers session={session} />
     </>
   );
+}
+
+function summarizeFeed({ count }: Feed): string {
+  const total = counted(count, "event");
+  return count > shownMax ? `${total}, the last ${shownMax} below` : total;
 }
 
 function EventTable({ events }: Pick<Feed, "events">) {
@@ -96,6 +96,7 @@ async function follow(
 ): Promise<void> {
   const watch = client.watch({ prefix: fromLatin1(prefix) }, { signal });
   await watch.ready();
+
   let feed: Feed = { events: [], count: 0 };
   draw(feed);
   const timer = setInterval(() => draw(feed), drawMs);

@@ -10,6 +10,7 @@ export function Watchers({ session }: { readonly session: Session }) {
   const rows = lists?.flatMap(({ name, watchers }) =>
     watchers.map((watcher) => ({ ...watcher, name })),
   );
+
   return (
     <Card title="Watchers" aside={lists?.some(({ isComplete }) => !isComplete) && "list truncated"}>
       <Problem text={problem} />

@@ -16,12 +16,12 @@ export interface LiveScene extends Scene {
   readonly spanMs: number;
   /** One entry for each sample within that time. */
   readonly works: readonly Work[];
-  /** The last that were sampled, newest first. */
+  /** The most recently sampled changes, newest first. */
   readonly changes: readonly KeyChange[];
 }
 
 export class History {
-  /** Oldest first. */
+  /** The scenes of the last five minutes, oldest first. */
   readonly scenes = signal<readonly LiveScene[]>([]);
   #samples: ActivitySample[] = [];
   #changes: readonly KeyChange[] = [];
@@ -34,6 +34,7 @@ export class History {
 
   onSample(sample: ActivitySample): void {
     this.#samples.push(sample);
+
     // Every member reports the same changes.
     const known = this.#changes[0]?.revision ?? 0;
     const added = sample.changes.filter(({ revision }) => revision > known).reverse();
@@ -52,6 +53,7 @@ export class History {
       works: this.#samples.map(({ work }) => work),
       changes: this.#changes,
     };
+
     this.#lastMs = atMs;
     this.#samples = [];
     this.scenes.value = [...this.scenes.value.slice(1 - scenesMax), scene];

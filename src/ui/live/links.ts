@@ -13,9 +13,9 @@ import type { Id } from "../../server/inspect/scene.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 
 export class Links implements Channel {
-  /** To the member that served the page, at the address by which the browser knows it. */
+  /** The link to the member that served the page, at the address that the browser has used. */
   readonly home: MemberLink;
-  /** By the URL of their page. */
+  /** The links to the other members, by the URL of their page. */
   readonly #others = new Map<string, MemberLink>();
   readonly #open: (pageUrl: string) => MemberLink;
 
@@ -51,7 +51,7 @@ export class Links implements Channel {
     return this.currentSamples().sort((a, b) => b.raft.applied - a.raft.applied)[0];
   }
 
-  /** The newest leader, or else a member that is heard. */
+  /** Returns the link to the newest leader, or else to any responsive member. */
   best(avoided: readonly Id[] = []): MemberLink {
     const rankOf = ({ id = "", sample }: MemberLink): number => {
       if (avoided.includes(id) || sample?.raft.role === "learner") return -1;
@@ -66,9 +66,11 @@ export class Links implements Channel {
     const urls = isProxy
       ? directory.map(({ id }) => new URL(`members/${id}/`, location.href).href)
       : directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
+
     for (const url of urls) {
       if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
     }
+
     for (const [url, link] of this.#others) {
       if (urls.includes(url)) continue;
       link.close();
@@ -97,7 +99,7 @@ export class Links implements Channel {
   }
 }
 
-/** One or none. A page with TLS may not connect without it. */
+/** Returns at most one URL. A page that was loaded over TLS may only connect over TLS. */
 function pageUrlOf({ clientUrls }: MemberDirectoryEntry): string[] {
   return clientUrls
     .flatMap((text) => memberOrigin(text, location.hostname) ?? [])

@@ -1,5 +1,4 @@
-// The page's connection to one member. It keeps that member's stream of pulses open, through all of
-// the member's deaths.
+// The page's connection to one member. It reopens the stream of activity samples whenever it ends.
 import { utf8Text } from "../../base/bytes.ts";
 import { asUser, type HeadedChannel } from "../../client/connection/authChannel.ts";
 import { dialWith, type WebSocketClass } from "../../client/connection/browserSocket.ts";
@@ -27,20 +26,23 @@ export interface LinkEvents {
 
 export interface LinkLogin {
   readonly credentials: Credentials | undefined;
-  /** A learner, or a member that is partitioned, issues no token. It accepts that of this one. */
+  /**
+   * Returns the link to log in through, since a learner or a partitioned member issues no token.
+   */
   readonly issuer: () => MemberLink | undefined;
 }
 
 export class MemberLink {
-  /** Calls as the user. */
+  /** The channel that makes calls as the logged-in user. */
   readonly channel: Channel;
   readonly #socket: SocketChannel;
   readonly #events: LinkEvents;
   #lastMessageMs = Number.NEGATIVE_INFINITY;
+
   id: string | undefined;
   sample: ActivitySample | undefined;
   sampleAtMs: number | undefined;
-  /** Set while the member is the leader. */
+  /** The time of the member's election, or undefined unless it is the leader. */
   electedAtMs: number | undefined;
 
   /** @param pageUrl where this member serves the page. */
@@ -58,6 +60,7 @@ export class MemberLink {
       header: (name, value) => socket.header(name, value),
       close: () => socket.close(),
     };
+
     this.#socket = socket;
     this.channel = asUser(routed, credentials);
     this.#events = events;
@@ -88,6 +91,7 @@ export class MemberLink {
   #listen({ id }: Hello): Promise<void> {
     if (id !== this.id) this.sample = undefined;
     this.id = id;
+
     return new Promise((resolve, reject) => {
       this.channel.stream(inspectPath("Activity"), {
         onMessage: (message) => this.#onSample(JSON.parse(utf8Text(message))),
@@ -101,6 +105,7 @@ export class MemberLink {
     const isSameTerm = sample.raft.term === this.sample?.raft.term;
     if (sample.leaderForMs === undefined) this.electedAtMs = undefined;
     else if (!isSameTerm || !this.electedAtMs) this.electedAtMs = nowMs() - sample.leaderForMs;
+
     this.sample = sample;
     this.sampleAtMs = nowMs();
     this.#events.onSample(sample, this);

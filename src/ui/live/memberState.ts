@@ -1,5 +1,4 @@
-// The state of a member: from its own samples, or else from those of the members that the page
-// reaches.
+// Derives the state of a member from its own samples, or else from those of its peers.
 import type { ActivitySample } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 
@@ -18,9 +17,11 @@ export function memberState(id: Id, { own, isResponsive, all }: Reports): Member
   if (isResponsive) {
     return { ...last, health: "up", storage: own?.storage, isIsolated: own?.agreement?.isIsolated };
   }
+
   const peers = all.filter(({ routes }) => (routes[id]?.state ?? "down") !== "down");
   const [newest] = peers.toSorted((a, b) => b.raft.term - a.raft.term);
   if (newest === undefined) return { ...last, health: "silent" };
+
   const { term } = newest.raft;
   const isLeader = peers.some(({ leader, raft }) => leader === id && raft.term === term);
   return { health: "up", raft: undefined, indirect: { leaderInTerm: isLeader ? term : undefined } };

@@ -40,6 +40,13 @@ export interface ViewProps {
 
 const byName = new Intl.Collator("en", { numeric: true });
 
+/** A member has no name before its first start, and is listed last. */
+function compareMembers(a: MemberDirectoryEntry, b: MemberDirectoryEntry): number {
+  if (a.name && !b.name) return -1;
+  if (!a.name && b.name) return 1;
+  return byName.compare(a.name, b.name);
+}
+
 export class Session {
   readonly phase = signal<"connecting" | "needsLogin" | "open">("connecting");
   /** Why the last attempt to connect failed. */
@@ -55,11 +62,13 @@ export class Session {
   readonly slowedClients = signal<readonly { member: string; client: string; reason: string }[]>(
     [],
   );
-  /** Set if this page can no longer reach all members, and one from that address could. */
+  /** If this page can no longer reach all members, the address of a page that could. */
   readonly reopenAt = signal<string | undefined>(undefined);
+
   readonly history = new History();
   readonly links: Links;
   readonly client: Client;
+
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
   readonly #loginErrors: readonly Error[];
@@ -67,12 +76,11 @@ export class Session {
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
-    // The last two mean that the name in the client certificate is not a user.
-    this.#loginErrors = [
-      errUserEmpty,
-      errAuthFailed,
-      ...(credentials ? [] : [errInvalidAuthToken, errPermissionDenied]),
-    ];
+    const loginErrors = [errUserEmpty, errAuthFailed];
+    // These two mean that the name in the client certificate is not a user.
+    if (!credentials) loginErrors.push(errInvalidAuthToken, errPermissionDenied);
+    this.#loginErrors = loginErrors;
+
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
@@ -83,7 +91,8 @@ export class Session {
       onError: (error, link) => this.#onError(errorMessage(error), link),
     });
     this.client = new Client(this.links);
-    // The content policy names the members of the time when the page was loaded.
+
+    // The content security policy allows only the members that existed when the page was loaded.
     const onBlocked = ({ blockedURI }: SecurityPolicyViolationEvent): void => {
       if (blockedURI.startsWith("ws")) this.reopenAt.value = location.pathname;
     };
@@ -104,7 +113,8 @@ export class Session {
 
   /** Uses a member that will still be able to respond afterwards. */
   async order(order: DashboardAction): Promise<void> {
-    const avoided = [...this.#activeFaults.paused, ...("member" in order ? [order.member] : [])];
+    const avoided = [...this.#activeFaults.paused];
+    if ("member" in order) avoided.push(order.member);
     this.#activeFaults = await inspect(this.links.best(avoided).channel, "Order", order);
   }
 
@@ -130,17 +140,20 @@ export class Session {
     this.history.onSample(sample);
     if (isFirst || this.history.isLate) this.#addScene();
     if (!isFirst) return;
+
     this.phase.value = "open";
     if (this.hello.value?.hasFaults) void this.#followFaults();
   }
 
   #onError(message: string, link: MemberLink): void {
     if (link === this.links.home) this.connectionError.value = message;
+
     if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message))) {
       return;
     }
     // A client certificate identifies its user only to the member that served the page.
     if (link !== this.links.home && this.links.home.isResponsive) return;
+
     this.phase.value = "needsLogin";
     this.close();
   }
@@ -162,6 +175,7 @@ export class Session {
     const sample = this.links.newestSample();
     if (sample !== undefined) this.#updateFromSample(sample);
     if (this.#directory.length === 0) return;
+
     const members = this.#directory.map(({ id, name }) => ({
       id,
       name: name || id.slice(0, 6),
@@ -173,6 +187,7 @@ export class Session {
         member: name,
       })),
     );
+
     const reports = members.map(({ id, name }) => ({
       id,
       name,
@@ -180,18 +195,17 @@ export class Session {
     }));
     this.conflict.value = describeConflict(reports.flatMap(({ conflict = [] }) => conflict)) ?? "";
     this.differences.value = differenceSentences(reports).join(" ");
+
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 
   #updateFromSample({ roster: directory, isRoot, alarms, historyId }: ActivitySample): void {
-    // A member has no name before its first start, and is listed last.
-    this.#directory = directory.toSorted(
-      (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
-    );
+    this.#directory = directory.toSorted(compareMembers);
     this.links.follow(directory, this.#isProxy);
     this.isRoot.value = isRoot;
     this.historyId.value = historyId;
     this.alarms.value = alarms.join(", ");
+
     // Members admit only the pages of members.
     if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id)) {
       this.reopenAt.value = this.links.otherUrls[0];
@@ -206,6 +220,7 @@ export class Session {
     if (this.#activeFaults.paused.includes(id)) {
       return { health: "paused", raft: own?.raft, lastSeenAtMs: sampleAtMs };
     }
+
     const state = memberState(id, { own, isResponsive, all: this.links.currentSamples() });
     return isResponsive ? { ...state, electedAtMs } : { ...state, lastSeenAtMs: sampleAtMs };
   }

@@ -7,7 +7,7 @@ const frameMs = 100;
 
 interface PlaybackPosition {
   readonly position: number;
-  /** First of the steps that the last movement has passed. */
+  /** The first of the steps that the last movement has passed. */
   readonly from: number;
   /** Virtual time; it may lie between two steps. */
   readonly atMs: number;
@@ -30,6 +30,7 @@ export function usePlayback(
     const position = Math.max(0, Math.min(wanted, steps.length - 1));
     return { position, from: position, atMs: steps[position]?.atMs ?? 0, until };
   }
+
   function advanced(old: PlaybackPosition): PlaybackPosition {
     if (old.position >= old.until) return old;
     const atMs = old.atMs + frameMs * speed;
@@ -37,6 +38,7 @@ export function usePlayback(
     if (position >= old.until) return headAt(old.until);
     return { position, from: old.position + 1, atMs, until: old.until };
   }
+
   const [head, setHead] = useState(headAt(start));
   const isPlaying = head.position < head.until;
   useEffect(() => {
@@ -44,5 +46,6 @@ export function usePlayback(
     const timer = setInterval(() => setHead(advanced), frameMs);
     return () => clearInterval(timer);
   }, [isPlaying, speed]);
+
   return { ...head, isPlaying, go: (position, until) => setHead(headAt(position, until)) };
 }

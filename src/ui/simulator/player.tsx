@@ -44,11 +44,15 @@ export function Player({
     flights: steps.slice(from, position + 1).flatMap(({ flights }) => flights),
   };
   const span = { fromMs: steps[0]?.atMs ?? 0, toMs: steps[last]?.atMs ?? 0 };
-  const place = `Step ${numberText(droppedSteps + position + 1)} of ${numberText(droppedSteps + steps.length)} · ${secondsText(atMs)}`;
+  const stepNumber = numberText(droppedSteps + position + 1);
+  const stepCount = numberText(droppedSteps + steps.length);
+  const place = `Step ${stepNumber} of ${stepCount} · ${secondsText(atMs)}`;
+
   function play(): void {
     const start = position === last ? 0 : position;
     go(start, chapters.find((chapter) => chapter.last > start)?.last ?? last);
   }
+
   const verdict = !failure && chapters.length === 0 && (
     <span class="tag good">all checks passed</span>
   );
@@ -115,6 +119,7 @@ function Guide({
 }) {
   const chapter = chapters.find(({ last }) => last >= Math.max(position, until));
   if (chapter === undefined) return null;
+
   return (
     <>
       <Choice

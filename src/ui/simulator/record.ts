@@ -1,5 +1,4 @@
-// Runs the simulator in a worker of the browser. Its code is loaded only now, and no member
-// computes.
+// Runs the simulator in a browser worker that is loaded on demand, so it costs the members nothing.
 import type { Recording, RunName } from "../../server/inspect/scene.ts";
 
 interface ScriptPolicy {

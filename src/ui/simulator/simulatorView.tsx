@@ -14,6 +14,7 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
     [subject],
   );
   const [seed, setSeed] = useState("");
+
   return (
     <>
       <Form class="row runs" onSubmit={() => location.assign(hrefOf("simulator", seed.trim()))}>

@@ -1,5 +1,5 @@
-// Bytes as text that a person can read and type, and back without loss. What is no UTF-8, or would
-// be invisible, is written as \xNN.
+// Converts bytes to text that a person can read and type, and back without loss. Invalid UTF-8 and
+// invisible characters are written as \xNN.
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
@@ -22,29 +22,30 @@ export const hexOf = (byte: number): string => byte.toString(16).padStart(2, "0"
 const escapeAll = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join("");
 
-/** One line; `typed` turns it back. */
+/** Returns a single line, which `unescapeBytes` converts back. */
 export function escaped(latin1: string): string {
   const plain = latin1.replace(/\\(?=x[\da-fA-F]{2})/g, "\\x5c");
   if (/^[ -~]*$/.test(plain)) return plain;
-  return (
-    utf8Of(fromLatin1(plain))?.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) =>
-      escapeAll(encoder.encode(char)),
-    ) ?? plain.replace(/[^ -~]/g, (char) => escapeAll(fromLatin1(char)))
-  );
+
+  const text = utf8Of(fromLatin1(plain));
+  if (text === undefined) return plain.replace(/[^ -~]/g, (char) => escapeAll(fromLatin1(char)));
+  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) => escapeAll(encoder.encode(char)));
 }
 
-/** The bytes that a person means by a text, in latin1. */
+/** Returns the bytes that a typed text stands for, as a latin1 string. */
 export function typed(text: string): string {
   return toLatin1(encoder.encode(text)).replace(/\\x([\da-fA-F]{2})/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );
 }
 
-/** Like `escaped`, cut to a length that a list can bear. A space at either end is made visible. */
+/** Escapes a key and shortens it for a list. A space at either end is made visible. */
 export function shownKey(latin1: string): string {
   if (latin1.length <= shownCharsMax) return escaped(latin1).replace(/^ | $/g, "\\x20");
+
   // Do not cut within a character.
-  return `${escaped(latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, ""))}…`;
+  const head = latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");
+  return `${escaped(head)}…`;
 }
 
 /** The beginning of a value, in one line. */

@@ -54,6 +54,7 @@ export function indented(json: string): string {
     depth += by;
     return `\n${"  ".repeat(Math.min(depth, indentsMax))}`;
   };
+
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
     if (token === "{" || token === "[") return token + newLine(1);
     if (token === "}" || token === "]") return newLine(-1) + token;
@@ -65,6 +66,7 @@ export function indented(json: string): string {
 function hexDump(bytes: Uint8Array): string {
   const hexes = Array.from({ length: 256 }, (_, byte) => `${hexOf(byte)} `);
   const letters = toLatin1(bytes).replace(/[^ -~]/g, ".");
+
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += bytesPerLine) {
     let line = `${at.toString(16).padStart(6, "0")}  `;

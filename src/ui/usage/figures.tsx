@@ -6,7 +6,7 @@ import { Empty, type Parent, Scroller, Table } from "../kit/parts.tsx";
 interface FiguresProps {
   readonly label: string;
   readonly columns: readonly string[];
-  /** Undefined while they are loaded. */
+  /** The rows, or undefined while they are loading. */
   readonly children: readonly ComponentChildren[] | undefined;
   readonly emptyText: string;
 }
@@ -17,6 +17,7 @@ const Columns = createContext<readonly string[]>([]);
 export function Figures({ label, columns, children, emptyText }: FiguresProps) {
   if (children === undefined) return null;
   if (children.length === 0) return <Empty>{emptyText}</Empty>;
+
   return (
     <div class="figures">
       <Scroller label={label}>

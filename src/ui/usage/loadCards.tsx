@@ -42,6 +42,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
   const waiting = !load && !problem && <Empty>Sampling…</Empty>;
   const clientOf = (client: string | undefined): string =>
     escapeControls(client ?? "another client");
+
   return (
     <>
       <Card
@@ -170,5 +171,6 @@ async function surveyOf(session: Session, request: LoadRequest): Promise<Survey>
       return [];
     }
   });
+
   return { ...mergeLoad((await Promise.all(reports)).flat()), missing: missing.sort() };
 }

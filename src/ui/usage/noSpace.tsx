@@ -31,12 +31,14 @@ export function NoSpaceAdvice({ session }: { readonly session: Session }) {
     })
     .sort((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes);
   const isFull = fullest !== undefined;
+
   const { value: report } = useLoaded(
     async (signal) => (isFull ? requestUsage(session.links, adviceRequest, { signal }) : undefined),
     [session, isFull],
     recountMs,
   );
   if (report === undefined || fullest === undefined) return null;
+
   const { text, step, largest } = spaceAdvice(report, fullest, { size: sizeText, name: shownKey });
   return (
     <p class="note">

@@ -17,6 +17,7 @@ export function Quotas({ quotas }: { readonly quotas: readonly QuotaStatus[] }) 
   const fullest = quotas.toSorted((a, b) => quotaShare(b) - quotaShare(a)).slice(0, quotasListed);
   const aside =
     quotas.length > quotasListed && `the ${quotasListed} fullest of ${numberText(quotas.length)}`;
+
   return (
     <Card title="Quotas" class="whole" aside={aside}>
       <Figures
@@ -35,14 +36,14 @@ export function Quotas({ quotas }: { readonly quotas: readonly QuotaStatus[] }) 
 function QuotaRow({ quota }: { readonly quota: QuotaStatus }) {
   const { prefix, usedBytes, bytesMax, keys, keysMax, isCounting } = quota;
   const share = quotaShare(quota);
+  const limitKind = isShareOfKeys(quota) ? "keys" : "bytes";
   const against = (format: (value: number) => string, used: number, limit: number): string =>
     limit > 0 ? `${format(used)} of ${format(limit)}` : format(used);
+
   return (
     <FigureRow
       figures={[
-        isCounting
-          ? "counting"
-          : `${Math.floor(100 * share)}% of ${isShareOfKeys(quota) ? "keys" : "bytes"}`,
+        isCounting ? "counting" : `${Math.floor(100 * share)}% of ${limitKind}`,
         against(sizeText, usedBytes, bytesMax),
         against(numberText, keys, keysMax),
       ]}

@@ -23,7 +23,7 @@ import { Quotas } from "./quotas.tsx";
 const prefixesListed = 100;
 const keysListed = 5;
 
-/** @param prefix in latin1. */
+/** @param prefix a latin1 string. */
 export function StoredBytes({
   session,
   prefix,
@@ -34,12 +34,14 @@ export function StoredBytes({
   const [separatorText, setSeparatorText] = useState("/");
   const [refreshes, setRefreshes] = useState(0);
   const separator = typed(separatorText);
+
   async function count(signal: AbortSignal): Promise<UsageReport> {
     const request = { prefix, separator, depth: 1, limit: prefixesListed, serializable: true };
     const report = await requestUsage(session.links, request, { signal });
     if (report !== undefined) return report;
     throw new Error("This member's release cannot count its keys. Use quorlet du instead.");
   }
+
   const { value: report, problem } = useLoaded(count, [session, prefix, separator, refreshes]);
   const aside = (
     <>
@@ -49,6 +51,7 @@ export function StoredBytes({
       </button>
     </>
   );
+
   return (
     <>
       <Card title="Storage by prefix" class="whole" aside={aside}>
@@ -93,6 +96,7 @@ function Parents({ prefix, separator }: { readonly prefix: string; readonly sepa
   const levels = names
     .map((name, at) => (at < names.length - 1 ? name + separator : name))
     .filter((name) => name !== "");
+
   return (
     <p class="parents">
       <a href={hrefOf("usage", "")}>All keys</a>
@@ -116,6 +120,7 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
       </a>
     </PrefixRow>
   ));
+
   if (rest.revisions > 0 && rows.length > 0) {
     rows.push(
       <PrefixRow counts={rest} total={total}>
@@ -130,6 +135,7 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
       </PrefixRow>,
     );
   }
+
   return (
     <Figures
       label="Table of prefixes"
@@ -147,6 +153,7 @@ const counted = (prefixes: number): string =>
 function PrefixRow({ counts, total, children }: Parent & Record<"counts" | "total", UsageCounts>) {
   const { keys, liveBytes, historyBytes, revisions } = counts;
   const widthOf = (bytes: number) => ({ width: `${(100 * bytes) / storedBytes(total)}%` });
+
   return (
     <FigureRow
       figures={[
