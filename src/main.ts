@@ -11,12 +11,12 @@ import { isLongRunning } from "./cli/longRunning.ts";
 process.on("SIGUSR1", () => {});
 
 const line = clientLine(process.argv);
-if (!(line && isKeyValueLine(line)) && ignoresHangup()) process.on("SIGHUP", () => {});
+const isKeyValueCommand = line !== undefined && isKeyValueLine(line);
+if (!isKeyValueCommand && ignoresHangup()) process.on("SIGHUP", () => {});
 
 async function main(): Promise<void> {
   if (line !== undefined) {
-    // A changed V8 flag invalidates the bytecode of Node's own modules, which would delay short
-    // commands.
+    // Changing a V8 flag invalidates the bytecode of Node's modules, which slows short commands.
     if (isLongRunning(line)) disableFastApiCalls();
     const { runInProcess } = await import("./cli/process.ts");
     await runInProcess(line);
@@ -29,8 +29,8 @@ async function main(): Promise<void> {
 }
 
 /**
- * The installed command is CommonJS, which has no top-level await. This is Node's exit code for one
- * that never settles.
+ * Sets the exit code that Node uses for a top-level await that never settles. The installed command
+ * is CommonJS, so it cannot have such an await itself.
  */
 function reportUnfinished(): void {
   process.exitCode ??= 13;
