@@ -9,14 +9,11 @@ interface RemoteEnd {
 export const remoteHostOf = ({ remoteAddress }: RemoteEnd): string | undefined =>
   remoteAddress?.replace(/^::ffff:(?=\d+\.)/, "");
 
-/**
- * @returns `host:port`; empty for a unix socket, a thread's port, or a client that has
- * disconnected.
- */
+/** @returns `host:port`, or "" for a unix socket, a thread's port, or a disconnected client. */
 export function addressOf(socket: RemoteEnd): string {
   const host = remoteHostOf(socket);
   if (!host) return "";
-  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
+  return host.includes(":") ? `[${host}]:${socket.remotePort}` : `${host}:${socket.remotePort}`;
 }
 
 /** The host in a result of `addressOf`. */

@@ -11,7 +11,7 @@ export function assert(condition: boolean, message: string): asserts condition {
 }
 
 /**
- * For branches that cannot be reached.
+ * Marks a branch that cannot be reached.
  * @throws {AssertionFailure} always.
  */
 export function unreachable(message: string): never {

@@ -109,7 +109,7 @@ export function toLatin1(bytes: Uint8Array): string {
   return latin1Slice.call(bytes, 0, bytes.length);
 }
 
-/** The same for bytes [from, to), without creating a view. */
+/** Like `toLatin1`, for bytes [from, to), without creating a view. */
 export function latin1Of(bytes: Uint8Array, from: number, to: number): string {
   return latin1Slice.call(bytes, from, to);
 }
@@ -148,5 +148,7 @@ export function fillsItsBuffer(bytes: Uint8Array): boolean {
  * also holds other bytes, or on Node 20.
  */
 export function freeBuffer(bytes: Uint8Array): void {
-  if (fillsItsBuffer(bytes)) (bytes.buffer as { transfer?(length: number): unknown }).transfer?.(0);
+  if (!fillsItsBuffer(bytes)) return;
+  const buffer = bytes.buffer as { transfer?(length: number): unknown };
+  buffer.transfer?.(0);
 }

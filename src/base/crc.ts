@@ -37,13 +37,11 @@ export function speedUpCrc32c(native: NativeCrc32c): void {
 export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, seed = 0): number {
   const { native } = accelerator;
   if (native === undefined || to - from <= tableBytesMax) return byTable(bytes, from, to, seed);
-  // Costs half as much as Buffer's subarray.
+  // Creating this view costs half as much as Buffer's subarray.
   return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0);
 }
 
-/**
- * `crc32c` for bytes at the start of `memory`, which saves asking the runtime for it with each row.
- */
+/** Like `crc32c`, for bytes at the start of `memory`. This saves asking the runtime for `bytes.buffer` with each row. */
 export function crc32cWithin(
   bytes: Uint8Array,
   memory: ArrayBufferLike,
@@ -70,8 +68,7 @@ export function joinedCrc32c(first: number, second: number, secondBytes: number)
   return (shifted ^ second) >>> 0;
 }
 
-// x^(8 * 2^n) modulo the polynomial, by n: the effect of 2^n zero bytes after a range on its
-// checksum.
+// Element n is x^(8 * 2^n) modulo the polynomial: the effect on a checksum of appending 2^n zero bytes.
 const bytePowers = powersOf(0x0080_0000, 48);
 
 function powersOf(first: number, count: number): readonly number[] {
@@ -108,6 +105,7 @@ function byTable(bytes: Uint8Array, from: number, to: number, seed: number): num
       (table1[bytes[at + 6] as number] as number) ^
       (table0[bytes[at + 7] as number] as number);
   }
+
   for (; at < to; at++) crc = (table0[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8);
   return ~crc >>> 0;
 }
@@ -118,6 +116,7 @@ function fillTables(): void {
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
     table0[i] = crc;
   }
+
   const tables = [table0, table1, table2, table3, table4, table5, table6, table7];
   for (const [number, table] of tables.entries()) {
     const last = tables[number - 1];

@@ -92,7 +92,7 @@ export const errNoSpace = statusError(
   resourceExhausted,
   "etcdserver: mvcc: database space exceeded",
 );
-/** In the errors of `Status`. Writes fail with `errNoSpace`, since clients compare its text. */
+/** `Status` reports this. Writes fail with `errNoSpace`, since clients compare its text. */
 export const reasonIndexFull = "the memory budget has no space for more keys";
 export const errCorrupt = statusError(dataLoss, "etcdserver: corrupt cluster");
 export const errRequestTooLarge = statusError(invalidArgument, "etcdserver: request is too large");
@@ -154,15 +154,12 @@ export const errTimeoutLeaderTransfer = statusError(
 export const errImpossibleChange = (reason: string): EtcdError =>
   statusError(invalidArgument, `etcdserver: impossible change of membership: ${reason}`);
 
-/** UNKNOWN, as etcd returns errors of its disk. */
+/** The code is UNKNOWN, as for etcd's disk errors. */
 export const errDefragmentFailed = (reason: string): EtcdError =>
   statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
 
 // Availability.
-/**
- * UNAVAILABLE as in etcd 3.5, so that its clients try another member; FAILED_PRECONDITION since
- * 3.6.
- */
+/** The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. Since 3.6, etcd uses FAILED_PRECONDITION. */
 export const errLearnerRejects = statusError(
   unavailable,
   "etcdserver: rpc not supported for learner",
@@ -205,7 +202,7 @@ export const errCanceled = statusError(StatusCode.canceled, "etcdserver: request
 // Reasons for cancelled watches; etcd sends them without its usual prefix.
 export const reasonEmptyRange = "mvcc: watcher range is empty";
 export const reasonDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
-/** Not in etcd, which has no such limit. */
+/** etcd has no such limit. */
 export const reasonTooManyWatchers = "etcdserver: too many watchers";
 export const errTooManyWatchers = statusError(resourceExhausted, reasonTooManyWatchers);
 
@@ -335,10 +332,7 @@ export const errTooManyLeases = statusError(
   "quorlet: too many leases: the remaining space is reserved for other clients; reuse or revoke leases, or wait until some expire",
 );
 export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
-/**
- * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being
- * sent.
- */
+/** The store had to grow, which released the state that was being sent. The text is ours. */
 export const errDownloadInterrupted = statusError(
   unavailable,
   "etcdserver: snapshot was interrupted, retry the request",
@@ -360,24 +354,24 @@ const responseTooLarge = "grpc: trying to send message larger than max";
 /** RESOURCE_EXHAUSTED: a response above the send limit; sizes in bytes. */
 export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
   statusError(resourceExhausted, `${responseTooLarge} (${size} vs. ${sizeMax})`);
-/** Not in etcd. */
+/** etcd has no such error. */
 export const errWatchInterrupted = statusError(
   unavailable,
   "etcdserver: the rest of a long watch response is no longer available",
 );
-/** Not in etcd. */
+/** etcd has no such error. */
 export const errSortTooLarge = (bytesMax: number): EtcdError =>
   statusError(
     resourceExhausted,
     `etcdserver: sorting this range needs more than the ${bytesMax} bytes that the member's memory budget allows; set a limit, or use the ascending order of keys`,
   );
-/** Not in etcd. */
+/** etcd has no such error. */
 export const errAuthTooLarge = (bytesMax: number): EtcdError =>
   statusError(
     resourceExhausted,
     `etcdserver: users and roles would need more than the ${bytesMax} bytes that the member's memory budget allows`,
   );
-/** Not in grpc-go: too many bytes wait for a client that does not read them. */
+/** Too many bytes wait for a client that does not read them. grpc-go has no such error. */
 export const errResponseBacklog = statusError(
   resourceExhausted,
   "grpc: too many response bytes wait to be sent",
@@ -404,12 +398,8 @@ const unknownOutcomeMessages = [
  */
 export function isOutcomeUnknown({ code, message }: EtcdError): boolean {
   if (message === errNoLeader.message) return false;
-  if (
-    code === unavailable ||
-    code === StatusCode.deadlineExceeded ||
-    code === StatusCode.canceled
-  ) {
-    return true;
-  }
-  return unknownOutcomeMessages.some((start) => message.startsWith(start));
+
+  const wasInterrupted =
+    code === unavailable || code === StatusCode.deadlineExceeded || code === StatusCode.canceled;
+  return wasInterrupted || unknownOutcomeMessages.some((start) => message.startsWith(start));
 }

@@ -3,7 +3,7 @@
 // call `MemberService.useFeature` before proposing anything that an earlier release would misread.
 
 interface Feature {
-  /** Stored and sent: never change or reuse one. A member supports all levels up to its highest. */
+  /** Levels are stored and sent, so never change or reuse one. A member supports all levels up to its highest. */
   readonly level: number;
   /** The first release with this feature. */
   readonly release: string;
@@ -26,6 +26,7 @@ export const supportedLevel = Math.max(...rows.map(({ level }) => level));
 /** @returns why a member with the level `supported` cannot take part; undefined if it can. */
 export function levelRejection(required: number, supported: number): string | undefined {
   if (supported >= required) return undefined;
+
   const feature = rows.find(({ level }) => level === required);
   if (feature === undefined) {
     return `the cluster uses feature level ${required}, but this release supports only level ${supported}: upgrade this member`;

@@ -9,10 +9,10 @@ export function fileErrorReason(error: unknown): string {
   return `${code === "EISDIR" ? "it is a directory" : text} (${code})`;
 }
 
-/** For example "cannot write /data/ca.pem: no space left on device (ENOSPC)". */
+/** Its message is, for example, "cannot write /data/ca.pem: no space left on device (ENOSPC)". */
 export class FileError extends Error {
   override readonly name = "FileError";
-  /** That of the cause, such as "ENOSPC". */
+  /** The code of the cause, such as "ENOSPC". */
   readonly code: unknown;
 
   /** @param action a verb, such as "read". */
@@ -30,6 +30,7 @@ export function namingFile<T>(action: string, path: string, use: () => T): T {
   const fail = (error: unknown): never => {
     throw isSystemError(error) ? new FileError(action, path, error) : error;
   };
+
   try {
     const result = use();
     return isPromise(result) ? (result.catch(fail) as T) : result;

@@ -38,12 +38,14 @@ export function lineAttempts<To extends Output>(
   let isRead = true;
   /** Whether the end of the last line is missing. */
   let isTorn = false;
+
   return function* (line) {
     const whole: Uint8Array = Buffer.from(isTorn ? `\n${line}` : line);
     let bytes = whole;
     for (let waitedMs = 0, delayMs = 0; bytes.length > 0; waitedMs += delayMs) {
       try {
-        bytes = bytes.subarray(yield { output, bytes, delayMs });
+        const writtenBytes = yield { output, bytes, delayMs };
+        bytes = bytes.subarray(writtenBytes);
         isRead = true;
         delayMs = 0;
       } catch (error) {
@@ -56,12 +58,13 @@ export function lineAttempts<To extends Output>(
         delayMs = retryIntervalMs;
       }
     }
+
     isTorn = false;
     return true;
   };
 }
 
-/** Performs one attempt in this thread. @returns the next one. */
+/** Performs one attempt in this thread, and returns the next one. */
 export function attemptSync<To extends Output, Result>(
   attempts: Attempts<To, Result>,
   { output, bytes, delayMs }: Attempt<To>,

@@ -1,4 +1,4 @@
-// Names of the own machine.
+// Recognizes the names and addresses of the local machine.
 
 /** @param host a name or an address; IPv6 with or without brackets. */
 export function isLoopback(host: string): boolean {

@@ -34,6 +34,7 @@ export class Prng implements Random {
     const s2 = s[2] ?? 0;
     const s3 = s[3] ?? 0;
     const result = Math.imul(rotl(Math.imul(s1, 5), 7), 9) >>> 0;
+
     const c2 = s2 ^ s0;
     const c3 = s3 ^ s1;
     s[1] = s1 ^ c2;

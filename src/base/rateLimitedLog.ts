@@ -5,7 +5,7 @@ import type { Clock, Log, LogFields } from "./ports.ts";
 
 /** Interval between two warnings of one kind. */
 export const repeatIntervalMs = 600_000;
-/** Kinds of warnings within one interval; one line reports that the limit is reached. */
+/** The maximum number of kinds within one interval. One line reports that it is reached. */
 export const trackedKindsMax = 256;
 
 export class RateLimitedLog {
@@ -39,6 +39,7 @@ export class RateLimitedLog {
       if (untilMs > nowMs) break;
       this.#suppressedUntilMs.delete(known);
     }
+
     if (this.#suppressedUntilMs.has(kind)) return false;
     if (this.#suppressedUntilMs.size >= trackedKindsMax) {
       this.#warnFull(nowMs);

@@ -34,8 +34,8 @@ export function openFilesMax(): number {
  */
 export function anonymousBytes(pid: number | "self" = "self"): number {
   try {
-    const [, kib = 0] =
-      /^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+    const status = readFileSync(`/proc/${pid}/status`, "utf8");
+    const [, kib = 0] = /^RssAnon:\s+(\d+)/m.exec(status) ?? [];
     return 1024 * Number(kib);
   } catch {
     return 0;
@@ -59,7 +59,7 @@ export type LogFormat = "json" | "text";
 export function systemLog(options: LogOptions): Log {
   const { caller, format = "json", write = lineWriter((bytes) => writeSync(2, bytes)) } = options;
   const print = (level: Level) => (message: string, fields?: LogFields) => {
-    if (levels.indexOf(level) < levels.indexOf(options.level)) return;
+    if (severity[level] < severity[options.level]) return;
     write(formatLine[format]({ time: new Date(), level, caller, message, fields }));
   };
   return { debug: print("debug"), info: print("info"), warn: print("warn"), error: print("error") };
@@ -72,7 +72,7 @@ interface LogOptions {
   readonly write?: ((line: string) => void) | undefined;
 }
 
-const levels = ["debug", "info", "warn", "error", "silent"] as const;
+const severity = { debug: 0, info: 1, warn: 2, error: 3, silent: 4 } as const;
 
 type Level = Exclude<LogLevel, "silent">;
 
@@ -94,12 +94,14 @@ function jsonLine({ time, level, caller, message, fields = {} }: LogRecord): str
   return escapeLine(`{${pairs.join()}}\n`);
 }
 
-/** `12:34:56.789 WARN  m1  slow fdatasync  took=1200ms` */
+/** Formats a line such as `12:34:56.789 WARN  m1  slow fdatasync  took=1200ms`. */
 export function textLine({ time, level, caller, message, fields = {} }: LogRecord): string {
   const facts = Object.entries(fields).map(([name, value]) => {
     const text = `${printable(value)}`;
-    return `  ${name}=${/[\s"=\p{Cc}]/u.test(text) ? JSON.stringify(text) : text}`;
+    const needsQuotes = /[\s"=\p{Cc}]/u.test(text);
+    return `  ${name}=${needsQuotes ? JSON.stringify(text) : text}`;
   });
+
   const clock = time.toISOString().slice(11, 23);
   return escapeLine(
     `${clock} ${level.toUpperCase().padEnd(5)} ${caller}  ${message}${facts.join("")}\n`,

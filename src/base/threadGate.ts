@@ -1,7 +1,7 @@
 // A gate between a thread and the code that may terminate it: work that must not be interrupted
 // runs while the gate is held.
 
-/** Values above it count the pieces of work in progress. */
+/** The gate's cell holds one of these values, or the number of pieces of work in progress. */
 const idle = 0;
 const closed = -1;
 
@@ -9,7 +9,7 @@ export class ThreadGate {
   /** The gate of this thread, if it is a member thread. */
   static current: ThreadGate | undefined;
 
-  /** Shared by both sides. */
+  /** The thread and its owner share this memory. */
   readonly cell: Int32Array<SharedArrayBuffer>;
 
   constructor(cell = new Int32Array(new SharedArrayBuffer(4))) {
@@ -17,8 +17,7 @@ export class ThreadGate {
   }
 
   /**
-   * The thread's side: starts such work. If the gate is closed, this blocks until the thread is
-   * terminated.
+   * The thread calls this before work that must not be interrupted. If the gate is closed, it blocks until the thread is terminated.
    */
   enter(): void {
     for (;;) {
@@ -34,14 +33,14 @@ export class ThreadGate {
     Atomics.sub(this.cell, 0, 1);
   }
 
-  /** The thread's side: the thread is exiting, and runs no more work. */
+  /** The thread calls this when it exits and runs no more work. */
   end(): void {
     Atomics.store(this.cell, 0, closed);
     Atomics.notify(this.cell, 0);
   }
 
   /**
-   * The other side: blocks until the thread calls `end`, at most for `ms`.
+   * The owner calls this to block until the thread calls `end`, at most for `ms`.
    * @returns whether the gate is closed.
    */
   waitForEnd(ms: number): boolean {
@@ -53,7 +52,7 @@ export class ThreadGate {
   }
 
   /**
-   * The other side: prevents new work.
+   * The owner calls this to prevent new work.
    * @returns false if work is in progress.
    */
   close(): boolean {

@@ -1,5 +1,4 @@
-// The V8 flags of a process that is nothing but a server. Programs that embed a cluster keep their
-// own.
+// The V8 flags of a process that is only a server. Programs that embed a cluster keep their own.
 import { setFlagsFromString } from "node:v8";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { disableFastApiCalls } from "./fastApiCalls.ts";
@@ -47,8 +46,7 @@ export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
 }
 
 /**
- * For the gateway. V8 would grow the young generation whenever many new connections survive a
- * collection, which costs 15 MiB with 1,000 tunnels.
+ * The gateway calls this, because V8 would grow the young generation whenever many new connections survive a collection. That costs 15 MiB with 1,000 tunnels.
  */
 export function keepYoungGenerationSmall(): void {
   setFlagsFromString("--semi-space-growth-factor=1");

@@ -1,6 +1,6 @@
 // Finds the script of a worker thread, whether the program runs from source, as modules or bundled.
 
-/** @param name of a file in `workers`, without its extension. */
+/** @param name the name of a file in `workers`, without its extension. */
 export function workerFile(name: string): URL {
   const here = import.meta.url;
   if (here.endsWith(".ts")) return new URL(`../../workers/${name}Source.mjs`, here);

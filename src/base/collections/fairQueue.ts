@@ -3,7 +3,7 @@
 // client stay in order.
 import { Fifo } from "./fifo.ts";
 
-/** A string is also the name in reports. */
+/** A key that is a string also names the client in reports. */
 export type ClientKey = string | object;
 
 /** Two clients are the same if both keys are. */
@@ -59,7 +59,7 @@ export class FairQueue<Item> {
     return this.#length;
   }
 
-  /** Of all items. */
+  /** The total cost of all items. */
   get cost(): number {
     return this.#cost;
   }
@@ -85,7 +85,10 @@ export class FairQueue<Item> {
       this.#limit.reject(evicted ?? item);
       if (evicted === undefined) return false;
     }
-    this.#groups.add(client.group, cost).add(client.connection, cost).push(item);
+
+    const connections = this.#groups.add(client.group, cost);
+    const items = connections.add(client.connection, cost);
+    items.push(item);
     this.#length++;
     this.#cost += cost;
     return true;
@@ -97,13 +100,15 @@ export class FairQueue<Item> {
     const connection = group?.contents.next(this.#nextCostOfConnection);
     const item = connection?.contents.shift();
     if (group === undefined || connection === undefined || item === undefined) return undefined;
+
     this.charge(this.#costOf(item));
     return this.#removed(group, connection, item);
   }
 
   /** Adds a cost that became known afterwards to the client of the last `shift`. */
   charge(cost: number): void {
-    this.#groups.charge(cost)?.charge(cost);
+    const connections = this.#groups.charge(cost);
+    connections?.charge(cost);
   }
 
   /**
@@ -114,9 +119,12 @@ export class FairQueue<Item> {
   #evictFor(client: Client, cost: number): Item | undefined {
     const own = this.#groups.shares.get(client.group);
     const group = this.#groups.heavierThan((own?.cost ?? 0) + cost) ?? own;
-    const connection = group?.contents.heavierThan(group === own ? this.costOf(client) + cost : 0);
+    if (group === undefined) return undefined;
+
+    const costToExceed = group === own ? this.costOf(client) + cost : 0;
+    const connection = group.contents.heavierThan(costToExceed);
     const item = connection?.contents.pop();
-    if (group === undefined || connection === undefined || item === undefined) return undefined;
+    if (connection === undefined || item === undefined) return undefined;
     return this.#removed(group, connection, item);
   }
 
@@ -178,6 +186,7 @@ class Level<Contents> {
       this.shares.set(key, share);
       this.#rotation.push(share);
     }
+
     share.count++;
     share.cost += cost;
     if (this.#heaviest !== undefined) this.#noteCost(share);
@@ -186,7 +195,8 @@ class Level<Contents> {
 
   subtract(share: Share<Contents>, cost: number): void {
     share.cost -= cost;
-    if (--share.count === 0) this.shares.delete(share.key);
+    share.count--;
+    if (share.count === 0) this.shares.delete(share.key);
     if (this.shares.size === 0) this.#rotation.clear();
     if (share === this.#heaviest && 2 * share.cost <= this.#heaviestCost) {
       this.#heaviest = undefined;

@@ -25,7 +25,9 @@ export class Fifo<T> {
     if (this.length === 0) return undefined;
     this.length--;
     const item = this.#items[this.#head];
-    this.#items[this.#head++] = undefined;
+    this.#items[this.#head] = undefined;
+    this.#head++;
+
     // Half of the array is unused: cutting it off now moves each element at most once.
     if (this.#head >= 64 && this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);

@@ -17,7 +17,9 @@ export class MergedRuns<T> {
 
   add(run: Run<T>): void {
     const runs = this.#runs;
-    let at = runs.push(run) - 1;
+    runs.push(run);
+
+    let at = runs.length - 1;
     while (at > 0) {
       const parent = runs[(at - 1) >>> 1];
       if (parent === undefined || this.#order(parent.next, run.next) <= 0) break;
@@ -31,6 +33,7 @@ export class MergedRuns<T> {
   take(): T | undefined {
     const first = this.#runs[0];
     if (first === undefined) return undefined;
+
     const { next } = first;
     const moved = first.advance() ? first : this.#runs.pop();
     if (moved !== undefined && this.#runs.length > 0) this.#sink(moved);

@@ -37,6 +37,7 @@ export class RangeTree<T> {
 
   get(interval: Interval): T | undefined {
     if (isPoint(interval)) return this.#points.get(interval.from);
+
     let node = this.#root;
     while (node !== undefined) {
       const order = compare(interval, node.interval);
@@ -124,6 +125,7 @@ function inserted<T>(node: Node<T> | undefined, leaf: Node<T>): Node<T> {
 
 function removed<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
   if (node === undefined) return undefined;
+
   const order = compare(interval, node.interval);
   if (order < 0) {
     node.left = removed(node.left, interval);
@@ -181,6 +183,7 @@ function rotatedLeft<T>(node: Node<T>): Node<T> {
 function updateNode<T>(node: Node<T>): Node<T> {
   const { left, right } = node;
   node.height = 1 + Math.max(heightOf(left), heightOf(right));
+
   let end = node.interval.to;
   if (left !== undefined) end = laterEnd(end, left.end);
   if (right !== undefined) end = laterEnd(end, right.end);

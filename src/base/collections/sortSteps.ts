@@ -12,7 +12,8 @@ class ListRun<T> implements Run<T> {
   }
 
   advance(): boolean {
-    const next = this.#items[++this.#at];
+    this.#at++;
+    const next = this.#items[this.#at];
     if (next === undefined) return false;
     this.next = next;
     return true;
@@ -56,6 +57,7 @@ export class SortSteps<T> {
       if (first !== undefined) this.#runs.add(new ListRun(first, some));
       return [];
     }
+
     while (some.length < max) {
       const next = this.#runs.take();
       if (next === undefined) break;

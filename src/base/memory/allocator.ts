@@ -48,15 +48,18 @@ export function loadAllocatorTrim(): AllocatorTrim {
   const setOption = libc.func("int mallopt(int, int)");
   const allocateInPool = promisify(libc.func("void *malloc(size_t)").async);
   const free = libc.func("void free(void *)");
+
   return async (isNearLimit) => {
     const reusedBytesMax = isNearLimit ? reusedBufferBytesMaxNearLimit : reusedBufferBytesMax;
     setOption(mapThreshold, reusedBytesMax);
     // On a busy machine, the visits below take long enough for a flood to reach the limit.
     if (isNearLimit) trim(0);
+
     // Each thread has an arena, and malloc_trim shortens only that of the main thread. Those of the
     // pool have held whole LMDB transactions, so a block is freed in each of them.
     const blocks: unknown[] = [];
     while (blocks.length < poolVisits) blocks.push(await allocateInPool(trimmingBlockBytes));
+
     setOption(trimThreshold, 0);
     for (const block of blocks) free(block);
     setOption(trimThreshold, 2 * reusedBytesMax);

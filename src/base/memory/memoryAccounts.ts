@@ -13,10 +13,7 @@ import {
 /** Writes the present use of some accounts. */
 export type MemoryMeter = (use: MemoryUse) => void;
 
-/**
- * The limits follow the use in steps of this part of a guarantee, so most turns leave them
- * unchanged.
- */
+/** The limits follow the use in steps of this share of a guarantee, so few turns change them. */
 const stepShare = 1 / 32;
 
 export class MemoryAccounts {
@@ -57,6 +54,7 @@ export class MemoryAccounts {
     const use = this.#use;
     const last = this.#lastUse;
     for (const meter of this.#meters) meter(use);
+
     const changedBytes =
       Math.abs(use.watcherBytes - last.watcherBytes) +
       Math.abs(use.callBytes - last.callBytes) +
@@ -67,6 +65,7 @@ export class MemoryAccounts {
       Math.abs(use.connectionBytes - last.connectionBytes) +
       Math.abs(use.eventBytes - last.eventBytes);
     if (changedBytes < stepShare * this.limits.guaranteedBytes) return;
+
     this.#lastUse = { ...use };
     this.#set(lentLimitsOf(this.limits, use));
   }

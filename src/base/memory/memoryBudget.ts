@@ -1,7 +1,7 @@
 // The memory that one member may use, and where that figure comes from.
 
 export interface MemoryBudget {
-  /** For everything that the member needs, including its part of the page cache. */
+  /** The budget covers everything that the member needs, including its part of the page cache. */
   readonly bytes: number;
   /** What determined `bytes`. */
   readonly source: MemorySource;

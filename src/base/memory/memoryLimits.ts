@@ -6,13 +6,11 @@ const kib = 1024;
 const mib = 1024 * kib;
 const none = Number.POSITIVE_INFINITY;
 
-/** The least budget that is tested under load. */
+/** The smallest budget that is tested under load. */
 export const supportedMemoryBytes = 256 * mib;
-/** For Node, the compiled code, garbage, and the free memory that a load leaves in malloc. */
+/** The memory for Node, the compiled code, garbage, and what a load leaves free in malloc. */
 const runtimeBytes = 112 * mib;
-/**
- * What the index leaves to the rest of a large member: a quarter of the budget, and at least this.
- */
+/** In a large member, the index leaves a quarter of the budget free, and at least this much. */
 const besideIndexBytesMin = 896 * mib;
 /** More memory would only let one account hide a problem for longer. */
 const accountBytesMax = 2048 * mib;
@@ -20,10 +18,7 @@ const accountBytesMax = 2048 * mib;
 const guaranteedShare = 1 / 16;
 /** An unwritten row is also in its log entry and in the store's batch. */
 const copiesPerUnwrittenRow = 3;
-/**
- * An unread response also has frames, encrypted copies, and the gaps that its parts leave in
- * malloc.
- */
+/** An unread response also costs frames, encrypted copies, and gaps in malloc's memory. */
 const costPerResponseByte = 1.5;
 const moderateResponseBytesMax = 2 * mib;
 const storeBacklogBytesMax = 128 * mib;
@@ -38,10 +33,7 @@ interface FixedLimit {
 
 /** Sizes of caches, windows and queues. They depend only on the budget. */
 const fixedLimits = {
-  /**
-   * The rows whose sizes one usage scan reads together. Each takes 40 bytes, and 16 scans run at
-   * once.
-   */
+  /** The rows whose sizes a usage scan reads together. Each takes 40 bytes, and 16 scans can run at the same time. */
   scanRows: { divisor: 13 * kib, max: 500_000 },
   /** Users, roles and their permissions. A change of a role copies all of it several times. */
   authBytes: { divisor: 48, max: none, isInHeap: true },
@@ -70,10 +62,7 @@ const fixedLimits = {
   waitingLogins: { divisor: 128 * kib, max: 10_000, isInHeap: true },
   passwordThreads: { divisor: 192 * mib, max: 4 },
   connections: { divisor: 128 * kib, max: 10_000, isInHeap: true },
-  /**
-   * Replaces `connections` if clients use TLS, whose state and buffers take over 100 KiB under
-   * load.
-   */
+  /** Replaces `connections` with TLS, whose state and buffers take over 100 KiB under load. */
   tlsConnections: { divisor: 256 * kib, max: 10_000, isInHeap: true },
 } as const satisfies Readonly<Record<string, FixedLimit>>;
 
@@ -148,6 +137,7 @@ export function memoryLimitsOf(
       return [name, Math.min(max, Math.max(1, share))];
     }),
   ) as Record<keyof typeof fixedLimits, number>;
+
   const indexBytes = Math.floor(
     Math.max(usableBytes / 3, Math.min((bytes * 3) / 4, bytes - besideIndexBytesMin)),
   );
@@ -157,6 +147,7 @@ export function memoryLimitsOf(
   const logAndCacheBytes = sizes.uncommittedBytes + sizes.recentRowBytes + 2 * sizes.rowCacheBytes;
   const spareBytes = usableBytes - logAndCacheBytes - borrowingAccountCount * guaranteedBytes;
   const objectBytes = Math.min(accountBytesMax, heapBytes / 3);
+
   const limits = { ...sizes, indexBytes, guaranteedBytes, spareBytes, objectBytes };
   return { ...limits, ...lentLimitsOf(limits, use) };
 }
@@ -180,18 +171,20 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     borrowed(use.unfinishedRequestBytes) -
     borrowed(responsesBytes) -
     borrowed(backlogBytes);
+
   const limitOf = (usedBytes: number, bytesMax: number): number => {
     const loanBytes = Math.max(0, Math.min(lendableBytes / 2, borrowed(usedBytes) + freeBytes));
     return Math.floor(Math.min(bytesMax, guaranteedBytes + loanBytes));
   };
+
   const responseCostBytes = limitOf(responsesBytes, costPerResponseByte * accountBytesMax);
   const responseBytes = Math.floor(responseCostBytes / costPerResponseByte);
-  // Clients do not repeat a cancelled watcher, so only the index or a lower budget takes its memory
-  // back.
+  // Clients do not recreate a cancelled watcher, so only the index or a lower budget can reclaim the memory of watchers.
   const keptWatcherBytes = Math.min(
     use.watcherBytes,
     Math.floor(Math.min(objectBytes, guaranteedBytes + (limits.spareBytes - use.indexBytes) / 2)),
   );
+
   return {
     watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
     // Queued writes are open calls, and a call that is reset has an unknown outcome. So the queue

@@ -16,7 +16,7 @@ export interface Account {
   /** @returns false, without counting anything, if the limit is reached and nobody is heavier. */
   take(amount: number): boolean;
   /**
-   * For a resource whose limit its owner checks.
+   * Use this for a resource whose owner checks the limit itself.
    * @returns false if nobody is heavier than this account with `amount` more; else asks them to
    *   release it.
    */
@@ -64,7 +64,7 @@ export class SharedBudget {
     return new OpenAccount(this.#totals, options);
   }
 
-  /** Takes what exceeds a limit that has fallen. */
+  /** Reclaims the excess after the limit has fallen. */
   reclaimExcess(): void {
     if (this.used > this.usedMax) this.reclaim(this.used - this.usedMax);
   }
@@ -93,9 +93,11 @@ class OpenAccount implements Account {
     const totals = this.#totals;
     const usedMax = totals.usedMax();
     const lacking = totals.used + amount - usedMax;
-    if (lacking > 0 && (this.used + amount > usedMax || !this.#makeSpace(amount, lacking))) {
-      return false;
+    if (lacking > 0) {
+      if (this.used + amount > usedMax) return false;
+      if (!this.#makeSpace(amount, lacking)) return false;
     }
+
     this.#add(amount);
     return true;
   }
@@ -111,9 +113,8 @@ class OpenAccount implements Account {
   close(): void {
     this.#add(-this.used);
     const { accounts } = this.#group;
-    if (accounts.delete(this) && accounts.size === 0) {
-      this.#totals.groups.delete(this.options.group);
-    }
+    const wasOpen = accounts.delete(this);
+    if (wasOpen && accounts.size === 0) this.#totals.groups.delete(this.options.group);
   }
 
   #makeSpace(amount: number, needed: number): boolean {
@@ -132,8 +133,9 @@ class OpenAccount implements Account {
 }
 
 /**
- * Asks accounts that are heavier than the requester would be, which has `used` in a group with
- * `groupUsed`.
+ * Reclaims `needed` from accounts that are heavier than the requester would be.
+ * @param groupUsed what the requester's group would use.
+ * @param used what the requester would use.
  */
 function makeSpace(
   totals: Totals,
@@ -148,6 +150,7 @@ function makeSpace(
     const others = [...group.accounts].filter((account) => !asked.has(account));
     const account = heaviest(others, group === ownGroup ? used : 0);
     if (account === undefined) return false;
+
     asked.add(account);
     const reclaimed = Math.min(lacking, account.used);
     account.options.reclaim(reclaimed);
@@ -156,7 +159,7 @@ function makeSpace(
   return true;
 }
 
-/** The one that uses most, if that is more than `usedMin`; of several, the newest. */
+/** Returns the one that uses most, if that exceeds `usedMin`. In a tie, the newest one wins. */
 function heaviest<T extends { readonly used: number }>(
   all: Iterable<T>,
   usedMin: number,

@@ -1,5 +1,4 @@
-// Escapes characters that a terminal would interpret, so that clients cannot forge or hide log
-// text.
+// Escapes characters that a terminal would interpret, so clients cannot forge or hide log text.
 
 const unsafe = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 

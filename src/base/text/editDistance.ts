@@ -1,8 +1,9 @@
 // The distance between two words, for suggestions after a typing error.
 
-/** @returns Levenshtein's distance, or `enough` if it is not smaller. */
+/** @returns the Levenshtein distance, or `limit` if the lengths differ by at least that much. */
 export function editDistance(from: string, to: string, limit: number): number {
   if (Math.abs(from.length - to.length) >= limit) return limit;
+
   let above = Array.from({ length: to.length + 1 }, (_, i) => i);
   for (let i = 1; i <= from.length; i++) {
     const row = [i];

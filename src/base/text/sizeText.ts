@@ -11,6 +11,7 @@ const unitNames = {
  */
 export function sizeText(bytes: number, base: 1024 | 1000 = 1024): string {
   if (bytes < 10) return `${Math.round(bytes)} B`;
+
   const names = unitNames[base];
   const power = names.findLastIndex((_, at) => bytes >= base ** at);
   const value = Math.floor((bytes / base ** power) * 10 + 0.5) / 10;

@@ -18,12 +18,12 @@ export function decodeText(bytes: Uint8Array, older: "refuse" | "latin1" = "refu
   const [first, second, third, fourth] = bytes;
   if (first === 0xff && second === 0xfe && third === 0 && fourth === 0) throw utf32();
   if (first === 0 && second === 0 && third === 0xfe && fourth === 0xff) throw utf32();
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) {
-    return decode("utf-16le", bytes);
-  }
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) {
-    return decode("utf-16be", bytes);
-  }
+
+  const isUtf16Le = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  if (isUtf16Le) return decode("utf-16le", bytes);
+  const isUtf16Be = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  if (isUtf16Be) return decode("utf-16be", bytes);
+
   if (older === "latin1" && !isUtf8(bytes)) return new TextDecoder("latin1").decode(bytes);
   return decode("utf-8", bytes);
 }

@@ -13,12 +13,13 @@ const unitMs: Readonly<Record<string, number>> = {
 };
 
 /**
- * Parses a duration of Go.
+ * Parses a duration in Go's format.
  * @returns milliseconds.
  */
 export function parseDuration(text: string): number | undefined {
   const [, sign, parts = ""] = /^([+-]?)(.*)$/.exec(text.trim()) ?? [];
   if (parts === "0") return 0;
+
   const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/gy;
   let total = 0;
   while (part.lastIndex < parts.length) {
@@ -26,6 +27,7 @@ export function parseDuration(text: string): number | undefined {
     if (found === null) return undefined;
     total += Number(found[1]) * (unitMs[found[2] ?? ""] ?? 0);
   }
+
   if (parts === "") return undefined;
   return sign === "-" ? -total : total;
 }
@@ -37,6 +39,7 @@ export function durationText(ms: number): string {
   if (ns < 1_000) return `${ns}ns`;
   if (ns < 1_000_000) return `${ns / 1_000}µs`;
   if (ns < 1_000_000_000) return `${ns / 1_000_000}ms`;
+
   const sec = ns / 1e9;
   const hours = Math.floor(sec / 3_600);
   const minutes = Math.floor((sec % 3_600) / 60);

@@ -38,6 +38,7 @@ export function formatPointInTime(
   const length = options.exact && timeMs % 1000 !== 0 ? 23 : 19;
   const clock = new Date(timeMs + offsetMs).toISOString().slice(0, length);
   if (offsetMs === 0) return `${clock}Z`;
+
   const offset = new Date(Math.abs(offsetMs)).toISOString().slice(11, 16);
   return `${clock}${offsetMs < 0 ? "-" : "+"}${offset}`;
 }
@@ -52,6 +53,7 @@ function parseAge(text: string, nowMs: number): number | undefined {
 function parseTimestamp(text: string, nowMs: number): number | undefined {
   const match = timestamp.exec(text);
   if (match === null) return undefined;
+
   const [, year, month, day, hour = "", minute, second = "00", fraction = "", zone] = match;
   const offsetMs = zone === undefined ? undefined : zoneOffsetMs(zone);
   const today = new Date(nowMs + (offsetMs ?? localOffsetMs(nowMs))).toISOString().slice(0, 10);
@@ -59,6 +61,7 @@ function parseTimestamp(text: string, nowMs: number): number | undefined {
   // Unix time has no leap seconds.
   const seconds = second === "60" ? "59.999" : `${second}.${fraction.padEnd(3, "0").slice(0, 3)}`;
   const asUtc = `${date}T${hour.padStart(2, "0")}:${minute}:${seconds}Z`;
+
   const clockMs = Date.parse(asUtc);
   // Date.parse accepts February 30.
   if (Number.isNaN(clockMs) || new Date(clockMs).toISOString() !== asUtc) {
@@ -73,6 +76,7 @@ function resolveLocalTime(text: string, clockMs: number): number {
   const [first, second] = [...offsets]
     .map((offsetMs) => clockMs - offsetMs)
     .filter((timeMs) => timeMs + localOffsetMs(timeMs) === clockMs);
+
   if (first === undefined) {
     throw new RangeError(
       `the local time ${JSON.stringify(text)} does not exist, because clocks were set forward`,
