@@ -45,11 +45,12 @@ export class Alarms {
       found.push(alarmOfRow(key, value));
       return true;
     });
+
     alarms.#replace(found);
     return alarms;
   }
 
-  /** Alarms of one kind; with `none`, all alarms. */
+  /** Returns the alarms of one kind, or all alarms for `none`. */
   list(kind: number = AlarmKind.none): readonly AlarmRecord[] {
     return this.#all.filter((one) => kind === AlarmKind.none || one.kind === kind);
   }
@@ -78,6 +79,7 @@ export class Alarms {
   ): readonly AlarmRecord[] | EtcdError {
     if (action === AlarmAction.get) return this.list(alarm);
     if (alarm === AlarmKind.none) return [];
+
     const others = this.#all.filter((one) => one.kind !== alarm || one.memberId !== memberId);
     const isOn = others.length < this.#all.length;
     const concerned: AlarmRecord = { memberId, kind: alarm };
@@ -91,19 +93,25 @@ export class Alarms {
       const { key, value } = alarmRow(concerned);
       stage(Table.alarm, key, value);
     }
+
     return [concerned];
   }
 
   #replace(all: readonly AlarmRecord[]): void {
-    this.#all = [...all].sort(
-      (a, b) => a.kind - b.kind || (a.memberId < b.memberId ? -1 : Number(a.memberId > b.memberId)),
-    );
+    this.#all = [...all].sort(compareAlarms);
+
     const isOn = (kind: number): boolean => all.some((one) => one.kind === kind);
-    this.#gates = {
-      ...(isOn(AlarmKind.corrupt) ? { corrupt: whileCorrupt } : {}),
-      ...(isOn(AlarmKind.noSpace) ? { quota: withoutSpace } : {}),
-    };
+    const gates: { corrupt?: Gate; quota?: Gate } = {};
+    if (isOn(AlarmKind.corrupt)) gates.corrupt = whileCorrupt;
+    if (isOn(AlarmKind.noSpace)) gates.quota = withoutSpace;
+    this.#gates = gates;
   }
+}
+
+function compareAlarms(a: AlarmRecord, b: AlarmRecord): number {
+  if (a.kind !== b.kind) return a.kind - b.kind;
+  if (a.memberId === b.memberId) return 0;
+  return a.memberId < b.memberId ? -1 : 1;
 }
 
 const whileCorrupt: Gate = { rejection: () => errCorrupt };
@@ -166,7 +174,7 @@ export function alarmOfRow(key: Uint8Array, value: Uint8Array): AlarmRecord {
   return { kind: asBuffer(key).readUInt8(0), memberId: asBuffer(key).readBigUInt64BE(1) };
 }
 
-/** The row of an alarm that is on. */
+/** Encodes the row of an active alarm. */
 export const alarmRow = (alarm: AlarmRecord): EngineRow => ({
   key: rowKey(alarm),
   value: Buffer.of(formatVersion),

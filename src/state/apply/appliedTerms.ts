@@ -19,7 +19,7 @@ export interface TermSpan {
   readonly term: number;
   readonly first: number;
   readonly last: number;
-  /** `noMark` if the term has none, or if its first entry is not known. */
+  /** The term's mark, or `noMark` if it has none or its first entry is not known. */
   readonly mark: number;
 }
 
@@ -52,7 +52,7 @@ export class AppliedTerms {
     }
   }
 
-  /** Oldest first. */
+  /** Returns the spans of all known terms, oldest first. */
   spansUpTo(applied: number): readonly TermSpan[] {
     const newest = this.#spans.at(-1);
     return newest === undefined ? [] : this.#spans.with(-1, { ...newest, last: applied });
@@ -78,6 +78,7 @@ export class AppliedTerms {
     if (this.#hasNewChecksum) {
       stage(Table.meta, checksumsKey, encodeRecords(this.checksums, checksumFields));
     }
+
     this.#hasNewTerm = false;
     this.#hasNewChecksum = false;
   }
@@ -100,6 +101,7 @@ function decodeRecords<Field extends string>(
   fields: readonly Field[],
 ): readonly Record<Field, number>[] {
   if (row === undefined) return [];
+
   const bytes = asBuffer(row);
   return Array.from({ length: bytes.length / 8 / fields.length }, (_, i) => {
     const values = fields.map((field, j) => [

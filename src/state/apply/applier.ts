@@ -100,14 +100,14 @@ import {
 } from "./writes.ts";
 
 export interface ApplierOptions extends StoreOptions {
-  /** It has been given all leases of the engine. */
+  /** A lessor that has already loaded all leases of the engine. */
   readonly lessor?: Lessor;
   readonly gates?: Gates;
   readonly counters?: ApplyCounters;
   /** Measures commands, except plain puts, which cannot be slow individually. */
   readonly times?: ApplyTimes;
   readonly readBounds?: ReadBounds | undefined;
-  /** They are called after each txn that has changed keys. */
+  /** The observers are called after each txn that has changed keys. */
   readonly txnObservers?: Iterable<{ onTxn(request: TxnRequest, revision: number): void }>;
 }
 
@@ -127,6 +127,7 @@ export class Applier {
   readonly terms: AppliedTerms;
   /** The state to which the cluster was restored, if it was. */
   readonly restored: RestoredState | undefined;
+
   #historyIds: readonly string[];
   readonly #clientWrites: ClientWrites;
   readonly #permission: PermissionGate;
@@ -134,11 +135,10 @@ export class Applier {
   readonly #origins: Origins;
   readonly #txnObservers: NonNullable<ApplierOptions["txnObservers"]>;
   readonly #ownGates: Gates;
-  /** Usually empty; then commands are not checked. */
+  /** The gates that commands must pass now. Usually there are none. */
   #gates: readonly Gate[] = [];
   /**
-   * Which check applies to a simple put. A permission check needs only its key, other gates the
-   * whole request.
+   * Which check applies to a plain put. A permission check needs only its key, whereas the other gates need the whole request.
    */
   #plainPutCheck: "none" | "permission" | "all" = "none";
   readonly #counters: ApplyCounters;
@@ -163,10 +163,12 @@ export class Applier {
     this.terms = new AppliedTerms(engine, this.store.savedApplied);
     this.restored = loadRestoredState(engine);
     this.#clientWrites = new ClientWrites(engine, this.restored, this.#stageRow);
+
     this.#downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
     this.#historyIds = historyIdsAmong(this.#origins.all());
     this.#permission = new PermissionGate(this.auth, this.lessor);
+
     this.#counters = options.counters ?? new ApplyCounters();
     this.#times = options.times;
     this.#readBounds = options.readBounds ?? defaultReadBounds;
@@ -174,6 +176,7 @@ export class Applier {
     this.#txnObservers = options.txnObservers ?? [];
     this.#ownGates = options.gates ?? {};
     this.#renewGates();
+
     this.#applied = this.store.savedApplied.index;
     this.#appliedTerm = this.store.savedApplied.term;
   }
@@ -202,7 +205,7 @@ export class Applier {
     return this.#origins.last(member);
   }
 
-  /** Undefined until the entry with the ID is applied; see historyId.ts. */
+  /** The ID in force, or undefined until its entry is applied; see historyId.ts. */
   get historyId(): string | undefined {
     return this.#historyIds[0];
   }
@@ -215,7 +218,7 @@ export class Applier {
   /** How the current history began; undefined if it began with an empty cluster. */
   get recoveryMethod(): RecoveryMethod | undefined {
     if ([...this.#origins.all()].some(isRenewedHistoryId)) return "force-new-cluster";
-    return this.restored && "restore";
+    return this.restored === undefined ? undefined : "restore";
   }
 
   /**
@@ -259,7 +262,7 @@ export class Applier {
     return beginRange(this.store, request, { bytesMax, bounds: this.#readBounds });
   }
 
-  /** The same for a txn that only reads. */
+  /** Like `beginRange`, for a txn that only reads. */
   beginTxn(request: TxnRequest, bytesMax = sendBytesMax): TxnOutcome | LongTxn {
     return beginTxn(this.store, request, { bytesMax, bounds: this.#readBounds });
   }
@@ -286,6 +289,7 @@ export class Applier {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
     const origin = batchOrigin(entry.data);
     if (!this.#origins.advance(origin)) return undefined;
+
     const outcomes: Outcome[] = [];
     const { data } = entry;
     if (needsOutcome) this.#readBudget.beginBatch();
@@ -296,6 +300,7 @@ export class Applier {
           : this.#run(kind, data, from, to, needsOutcome);
       if (outcome !== undefined && needsOutcome) outcomes.push(outcome);
     });
+
     if (isHistoryId(origin)) this.#onHistoryId();
     return needsOutcome ? outcomes : undefined;
   }
@@ -336,6 +341,7 @@ export class Applier {
       this.#counters.note(kind, outcome, 0);
       return outcome;
     }
+
     const leaseCount = this.lessor.count;
     const outcome = this.#timed(kind, viewOf(data, from, to - from), needsOutcome);
     this.#counters.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
@@ -348,6 +354,7 @@ export class Applier {
       const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
       if (rejection !== undefined) return rejected(rejection);
     }
+
     const { store } = this;
     const error = store.quotas.isEmpty ? undefined : plainPutRejection(store, this.#plainPut);
     return error === undefined ? putPlain(store, this.#plainPut, needsOutcome) : rejected(error);
@@ -377,11 +384,12 @@ export class Applier {
     this.revisionTimes.stageChanges(this.#applied);
     this.terms.stageChanges(this.#stageRow);
     this.config.stageUse();
+
     const applied = { index: this.#applied, term: this.#appliedTerm };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
 
-  /** The last batch taken was written to the engine. */
+  /** Call it when the engine has written the batch from `takeBatch`. */
   batchWritten(): void {
     this.store.flushed();
   }
@@ -389,6 +397,7 @@ export class Applier {
   #advance(entry: Entry): boolean {
     if (entry.index <= this.#applied) return false;
     assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
+
     if (entry.term !== this.#appliedTerm) this.terms.begin(entry);
     this.#applied = entry.index;
     this.#appliedTerm = entry.term;
@@ -398,6 +407,7 @@ export class Applier {
   #timed(kind: CommandKind, body: Uint8Array, needsOutcome: boolean): Outcome | undefined {
     const times = this.#times;
     if (times === undefined) return this.#execute(kind, body, needsOutcome);
+
     const startMs = times.clock.nowMs();
     const outcome = this.#execute(kind, body, needsOutcome);
     const tookMs = times.clock.nowMs() - startMs;
@@ -470,6 +480,7 @@ export class Applier {
       keyRejection(store, request) ??
       (store.quotas.isEmpty ? undefined : quotaRejection(store, [request]));
     if (error !== undefined) return rejected(error);
+
     store.write.begin();
     const result =
       needsOutcome && request.prevKv
@@ -486,6 +497,7 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "deleteRange", request });
     if (error !== undefined) return rejected(error);
+
     this.store.write.begin();
     const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
     const result = deleteRange(this.store, request, budget);
@@ -497,9 +509,11 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "txn", request });
     if (error !== undefined) return rejected(error);
+
     const before = this.store.revision;
     const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
     const outcome = txn(this.store, request, budget, this.#readBounds);
+
     const { revision } = this.store;
     if (revision > before) {
       for (const each of this.#txnObservers) each.onTxn(request, revision);
@@ -511,6 +525,7 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "leaseGrant", request }) ?? grantRejection(this, request);
     if (error !== undefined) return rejected(error);
+
     const outcome = grant(this, request);
     this.#clientWrites.onChangeWithoutRevision();
     this.lessor.setOwner(request.id, this.#permission.access.userName);
@@ -535,6 +550,7 @@ export class Applier {
     if (expiry === undefined) return rejected(errMalformed("not an expiry of leases"));
     // The leader repeats the command, so these leases expire once the alarm is removed.
     if (this.alarms.isCorrupt) return rejected(errCorrupt);
+
     const before = this.revision;
     const outcome = expire(this, expiry);
     this.#clientWrites.onLeasesExpired({ before, after: this.revision });
@@ -544,6 +560,7 @@ export class Applier {
   #publish(body: Uint8Array): Outcome {
     const member = decodeAttributes(body);
     if (member === undefined) return rejected(errMalformed("not a member's attributes"));
+
     const known = this.members.publish(member, this.#stageRow);
     const { revision } = this;
     return known ? { kind: "memberPublished", revision } : rejected(errMemberNotFound);
@@ -552,6 +569,7 @@ export class Applier {
   #alarm(request: AlarmRequest | Malformed): Outcome {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     if (!isKnownAlarm(request)) return rejected(errUnknownAlarm);
+
     const isReadOnly = request.action === AlarmAction.get;
     // Skip the other gates: a corrupt cluster must be able to raise the alarm, and a full one to
     // remove it.
@@ -559,6 +577,7 @@ export class Applier {
       ? this.#permission.rejection({ kind: "alarm", isReadOnly })
       : undefined;
     if (error !== undefined) return rejected(error);
+
     const alarms = this.alarms.apply(request, this.#stageRow);
     if (alarms instanceof EtcdError) return rejected(alarms);
     this.#renewGates();
@@ -574,13 +593,15 @@ export class Applier {
   #changeAuth(body: Uint8Array): Outcome {
     const change = decodeAuthChange(body);
     if (change instanceof Malformed) return rejected(errMalformed(change.reason));
+
     // A caller that logs in is not authenticated yet.
-    const isOfToken = change.kind === "logIn" || change.kind === "renew";
-    const error =
-      (isOfToken ? undefined : this.#permission.access.root()) ??
-      this.auth.apply(change, this.#stageRow);
+    const isTokenChange = change.kind === "logIn" || change.kind === "renew";
+    const permissionError = isTokenChange ? undefined : this.#permission.access.root();
+    const error = permissionError ?? this.auth.apply(change, this.#stageRow);
     if (error !== undefined) return rejected(error);
-    if (!isOfToken) this.#clientWrites.onChangeWithoutRevision();
+
+    if (!isTokenChange) this.#clientWrites.onChangeWithoutRevision();
+
     this.#renewGates();
     return { kind: "auth", revision: this.revision, index: this.#applied };
   }
@@ -591,6 +612,7 @@ export class Applier {
     const { from, to } = completion;
     if (this.restored !== undefined) checkRestore(this.restored, completion);
     if (this.revision !== from || to <= from) return undefined;
+
     this.store.raiseRevision(to);
     this.#clientWrites.onOpened(to);
     this.revisionTimes.onCompacted();
@@ -598,15 +620,14 @@ export class Applier {
   }
 
   #renewGates(): void {
-    this.#gates = this.#gatesNow();
-    const [first, second] = this.#gates;
-    const isPermissionAlone = first === this.#permission && second === undefined;
-    this.#plainPutCheck = first === undefined ? "none" : isPermissionAlone ? "permission" : "all";
-  }
-
-  #gatesNow(): readonly Gate[] {
     const permission = this.auth.isEnabled ? { permission: this.#permission } : {};
-    return orderedGates({ ...this.#ownGates, ...this.alarms.gates, ...permission });
+    const gates = orderedGates({ ...this.#ownGates, ...this.alarms.gates, ...permission });
+    this.#gates = gates;
+
+    if (gates.length === 0) this.#plainPutCheck = "none";
+    else if (gates.length === 1 && gates[0] === this.#permission)
+      this.#plainPutCheck = "permission";
+    else this.#plainPutCheck = "all";
   }
 
   #compact(request: CompactionRequest | Malformed): Outcome {
@@ -617,6 +638,7 @@ export class Applier {
       this.store.physicalRevision = Math.max(this.store.physicalRevision, request.revision);
     }
     if (error !== undefined) return rejected(error);
+
     this.revisionTimes.onCompacted();
     return { kind: "compact", revision: this.store.revision };
   }

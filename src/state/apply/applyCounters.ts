@@ -23,8 +23,9 @@ export class ApplyCounters {
   /** Number of the group's commands by kind. */
   readonly done = new Float64Array(kindsMax);
   readonly rejected = new Float64Array(kindsMax);
+
   leasesGranted = 0;
-  /** Including expired leases. */
+  /** The number of revoked leases, including expired ones. */
   leasesRevoked = 0;
   leasesExpired = 0;
   readonly leaseTtlSec = new Histogram(ttlBoundsSec);
@@ -52,6 +53,7 @@ export class ApplyCounters {
     if (kind > CommandKind.txn) this.hasControlCommands = true;
     this.commands++;
     counts[kind] = (counts[kind] ?? 0) + 1;
+
     this.leasesRevoked += removedLeaseCount;
     if (outcome?.kind === "leaseDuty") this.leasesExpired += removedLeaseCount;
     if (outcome?.kind !== "leaseGrant") return;

@@ -33,7 +33,7 @@ export class ArrivingState {
   }
 
   /**
-   * One short step of sorting, if enough keys have arrived. Call it before each `add`.
+   * Does one short step of sorting if enough keys have arrived. Call it before each `add`.
    * @returns whether it did one, so that `add` must wait.
    */
   sortIfDue(): boolean {
@@ -58,7 +58,7 @@ export class ArrivingState {
   }
 
   /**
-   * One short step of the work after the last row.
+   * Does one short step of the work that follows the last row.
    * @returns whether there is more.
    */
   step(): boolean {

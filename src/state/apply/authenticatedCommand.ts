@@ -4,7 +4,7 @@
 //   | kind | by u8  | auth revision   | length of | name | body of the command |
 //   | u8   |        | u48             | name u16  |                           little endian
 //
-// `by`: 0 a user, 1 the member itself. Commands without this head have an anonymous caller.
+// `by` is 0 for a user and 1 for the member itself. Commands without this head have an anonymous caller.
 
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { anonymous, internalCaller } from "../auth/access.ts";
@@ -18,7 +18,7 @@ const keptBytesMax = 4_096;
 export interface AuthenticatedCommand {
   readonly kind: CommandKind;
   readonly caller: Caller;
-  /** Offset of its body. */
+  /** The offset of the command's body. */
   readonly from: number;
 }
 
@@ -26,13 +26,13 @@ export interface AuthenticatedCommand {
 export class AuthenticatedCommandWriter {
   readonly #head: Buffer;
   readonly #authRevision: number | undefined;
-  /** Reused for short commands. */
+  /** Short commands reuse this buffer. */
   #buffer: Buffer = Buffer.alloc(0);
 
   constructor(caller: Caller) {
     const name = utf8Bytes(caller.user);
     this.#head = Buffer.alloc(headBytes + name.length);
-    this.#head[1] = Number(caller === internalCaller);
+    this.#head[1] = caller === internalCaller ? 1 : 0;
     this.#head.writeUInt16LE(name.length, 8);
     this.#head.set(name, headBytes);
     this.#authRevision = caller.authRevision;
@@ -43,6 +43,7 @@ export class AuthenticatedCommandWriter {
     const head = this.#head;
     const length = head.length + body.length;
     const buffer = length > keptBytesMax ? Buffer.allocUnsafe(length) : this.#kept(length);
+
     head[0] = kind;
     head.writeUIntLE(this.#authRevision ?? authRevision, 2, 6);
     buffer.set(head);
@@ -67,6 +68,7 @@ export function readAuthenticated(data: Uint8Array, from: number): Authenticated
   const authRevision = view.getUint32(2, true) + view.getUint16(6, true) * 0x1_0000_0000;
   const nameFrom = from + headBytes;
   const bodyFrom = nameFrom + view.getUint16(8, true);
+
   if (view.getUint8(1) === 1) return { kind, caller: internalCaller, from: bodyFrom };
   const user = utf8Text(data.subarray(nameFrom, bodyFrom));
   return { kind, caller: user === "" ? anonymous : { user, authRevision }, from: bodyFrom };

@@ -28,18 +28,22 @@ export type Decide = (guard: Compare) => boolean;
  */
 export function byCompareResults(store: Store, request: TxnRequest): Decide | undefined {
   const last = request.failure.at(-1);
-  const results = last?.kind === "none" && last.findings && decodeCompareResults(last.findings);
+  if (last?.kind !== "none" || !last.findings) return undefined;
+  const results = decodeCompareResults(last.findings);
   if (!results || results.revision > store.revision) return undefined;
+
   const { revision, compares } = results;
   const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));
   // The index is faster for single keys.
-  const keys = [...byGuard.keys()].some(({ rangeEnd }) => rangeEnd.length > 0)
+  const hasRanges = [...byGuard.keys()].some(({ rangeEnd }) => rangeEnd.length > 0);
+  const keys = hasRanges
     ? store.read.keysPutAfter({ revision, rowsMax: changedRowsMax })
     : undefined;
   const isUnchanged = (key: Uint8Array): boolean => {
     const version = store.read.version(key);
     return version !== undefined && version.modified <= revision;
   };
+
   return (guard) => {
     const checked = byGuard.get(guard);
     if (checked?.failed.some(isUnchanged)) return false;

@@ -48,7 +48,7 @@ export class ClientWrites {
     this.#baseline = row ? asBuffer(row).readDoubleBE(0) : (restored?.revision ?? emptyRevision);
   }
 
-  /** @param revision the current one. */
+  /** Whether clients have written, given the current revision. */
   existAt(revision: number): boolean {
     return revision > this.#baseline;
   }
@@ -69,6 +69,7 @@ export class ClientWrites {
 
   #setBaseline(revision: number): void {
     if (!this.#isRestored || revision === this.#baseline) return;
+
     this.#baseline = revision;
     const value = Buffer.alloc(8);
     value.writeDoubleBE(revision);

@@ -19,7 +19,7 @@ import { assert } from "../../base/assert.ts";
 import { MemberId } from "../../base/brand.ts";
 import { uint32LeAt } from "../../base/integers.ts";
 
-/** On disk: never reuse a number. */
+/** These numbers are stored on disk, so never reuse one. */
 export const CommandKind = {
   put: 1,
   deleteRange: 2,
@@ -108,6 +108,7 @@ export class BatchBuilder {
     if (kind >= CommandKind.authenticated) {
       this.#version = Math.max(this.#version, versionFor(kind));
     }
+
     buffer[this.#offset] = kind;
     this.#view.setUint32(this.#offset + 1, body.length, true);
     buffer.set(body, this.#offset + commandHeaderBytes);
@@ -123,8 +124,10 @@ export class BatchBuilder {
     setUint48(view, incarnationAt, origin.incarnation);
     setUint48(view, sequenceAt, origin.sequence);
     view.setUint32(countAt, this.count, true);
+
     const entry = Buffer.allocUnsafeSlow(this.#offset);
     entry.set(new Uint8Array(view.buffer, 0, this.#offset));
+
     this.#offset = headerBytes;
     this.count = 0;
     this.#version = formatVersion;
@@ -156,12 +159,13 @@ export function restampBatch(
   const builder = new BatchBuilder(data.length);
   let position = 0;
   forEachCommand(data, (kind, from, to) => {
-    if (keeps(position++)) builder.add(kind, data.subarray(from, to));
+    if (keeps(position)) builder.add(kind, data.subarray(from, to));
+    position++;
   });
   return builder.finish({ ...batchOrigin(data), ...stamp });
 }
 
-/** The origin of a batch, read without its commands. */
+/** Reads the origin of a batch without decoding its commands. */
 export function batchOrigin(data: Uint8Array): BatchOrigin {
   const view = viewOf(data);
   const version = view.getUint8(0);
@@ -169,6 +173,7 @@ export function batchOrigin(data: Uint8Array): BatchOrigin {
     version >= formatVersion && version <= formatVersionMax,
     `unknown batch format ${version}`,
   );
+
   return {
     member: MemberId(view.getBigUint64(1, true)),
     incarnation: uint48At(view, incarnationAt),
@@ -184,6 +189,7 @@ export function forEachCommand(
   visit: (kind: CommandKind, from: number, to: number) => void,
 ): void {
   assert(data.length >= headerBytes, "a batch has a header");
+
   const count = commandCountOf(data);
   let offset = headerBytes;
   for (let position = 0; position < count; position++) {

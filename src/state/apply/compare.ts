@@ -26,19 +26,21 @@ export function allHold(store: Store, guards: readonly Compare[]): boolean {
   return true;
 }
 
-/** The same in steps, at a revision that the caller holds. */
+/** Like `allHold`, but works in steps, at a revision that the caller keeps from compaction. */
 export function* allHoldAt(
   store: Store,
   guards: readonly Compare[],
   { revision, step }: { revision: number; step: StepBounds },
 ): Task<boolean> {
-  let steps = 0;
+  let isFirstStep = true;
   for (const guard of guards) {
     const { to } = keyRange(guard.key, guard.rangeEnd);
     const at = { revision, keysMax: step.keys };
     let isEmpty = true;
     for (let from: Uint8Array | undefined = guard.key; from !== undefined; ) {
-      if (steps++ > 0) yield;
+      if (!isFirstStep) yield;
+      isFirstStep = false;
+
       const { versions, next } = store.read.someVersions({ from, to }, at);
       if (!(yield* holdsForAll(store, guard, { versions, step }))) return false;
       isEmpty &&= versions.length === 0;
@@ -55,11 +57,15 @@ function* holdsForAll(
   { versions, step }: { versions: readonly KeyVersion[]; step: StepBounds },
 ): Task<boolean> {
   if (!readsRows(guard)) return versions.every((version) => holdsFor(store, guard, version));
+
   let at = 0;
   const cursor = store.rows.cursor((list) => versions.slice(at).every(list));
   cursor.beginStep(step);
   for (const { modified, sub } of versions) {
-    for (; cursor.isStepOver; cursor.beginStep(step)) yield;
+    while (cursor.isStepOver) {
+      yield;
+      cursor.beginStep(step);
+    }
     cursor.advance();
     at++;
     if (!holdsForRow(guard, cursor.read(modified, sub))) return false;
@@ -73,6 +79,7 @@ export function holds(store: Store, guard: Compare): boolean {
     const version = store.read.version(guard.key);
     return version === undefined ? holdsForNone(guard) : holdsFor(store, guard, version);
   }
+
   const range = keyRange(guard.key, guard.rangeEnd);
   return (
     store.read.every(range, (version) => holdsFor(store, guard, version)) ?? holdsForNone(guard)
@@ -111,7 +118,7 @@ export function holdsFor(store: Store, guard: Compare, version: KeyVersion): boo
 export const readsRows = ({ target }: Compare): boolean =>
   target === CompareTarget.value || target === CompareTarget.lease;
 
-/** For a compare that reads rows. */
+/** Evaluates a compare for which `readsRows` is true. */
 export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
   const ordered =
     guard.target === CompareTarget.value
@@ -121,8 +128,7 @@ export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
 }
 
 /**
- * The compares of a txn, then those nested in its branches. Compare results in the log have this
- * order.
+ * Lists the compares of a txn, then those nested in its branches. Compare results in the log have this order.
  */
 export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
   for (const guard of request.compare) guards.push(guard);
@@ -136,7 +142,7 @@ export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonl
 export const comparedRanges = (request: TxnRequest): readonly RangeRequest[] =>
   comparesOf(request).filter(readsRows).map(requestFor);
 
-/** The operand; 0 if it does not fit the target. */
+/** Returns the operand, or 0 if its kind does not match the target. */
 function numberOperand({ target, operand }: Compare): number {
   switch (operand?.kind) {
     case "version":
@@ -161,7 +167,7 @@ function order<T extends number | bigint>(a: T, b: T): number {
   return a < b ? -1 : 1;
 }
 
-/** Unknown results hold. */
+/** A compare with an unknown operator (`result`) always holds. */
 function verdict(result: number, ordered: number): boolean {
   switch (result) {
     case CompareResult.equal:

@@ -34,6 +34,7 @@ function encodeIds(ids: readonly MemberId[]): Buffer {
 /** @throws {AssertionFailure} for an unknown format. */
 export function decodeConfigurations(row: Uint8Array): readonly Configuration[] {
   assert(row[0] === version, `unknown format ${row[0]} of memberships`);
+
   const bytes = asBuffer(row);
   let offset = 2;
   const readIds = (): MemberId[] => {
@@ -44,6 +45,7 @@ export function decodeConfigurations(row: Uint8Array): readonly Configuration[] 
     offset += 1 + 8 * count;
     return ids;
   };
+
   return Array.from({ length: bytes.readUInt8(1) }, () => {
     const index = LogIndex(bytes.readUIntBE(offset, 6));
     offset += 6;

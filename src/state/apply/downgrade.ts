@@ -29,6 +29,7 @@ export class Downgrade {
       stage(Table.meta, rowKey, undefined);
       return undefined;
     }
+
     if (this.#target !== undefined) return errDowngradeUnderWay;
     if (action !== DowngradeAction.enable) return undefined;
     this.#target = version;

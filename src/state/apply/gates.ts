@@ -32,7 +32,7 @@ export interface Gates {
   readonly permission?: Gate;
 }
 
-/** The existing gates, in order. */
+/** Returns the gates that are set, in the order in which they are checked. */
 export function orderedGates(gates: Gates): readonly Gate[] {
   return [gates.corrupt, gates.quota, gates.permission].filter((gate) => gate !== undefined);
 }

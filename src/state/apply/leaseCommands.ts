@@ -38,6 +38,7 @@ export function encodeExpiry({ ids, ...head }: Expiry): Uint8Array {
 export function decodeExpiry(body: Uint8Array): Expiry | undefined {
   const head = headOf(body, idBytes);
   if (head === undefined) return undefined;
+
   const ids = Array.from({ length: head.count }, (_, i) =>
     LeaseId(head.view.getBigInt64(headBytes + i * idBytes, true)),
   );
@@ -58,6 +59,7 @@ export function encodeCheckpoints({ checkpoints, ...head }: Checkpoints): Uint8A
 export function decodeCheckpoints(body: Uint8Array): Checkpoints | undefined {
   const head = headOf(body, checkpointBytes);
   if (head === undefined) return undefined;
+
   const checkpoints = Array.from({ length: head.count }, (_, i) => {
     const at = headBytes + i * checkpointBytes;
     return {

@@ -26,8 +26,7 @@ export interface LeaseState {
 }
 
 /**
- * Why a lease cannot be granted; the id 0 is checked first, then the TTL, then whether the id is in
- * use.
+ * Returns the reason why a lease cannot be granted. The ID 0 is checked first, then the TTL, then whether the ID is in use.
  */
 export function grantRejection(
   { lessor }: LeaseState,
@@ -38,9 +37,7 @@ export function grantRejection(
   return lessor.exists(id) ? errLeaseExists : undefined;
 }
 
-/**
- * The member that served the request has already chosen the id and raised a TTL that was too short.
- */
+/** The member that served the request has already chosen the ID and applied the minimum TTL. */
 export function grant(
   { store, lessor, applied }: LeaseState,
   { id, ttlSec }: LeaseGrantRequest,
@@ -61,14 +58,14 @@ export function revoke({ store, lessor }: LeaseState, id: LeaseId): LeaseRevokeR
     store.write.deleteSlots(slots);
     store.write.end();
   }
+
   lessor.remove(id);
   store.stage(Table.lease, leaseRowKey(id), undefined);
   return { kind: "leaseRevoke", revision: store.revision };
 }
 
 /**
- * Revokes leases that the leader found expired, each at its own revision. Does nothing in another
- * term than that of the proposal.
+ * Revokes leases that the leader found expired, each at its own revision. Does nothing if the term has changed since the proposal.
  */
 export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
   const inTerm = expiry.term === state.appliedTerm;
@@ -80,11 +77,12 @@ export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
   return { kind: "leaseDuty", revision: state.store.revision, inTerm };
 }
 
-/** Records the remaining time of leases, with the same rule about the term. */
+/** Records the remaining time of leases, unless the term has changed since the proposal. */
 export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseCommandResult {
   const { store, lessor, applied: index } = state;
   const { revision } = store;
   if (noted.term !== state.appliedTerm) return { kind: "leaseDuty", revision, inTerm: false };
+
   for (const { id, remainingSec } of noted.checkpoints) {
     if (!isUnchangedSinceProposal(state, noted, id)) continue;
     const lease = lessor.checkpoint(id, { remainingSec, index });

@@ -4,7 +4,7 @@
 //   member:  | id u64 | log ID u48 | name | peer URLs: count u8, texts | client URLs: count u8, texts |
 //   text:    | length u16 | UTF-8 |                                        all integers big endian
 //
-// An origin with member 0 means none: no member requested the change.
+// An origin with member 0 means that no member requested the change.
 import { MemberId, noMember } from "../../base/brand.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
@@ -19,7 +19,7 @@ export interface MemberAttributes {
    * rejected.
    */
   readonly logId: number;
-  /** Empty until the member has started. */
+  /** The name is empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -32,9 +32,9 @@ export interface ChangeContext {
   readonly members: readonly MemberAttributes[];
 }
 
-/** Longest name or URL. */
+/** The maximum length of a name or URL. */
 export const memberTextBytesMax = 4_096;
-/** Most URLs of one kind for one member. */
+/** The maximum number of peer URLs, and of client URLs, of one member. */
 export const memberUrlsMax = 32;
 
 const version = 1;

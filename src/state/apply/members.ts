@@ -57,6 +57,7 @@ export class Members {
     const row = engine.get(Table.meta, configurationsKey);
     const changes = Origins.load(engine, "change");
     const members = new Members(changes, row === undefined ? [] : decodeConfigurations(row));
+
     engine.scan({ table: Table.members, from: Buffer.of(0) }, (key, value) => {
       members.#restore(MemberId(asBuffer(key).readBigUInt64BE(0)), value);
       return true;
@@ -65,7 +66,7 @@ export class Members {
     return members;
   }
 
-  /** False until the entry with the cluster's initial members was applied. */
+  /** Whether the entry with the cluster's initial members has been applied. */
   get known(): boolean {
     return this.#configurations.length > 0;
   }
@@ -79,12 +80,12 @@ export class Members {
     return this.#members.get(id);
   }
 
-  /** Number of present members. */
+  /** The number of current members. */
   get count(): number {
     return this.#members.size;
   }
 
-  /** Present members, unordered. */
+  /** Returns the current members, in no particular order. */
   all(): readonly MemberAttributes[] {
     return [...this.#members.values()];
   }
@@ -114,15 +115,15 @@ export class Members {
     stage: StageRow,
   ): void {
     if (origin !== undefined) this.#changes.advance(origin);
-    this.#configurations = [...this.#configurations, { index, membership }].slice(
-      -configurationsMax,
-    );
+    const configurations = [...this.#configurations, { index, membership }];
+    this.#configurations = configurations.slice(-configurationsMax);
     stage(Table.meta, configurationsKey, encodeConfigurations(this.#configurations));
+
     const ids = new Set([...membership.voters, ...membership.outgoing, ...membership.learners]);
     for (const attributes of members) {
       if (!ids.has(attributes.id)) continue;
-      const { peerUrls } = attributes;
-      this.#set({ ...(this.#members.get(attributes.id) ?? attributes), peerUrls }, stage);
+      const known = this.#members.get(attributes.id) ?? attributes;
+      this.#set({ ...known, peerUrls: attributes.peerUrls }, stage);
     }
     for (const id of ids) this.#ensure(id, stage);
     for (const id of this.#members.keys()) {
@@ -162,6 +163,7 @@ export class Members {
     const { key, value } = removedRow(id, index);
     stage(Table.members, key, value);
     this.#changes.forget(id, (key) => stage(Table.meta, key, undefined));
+
     const [oldest] = this.#removed.keys();
     if (this.#removed.size <= removedIdsMax || oldest === undefined) return;
     this.#removed.delete(oldest);
@@ -177,7 +179,7 @@ export class Members {
   }
 }
 
-/** The row of a present member. */
+/** Encodes the row of a current member. */
 export const memberRow = (member: MemberAttributes): EngineRow => ({
   key: keyOf(member.id),
   value: Buffer.concat([Buffer.of(Row.member), encodeAttributes(member)]),

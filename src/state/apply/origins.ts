@@ -28,6 +28,7 @@ export class Origins {
   static load(engine: Engine, kind: OriginKind): Origins {
     const origins = new Origins(kind);
     const prefix = origins.#prefix;
+
     // "0" is the byte after "/".
     const range = { table: Table.meta, from: Buffer.from(prefix), to: Buffer.from(`${kind}0`) };
     engine.scan(range, (key, value) => {
@@ -76,6 +77,7 @@ export class Origins {
       value.writeUIntBE(origin.sequence, 6, 6);
       stage(this.#keyOf(member), value);
     }
+
     // Clearing allocates, and an idle member comes here in every turn.
     if (this.#changed.size > 0) this.#changed.clear();
   }

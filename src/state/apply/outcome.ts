@@ -1,5 +1,4 @@
-// Outcomes of commands and reads. Pairs are rows: mvccpb.KeyValue messages that were encoded at the
-// put and are copied into every response.
+// Outcomes of commands and reads. Key-values are rows: mvccpb.KeyValue messages that were encoded at the put and are copied into every response.
 
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
@@ -18,7 +17,7 @@ export interface RangeOutcome {
   readonly rows: readonly Uint8Array[];
   readonly more: boolean;
   readonly count: number;
-  /** In a txn that writes: in place of `rows`. `more` and `count` are known after they are read. */
+  /** May replace `rows` in a txn that writes. `more` and `count` are known once it is read. */
   readonly held?: HeldRows;
 }
 
@@ -45,10 +44,7 @@ export interface PutOutcome {
   readonly kind: "put";
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
-  /**
-   * In a txn that has read much already, or in a cold store: the previous row, in place of
-   * `prevRow`.
-   */
+  /** Replaces `prevRow` if the txn has already read a lot, or if the store is cold. */
   readonly held?: HeldRows;
 }
 
@@ -57,7 +53,7 @@ export interface DeleteRangeOutcome {
   readonly revision: Revision;
   readonly deleted: number;
   readonly prevRows: readonly Uint8Array[];
-  /** In place of `prevRows`. */
+  /** If set, these rows replace `prevRows`. */
   readonly held?: HeldRows;
 }
 
@@ -141,8 +137,12 @@ export function heldRowsOf(
   found?: Map<OpOutcome, HeldRows>,
 ): Map<OpOutcome, HeldRows> | undefined {
   if (outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "range") {
-    return outcome.held === undefined ? found : (found ?? new Map()).set(outcome, outcome.held);
+    if (outcome.held === undefined) return found;
+    const all = found ?? new Map<OpOutcome, HeldRows>();
+    all.set(outcome, outcome.held);
+    return all;
   }
+
   let all = found;
   if (outcome.kind === "txn") {
     for (const op of outcome.results) all = heldRowsOf(op, all);
@@ -167,7 +167,7 @@ export function rowBytesOf(result: OpOutcome): number {
 /** A part of a range that is sent as a stream. */
 export interface RangePart {
   readonly rows: readonly Uint8Array[];
-  /** Set only in the last part. */
+  /** Only the last part has an end. */
   readonly end: RangeEnd | undefined;
 }
 

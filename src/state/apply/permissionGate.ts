@@ -9,14 +9,14 @@ import type { Lessor } from "../lease/lessor.ts";
 import { readAuthenticated } from "./authenticatedCommand.ts";
 import type { Command, Gate } from "./gates.ts";
 
-/** Most cached callers. Each has its own view of the permissions. */
+/** The maximum number of cached callers. Each has its own view of the permissions. */
 const callersMax = 1_000;
 
 export class PermissionGate implements Gate {
   readonly #state: AuthState;
   readonly #lessor: Lessor;
   readonly #anonymousAccess: Access;
-  /** By the caller's encoded head in the log, without the kind of the command. */
+  /** The key is the caller's encoded head in the log, without the kind of the command. */
   readonly #accessByCaller = new Map<string, Access>();
   #access: Access;
   /** Consecutive commands mostly have one caller, who is then found without a new string. */

@@ -6,7 +6,7 @@ import { CommandKind, forEachCommand } from "./command.ts";
 const requestBoundsSec = exponentialBounds(0.001, 2, 14);
 const rangeBoundsSec = exponentialBounds(0.0001, 2, 20);
 
-/** Seconds of what succeeded, and of what did not. */
+/** The durations of successful and of rejected requests, in seconds. */
 export class Durations {
   readonly done: Histogram;
   readonly rejected: Histogram;
@@ -17,18 +17,20 @@ export class Durations {
   }
 
   observe(tookMs: number, isDone: boolean, times = 1): void {
-    (isDone ? this.done : this.rejected).observe(tookMs / 1_000, times);
+    const histogram = isDone ? this.done : this.rejected;
+    histogram.observe(tookMs / 1_000, times);
   }
 }
 
 export class RequestCounters {
-  /** From a request to its response. */
+  /** These three measure the time from a request to its response. */
   readonly ranges = new Durations();
   readonly readOnlyTxns = new Durations();
   readonly commands = new Map<number, Durations>();
-  /** Reading a range or a part of a stream, without the wait for a quorum. */
+
+  /** The time to read a range or a part of a stream, without the wait for a quorum. */
   readonly rangeReads = new Durations(rangeBoundsSec);
-  /** Seconds to send the events of a turn, the same for each event, and single other messages. */
+  /** The time to send all events of a turn, one event, or one control or progress message. */
   readonly watchSec = {
     turn: new Histogram(requestBoundsSec),
     event: new Histogram(requestBoundsSec),

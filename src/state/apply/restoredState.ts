@@ -22,7 +22,7 @@ const rowBytes = 9;
 const commandBytes = 16;
 const digestBytes = 4;
 
-/** More than any cluster writes between a snapshot and its loss. */
+/** This exceeds the revisions that any cluster writes between a snapshot and its loss. */
 export const fixedBump = 1_000_000_000;
 /** No cluster reaches this revision by writing, so a higher one was derived from a clock. */
 const clockRevisionMin = 1e13;
@@ -31,9 +31,9 @@ export interface RestoredState {
   readonly revision: number;
   /** Whether the first leader raises the revision. */
   readonly isProvisional: boolean;
-  /** Of the restored settings and quotas; undefined without any. */
+  /** The digest of the restored settings and quotas, if there are any. */
   readonly configDigest?: number | undefined;
-  /** Of all restored data; undefined if a release before 0.9.0 has restored them. */
+  /** Identifies all restored data. It is missing after a restore by a release before 0.9.0. */
   readonly fingerprint?: number;
 }
 
@@ -84,8 +84,7 @@ export const provisionalRevision = (fileRevision: number): number =>
   fileRevision + (fileRevision < clockRevisionMin ? fixedBump : 1);
 
 /**
- * Microseconds since 2020. This exceeds every revision of a cluster that was restored earlier,
- * unless that has averaged a million writes per second since.
+ * Returns the microseconds since 2020. This exceeds every revision of a cluster that was restored earlier, unless that has averaged a million writes per second since.
  */
 export const clockRevision = (timeMs: number): number =>
   Math.floor(timeMs - earliestPlausibleMs) * 1_000;
@@ -114,7 +113,7 @@ const digestAt = (bytes: Uint8Array, at: number): Pick<RestoredState, "configDig
 export function restoredRow({ revision, isProvisional, configDigest }: RestoredState): EngineRow {
   const value = Buffer.alloc(rowBytes);
   value.writeDoubleBE(revision);
-  value[8] = Number(isProvisional);
+  value[8] = isProvisional ? 1 : 0;
   return { key: rowKey, value: withDigest(value, configDigest) };
 }
 
@@ -129,6 +128,7 @@ export function fingerprintRow(description: string): EngineRow {
 export function loadRestoredState(engine: Engine): RestoredState | undefined {
   const row = engine.get(Table.meta, rowKey);
   if (row === undefined) return undefined;
+
   const revision = asBuffer(row).readDoubleBE(0);
   const state = { revision, isProvisional: row[8] === 1, ...digestAt(row, rowBytes) };
   const fingerprint = engine.get(Table.meta, fingerprintKey);

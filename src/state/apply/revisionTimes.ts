@@ -18,7 +18,7 @@ import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Engine } from "../../storage/engine.ts";
 import { clockSkewMsMax, type Span, SpanSeries, type TimedStore } from "./spanSeries.ts";
 
-/** A timestamp that precedes the newest span of every series is ignored. */
+/** With all series in use, a timestamp that precedes the newest span of each is ignored. */
 export const seriesMax = 8;
 
 export class RevisionTimes {
@@ -97,6 +97,7 @@ export function lookUpTime(
   if (timeMs > Math.max(nowMs, before?.timeMs ?? 0) + clockSkewMsMax) return { kind: "future" };
   const conflict = conflictAround(befores, afters);
   if (conflict !== undefined) return conflict;
+
   const next = future.find(
     ({ first }) =>
       first > (before?.last ?? 0) && first < (after?.first ?? Number.POSITIVE_INFINITY),
@@ -106,6 +107,7 @@ export function lookUpTime(
     const isCompacted = after !== undefined && after.first <= store.compactedRevision;
     return { kind: "tooEarly", oldest: after, isCompacted };
   }
+
   const found = { kind: "found", revision: before.last, timeMs: before.timeMs } as const;
   // Whatever follows this span was written at most one interval before such a time.
   if (timeMs < before.timeMs + timestampIntervalMs) return found;
@@ -114,7 +116,7 @@ export function lookUpTime(
   return last > before.last ? { kind: "unknown", first: before.last + 1, last } : found;
 }
 
-/** The spans of each series that are nearest to a time, in the order of revisions. */
+/** Returns the spans of each series that are nearest to a time, in the order of revisions. */
 function neighbours(
   { series }: RevisionTimes,
   timeMs: number,
@@ -127,6 +129,7 @@ function neighbours(
       .flatMap((around) => around[side] ?? [])
       .filter((span) => span.timeMs >= earliestMs)
       .sort((a, b) => a.first - b.first);
+
   const isFuture = (span: Span): boolean => span.timeMs > nowMs + clockSkewMsMax;
   return {
     befores: sorted("before"),
@@ -143,7 +146,8 @@ function conflictAround(befores: readonly Span[], afters: readonly Span[]): Time
   const all = [...befores, ...afters];
   for (const span of [...befores.slice(-1), ...afters.slice(0, 1)]) {
     for (const other of all) {
-      const [earlier, later] = other.first < span.first ? [other, span] : [span, other];
+      const earlier = other.first < span.first ? other : span;
+      const later = earlier === span ? other : span;
       if (earlier.timeMs > later.timeMs) return { kind: "conflict", earlier, later };
     }
   }

@@ -37,12 +37,12 @@ export interface ApplyTimes {
 export interface SlowCommand {
   readonly kind: CommandKind;
   readonly body: Uint8Array;
-  /** Undefined if no caller waits for it. */
+  /** The outcome is undefined if no caller waits for it. */
   readonly outcome: Outcome | undefined;
   readonly tookMs: number;
 }
 
-/** The request without values. */
+/** Formats the request without its values. */
 export function requestTextOf({ kind, body }: SlowCommand): string {
   switch (kind) {
     case CommandKind.put:
@@ -68,9 +68,10 @@ export function requestTextOf({ kind, body }: SlowCommand): string {
  */
 const encodedBytesMax = 1_048_576;
 
-/** Size of the response without the header's ids, which are added later. */
+/** Formats the size of the response, without the header's IDs, which are added later. */
 export function responseTextOf({ outcome }: SlowCommand): string {
   if (outcome === undefined || outcome.kind === "rejected") return "";
+
   const header = { ids: new Uint8Array(0), revision: outcome.revision, raftTerm: 0 };
   const writer = new Writer(Number.MAX_SAFE_INTEGER);
   switch (outcome.kind) {

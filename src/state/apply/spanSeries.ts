@@ -12,13 +12,11 @@ import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import type { Store } from "../mvcc/store.ts";
 
-/**
- * A timestamp this far before the newest span gets that span's time. An earlier one does not fit.
- */
+/** A timestamp up to this much before the newest span gets that span's time. An earlier one does not fit into the series. */
 export const clockSkewMsMax = 1_000;
-/** Most rows of compacted spans that one batch deletes. */
+/** The maximum number of rows of compacted spans that one batch deletes. */
 export const deletedRowsMax = 2_000;
-/** The spans in a packed row. This is part of the stored format. */
+/** The number of spans in a packed row. This is part of the stored format. */
 export const packedSpans = 16;
 const spanBytes = 24;
 
@@ -38,6 +36,7 @@ export class SpanSeries {
   readonly #firsts: number[] = [];
   readonly #lasts: number[] = [];
   readonly #timesMs: number[] = [];
+
   /** Spans before this position are compacted, but still stored. */
   #start = 0;
   /** Spans before this position are in packed rows. */
@@ -50,6 +49,7 @@ export class SpanSeries {
   constructor(engine: Engine, store: TimedStore, name: string) {
     this.#store = store;
     this.#name = name;
+
     // "0" is the byte after "/".
     const spanRows = {
       table: Table.meta,
@@ -67,6 +67,7 @@ export class SpanSeries {
       if (value.length > spanBytes) this.#packed = this.#firsts.length;
       return true;
     });
+
     const current = engine.get(Table.meta, Buffer.from(name));
     if (current !== undefined && asBuffer(current).readDoubleBE(0) === store.savedApplied.index) {
       this.#currentMs = asBuffer(current).readDoubleBE(8);
@@ -89,8 +90,8 @@ export class SpanSeries {
   }
 
   /**
-   * Adds the following revisions to this series, if they have a time that fits.
-   * @returns whether they have.
+   * Assigns the following revisions to this series if their time fits into it.
+   * @returns whether it fits.
    */
   onBarrier(timeMs: number | undefined): boolean {
     this.#record();
@@ -119,6 +120,7 @@ export class SpanSeries {
     const timeMs = this.#currentMs;
     this.#recorded = revision;
     if (revision < first || timeMs === undefined) return;
+
     const newest = this.#spanAt(this.#lasts.length - 1);
     const isExtended = newest?.timeMs === timeMs && newest.last === first - 1;
     if (isExtended) {
@@ -128,6 +130,7 @@ export class SpanSeries {
       this.#timesMs.push(timeMs);
     }
     this.#lasts.push(revision);
+
     this.#stageRow(this.#lasts.length - 1, 1);
     // The newest span is never packed, because it can still be extended.
     if (this.#lasts.length > this.#packed + packedSpans) this.#pack();
@@ -140,13 +143,14 @@ export class SpanSeries {
     for (let position = from + 1; position < this.#packed; position++) this.#stageRow(position, 0);
   }
 
-  /** Stages the row of `count` spans from a position on. With none, the row is deleted. */
+  /** Stages the row of the `count` spans that start at `position`. A count of 0 deletes it. */
   #stageRow(position: number, count: number): void {
     const numbers: number[] = [];
     for (let at = position; at < position + count; at++) {
       numbers.push(this.#firsts[at] ?? 0, this.#lasts[at] ?? 0, this.#timesMs[at] ?? 0);
     }
     const value = count === 0 ? undefined : encodeNumbers(...numbers);
+
     const key = Buffer.concat([
       Buffer.from(`${this.#name}/`),
       encodeNumbers(this.#firsts[position] ?? 0),
@@ -164,6 +168,7 @@ export class SpanSeries {
       end = next;
     }
     if (end === 0) return;
+
     for (const numbers of [this.#firsts, this.#lasts, this.#timesMs]) numbers.splice(0, end);
     this.#start -= end;
     this.#packed = Math.max(0, this.#packed - end);

@@ -38,9 +38,9 @@ interface PlanOptions {
    * a member's limits.
    */
   readonly responseBytes?: ResponseBytes;
-  /** For txns from the log: longer ranges are read after the txn. */
+  /** Only txns from the log have bounds. Ranges that exceed them are read after the txn. */
   readonly bounds?: ReadBounds;
-  /** For txns from the log whose results are needed. */
+  /** Only txns from the log whose results are needed have a budget. */
   readonly budget?: ReadBudget | undefined;
 }
 
@@ -62,9 +62,11 @@ export function txn(
   const error =
     putRejection(store, plan) ?? rangeRejection(store, plan) ?? spaceRejection(store, plan);
   if (error !== undefined) return needsOutcome ? { kind: "rejected", error } : undefined;
+
   store.write.begin();
   const results = execute(store, plan, { needsOutcome, bounds, budget });
   const revision = store.write.end();
+
   if (!needsOutcome) return undefined;
   return { kind: "txn", revision, succeeded: plan.succeeded, results };
 }
@@ -95,7 +97,7 @@ function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
   return op.kind === "txn" ? { kind: "txn", plan: planOf(store, op.request, decide) } : op;
 }
 
-/** etcd's order: check all puts before any range, and the key before the lease. */
+/** As in etcd, all puts are checked before any range, and the key before the lease. */
 function putRejection(store: Store, plan: Plan): EtcdError | undefined {
   for (const step of plan.steps) {
     let error: EtcdError | undefined;
@@ -111,6 +113,7 @@ function putRejection(store: Store, plan: Plan): EtcdError | undefined {
 
 function spaceRejection(store: Store, plan: Plan): EtcdError | undefined {
   if (store.quotas.isEmpty) return undefined;
+
   const puts: PutRequest[] = [];
   const deletions: DeleteRangeRequest[] = [];
   const collect = ({ steps }: Plan): void => {
@@ -121,6 +124,7 @@ function spaceRejection(store: Store, plan: Plan): EtcdError | undefined {
     }
   };
   collect(plan);
+
   return puts.length === 0 ? undefined : quotaRejection(store, puts, deletions);
 }
 
@@ -180,6 +184,7 @@ function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome 
 function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
   const { responseBytes, bounds, budget } = options;
   if (bounds === undefined || budget === undefined) return range(store, request, responseBytes);
+
   const isOneKey = request.rangeEnd.length === 0;
   const keys = keysToScan(store, request);
   if (!store.read.mayWait(request) && budget.takeKeys(keys)) {

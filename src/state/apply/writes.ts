@@ -26,7 +26,7 @@ export function keyRejection(store: Store, request: PutRequest): EtcdError | und
   return store.read.version(request.key) === undefined ? errKeyNotFound : undefined;
 }
 
-/** @returns undefined if the outcome is not needed. It has no previous row. */
+/** @returns the outcome without a previous row, or undefined if it is not needed. */
 export function put(
   store: Store,
   request: PutRequest,
@@ -38,16 +38,18 @@ export function put(
   const version = ignoreValue || ignoreLease ? store.read.version(key) : undefined;
   let { lease } = request;
   if (ignoreLease) lease = version === undefined ? noLease : store.read.leaseOf(version);
+
   if (ignoreValue && version !== undefined) store.write.copy(key, version, lease);
   else store.write.put(pairOf(key, ignoreValue ? emptyBytes : request.value), lease);
   return needsOutcome ? { kind: "put", revision: store.revision, prevRow: undefined } : undefined;
 }
 
-/** A put whose previous row is wanted, and may have to be read after the write. */
+/** Executes a put that returns the previous row, which may have to be read after the write. */
 export function putWithPrevious(store: Store, request: PutRequest, budget: ReadBudget): PutOutcome {
   const previous = new PreviousRows(budget);
   store.write.notePrevious(request.key, previous);
   put(store, request, false);
+
   const outcome = { kind: "put", revision: store.revision, prevRow: previous.rows[0] } as const;
   const held = previous.hold();
   return held === undefined ? outcome : { ...outcome, held };
@@ -81,6 +83,7 @@ export function deleteRange(
       ? store.write.deleteKey(request.key, prev)
       : store.write.deleteRange(keyRange(request.key, request.rangeEnd), prev);
   if (budget === undefined) return undefined;
+
   const { revision } = store;
   const prevRows = prev?.rows ?? noRows;
   const held = prev?.hold();

@@ -44,7 +44,7 @@ export class Access {
     this.#isLeaseWithin = isLeaseWithin;
   }
 
-  /** Empty if the caller is not identified. */
+  /** The name is empty if the caller is not identified. */
   get userName(): string {
     return this.#caller.user;
   }
@@ -69,10 +69,11 @@ export class Access {
   /** Rejects callers who are not logged in. */
   anyUser(): EtcdError | undefined {
     if (this.isOpen) return undefined;
-    return this.#caller.user === "" ? (this.#caller.rejection ?? errUserEmpty) : this.#revocation();
+    if (this.#caller.user === "") return this.#caller.rejection ?? errUserEmpty;
+    return this.#revocation();
   }
 
-  /** Also rejects a user who was deleted after the login. */
+  /** Like `anyUser`, but also rejects a user who was deleted after the login. */
   existingUser(): EtcdError | undefined {
     if (this.isOpen || this.#state().users.has(this.#caller.user)) return this.rejection;
     return this.anyUser() ?? errInvalidAuthToken;
@@ -144,8 +145,7 @@ export class Access {
   }
 
   /**
-   * Permission check for a running watch. It ignores the age of the caller's token, and fails only
-   * when the permission is revoked or the password changes.
+   * Returns the permission check for a running watch. It ignores the age of the caller's token, and fails only when the permission is revoked or the password changes.
    */
   guard(): (interval: Interval) => EtcdError | undefined {
     return (interval) =>
@@ -169,9 +169,8 @@ export class Access {
 
   #rejection(span: KeySpan, right: Right): EtcdError | undefined {
     // Almost all spans are single keys.
-    return span.rangeEnd.length === 0
-      ? this.#keyRejection(toLatin1(span.key), right)
-      : (this.#credentialError() ?? this.#rangeError(intervalOf(span), right));
+    if (span.rangeEnd.length === 0) return this.#keyRejection(toLatin1(span.key), right);
+    return this.#credentialError() ?? this.#rangeError(intervalOf(span), right);
   }
 
   /** Every user may access a lease that has no keys. */
@@ -185,14 +184,13 @@ export class Access {
   #keyRejection(key: string, right: Right): EtcdError | undefined {
     const rejection = this.#credentialError();
     if (rejection !== undefined) return rejection;
+
     const rights = this.#state().rightsOf(this.#caller.user);
     const isAllowed = rights !== undefined && (rights.isRoot || rights[right].has(key));
     return isAllowed ? undefined : errPermissionDenied;
   }
 
-  /**
-   * Rejects callers who are not identified, or whose token was issued for older users and roles.
-   */
+  /** Rejects unidentified callers, and tokens that were issued for older users and roles. */
   #credentialError(): EtcdError | undefined {
     const { user, authRevision, rejection = errUserEmpty } = this.#caller;
     if (user === "") return rejection;
@@ -204,6 +202,7 @@ export class Access {
   #revocation(): EtcdError | undefined {
     const { user, authRevision, passwordHash } = this.#caller;
     if (passwordHash === undefined) return undefined;
+
     const state = this.#state();
     if (state.users.get(user)?.passwordHash === passwordHash) return undefined;
     if (authRevision === undefined) return errInvalidAuthToken;
@@ -214,6 +213,7 @@ export class Access {
   #rangeError(interval: Interval, right: Right): EtcdError | undefined {
     const { user, rejection = errUserEmpty } = this.#caller;
     if (user === "") return rejection;
+
     const rights = this.#state().rightsOf(user);
     const isAllowed = rights !== undefined && (rights.isRoot || rights[right].covers(interval));
     return isAllowed ? undefined : errPermissionDenied;

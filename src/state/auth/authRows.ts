@@ -29,7 +29,7 @@ export const tokenKey = (hash: Uint8Array): Uint8Array => keyOf("t", hash);
 export function switchRow(isEnabled: boolean, revision: number): Uint8Array {
   const bytes = Buffer.alloc(switchBytes);
   bytes[0] = formatVersion;
-  bytes[1] = Number(isEnabled);
+  bytes[1] = isEnabled ? 1 : 0;
   bytes.writeDoubleBE(revision, 2);
   return bytes;
 }

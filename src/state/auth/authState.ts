@@ -44,14 +44,17 @@ export class AuthState implements AuthTables {
   #isEnabled = false;
   #revision = firstAuthRevision;
   #changeCount = 0;
+
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
   #tokens = new TokenTable();
+
   /** Cached rights of the users that have made calls since the last change. */
   readonly #rights = new Map<string, Rights>();
   /** The revision at which each user's password was set, if that was after `#baseRevision`. */
   readonly #passwordRevisions = new Map<string, number>();
   #baseRevision = firstAuthRevision;
+
   #bytes = 0;
   #digest = 0;
 
@@ -72,6 +75,7 @@ export class AuthState implements AuthTables {
       }
       return true;
     });
+
     for (const user of state.#users.values()) state.#bytes += userBytes(user);
     for (const role of state.#roles.values()) state.#bytes += roleBytes(role);
     for (const user of state.#users.values()) state.#digest ^= userDigest(user);
@@ -130,6 +134,7 @@ export class AuthState implements AuthTables {
   rightsOf(name: string): Rights | undefined {
     const known = this.#rights.get(name);
     if (known !== undefined) return known;
+
     const user = this.#users.get(name);
     if (user === undefined) return undefined;
     const rights = this.#rightsOfRoles(user.roles);
@@ -143,14 +148,13 @@ export class AuthState implements AuthTables {
   }
 
   /**
-   * It omits tokens, and password hashes, to which the members of an etcd may have given different
-   * salts.
+   * The digest omits tokens. It also omits password hashes, because the members of an etcd cluster may have used different salts.
    */
   get digest(): number {
     return recordDigest(this.#digest, this.#revision, this.#isEnabled);
   }
 
-  /** By how much an edit changes `bytes`. */
+  /** Returns the amount by which an edit changes `bytes`. */
   growthBy({ users = [], roles = [] }: Edit): number {
     let bytes = 0;
     for (const [name, user] of users) bytes += userBytes(user) - userBytes(this.#users.get(name));
@@ -167,13 +171,13 @@ export class AuthState implements AuthTables {
   apply(change: AuthChange, stage: StageAuthRow): EtcdError | undefined {
     const edit = editOf(this, change);
     if (edit instanceof EtcdError) return edit;
+
     const { users = [], roles = [], isEnabled = this.#isEnabled } = edit;
     this.#bytes += this.growthBy(edit);
-    const stageToken: StageToken = (hash, token) =>
-      stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     for (const [name, user] of users) {
       if (name === edit.loggedOutUser || !this.#users.has(name)) {
-        replace(this.#passwordRevisions, name, user && this.#revision + 1);
+        const passwordRevision = user === undefined ? undefined : this.#revision + 1;
+        replace(this.#passwordRevisions, name, passwordRevision);
       }
       this.#digest ^= userDigest(this.#users.get(name)) ^ userDigest(user);
       replace(this.#users, name, user);
@@ -184,13 +188,18 @@ export class AuthState implements AuthTables {
       replace(this.#roles, name, role);
       stage(Table.auth, roleKey(name), role && roleRow(role));
     }
+
+    const stageToken: StageToken = (hash, token) =>
+      stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     if (edit.token !== undefined) this.#tokens.apply(edit.token, stageToken);
     if (edit.loggedOutUser !== undefined) this.#tokens.drop(edit.loggedOutUser, stageToken);
     const isOff = this.#isEnabled && !isEnabled;
     if (isOff) this.#tokens.drop(undefined, stageToken);
+
     // As in etcd, enabling authentication does not change the revision.
     const isRevised = users.length > 0 || roles.length > 0 || isOff;
     if (!isRevised && isEnabled === this.#isEnabled) return undefined;
+
     if (isRevised) this.#revision++;
     this.#isEnabled = isEnabled;
     this.#rights.clear();
@@ -221,7 +230,7 @@ function roleDigest(role: Role | undefined): number {
   );
 }
 
-/** The objects of a user, a role or a permission. */
+/** The estimated memory for the objects of one user, role or permission. */
 const recordBytes = 256;
 
 const userBytes = (user: User | undefined): number =>

@@ -2,7 +2,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 
 export interface Caller {
-  /** Empty if the caller is not identified. */
+  /** The user's name, or empty if the caller is not identified. */
   readonly user: string;
   /**
    * Revision of users and roles for which the caller's token is valid; undefined if it stays valid

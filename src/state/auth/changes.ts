@@ -39,7 +39,7 @@ export interface TokenRecord {
   readonly user: string;
   /** SHA-256 hash of the secret, so that nobody can use the tokens in the log or the store. */
   readonly hash: Uint8Array;
-  /** Time since the epoch. */
+  /** When the token expires, as a Unix time. */
   readonly endsMs: number;
 }
 
@@ -56,7 +56,7 @@ export type AuthChange =
 export interface TokenChange {
   readonly kind: "logIn" | "renew";
   readonly token: TokenRecord;
-  /** Time of the proposing member since the epoch. */
+  /** The Unix time on the proposing member's clock. */
   readonly nowMs: number;
   /** Revision of users and roles at which the password was checked. */
   readonly authRevision: number;
@@ -85,7 +85,7 @@ export function decodeAuthChange(body: Uint8Array): AuthChange | Malformed {
   return readChange(body[0] as AuthAction, body.subarray(1));
 }
 
-/** @param message from a client or the log. */
+/** @param message comes from a client or from the log. */
 export function readChange(action: AuthAction, message: Uint8Array): AuthChange | Malformed {
   switch (action) {
     case AuthAction.enable:
@@ -137,6 +137,7 @@ function made<T>(request: T | Malformed, make: (request: T) => AuthChange): Auth
 
 function readTokenChange(kind: TokenChange["kind"], message: Uint8Array): AuthChange | Malformed {
   if (message.length < tokenHeadBytes) return new Malformed("unexpected EOF");
+
   const bytes = asBuffer(message);
   const token = {
     user: utf8Text(bytes.subarray(tokenHeadBytes)),

@@ -43,7 +43,7 @@ export interface AuthTables {
   readonly roles: ReadonlyMap<string, Role>;
 }
 
-/** The rows to store. undefined deletes the user or role. */
+/** The rows to store. A value of undefined deletes the user or role. */
 export interface Edit {
   readonly isEnabled?: boolean;
   readonly users?: readonly (readonly [string, User | undefined])[];
@@ -156,6 +156,7 @@ function addRole({ roles }: AuthTables, name: string): Edit | EtcdError {
 function deleteRole({ isEnabled, users, roles }: AuthTables, name: string): Edit | EtcdError {
   if (isEnabled && name === rootName) return errInvalidAuthManagement;
   if (!roles.has(name)) return errRoleNotFound;
+
   const holders = [...users.values()].filter((user) => user.roles.includes(name));
   return {
     roles: [[name, undefined]],
@@ -171,6 +172,7 @@ function grantPermission(
   if (!isRange(permission)) return errInvalidAuthManagement;
   const role = roles.get(name);
   if (role === undefined) return errRoleNotFound;
+
   const isKnown = role.permissions.some((known) => isSameSpan(known, permission));
   const permissions = isKnown
     ? role.permissions.map((known) => (isSameSpan(known, permission) ? permission : known))
@@ -181,6 +183,7 @@ function grantPermission(
 function revokePermission({ roles }: AuthTables, revoked: RevokeRequest): Edit | EtcdError {
   const role = roles.get(revoked.role);
   if (role === undefined) return errRoleNotFound;
+
   const permissions = role.permissions.filter((known) => !isSameSpan(known, revoked));
   if (permissions.length === role.permissions.length) return errPermissionNotGranted;
   return { roles: [[role.name, { name: role.name, permissions }]] };
@@ -190,9 +193,8 @@ function storeToken({ isEnabled, users, revision }: AuthTables, change: TokenCha
   if (!isEnabled) return errAuthNotEnabled;
   if (!users.has(change.token.user)) return errUserNotFound;
   // The password may have changed since it was checked.
-  return change.kind === "logIn" && change.authRevision !== revision
-    ? errAuthOldRevision
-    : { token: change };
+  if (change.kind === "logIn" && change.authRevision !== revision) return errAuthOldRevision;
+  return { token: change };
 }
 
 const without = (user: User, role: string): User => ({
@@ -210,6 +212,6 @@ function isRange(span: KeySpan): boolean {
   return from !== "" && (to === undefined || from < to);
 }
 
-/** Sorts as Go does. */
+/** Compares strings by their UTF-8 bytes, as Go does. */
 export const byBytes = (a: string, b: string): number =>
   compareBytes(asBuffer(utf8Bytes(a)), asBuffer(utf8Bytes(b)));

@@ -59,12 +59,11 @@ export class KeySet {
 export function intervalOf({ key, rangeEnd }: KeySpan): Interval {
   const from = toLatin1(key);
   if (rangeEnd.length === 0) return { from, to: `${from}\0` };
-  return { from, to: rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : toLatin1(rangeEnd) };
+  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  return { from, to: isUnbounded ? undefined : toLatin1(rangeEnd) };
 }
 
-/**
- * Whether a position is after the end of the interval. An open end is after every other position.
- */
+/** Whether a position is after the interval's end. An open end follows every other position. */
 function isBehind(at: string | undefined, { to }: Interval): boolean {
   return to !== undefined && (at === undefined || at > to);
 }

@@ -6,10 +6,10 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Caller } from "./caller.ts";
 import type { TokenChange, TokenRecord } from "./changes.ts";
 
-/** Most tokens. A new one then replaces the oldest. */
+/** At this number of tokens, a new one replaces the oldest. */
 const tokensMax = 100_000;
 
-/** Has no hash, because a typed array would more than double the memory of a token. */
+/** The hash is omitted, because a typed array would more than double the memory of a token. */
 export interface Token extends Omit<TokenRecord, "hash"> {
   /** The caller that the token identifies. */
   readonly caller: Caller;
@@ -21,7 +21,7 @@ export interface Token extends Omit<TokenRecord, "hash"> {
 export type StageToken = (hash: Uint8Array, token: TokenRecord | undefined) => void;
 
 export class TokenTable {
-  /** By hash in latin1, approximately in order of expiry. */
+  /** The tokens by their hash in latin1, approximately in order of expiry. */
   readonly #all = new Map<string, Token>();
 
   static of(records: readonly TokenRecord[]): TokenTable {
@@ -48,7 +48,7 @@ export class TokenTable {
     stage(token.hash, token);
   }
 
-  /** @param user undefined: all users. */
+  /** Deletes the tokens of a user, or all tokens if `user` is undefined. */
   drop(user: string | undefined, stage: StageToken): void {
     for (const [hash, token] of this.#all) {
       if (user === undefined || token.user === user) this.#delete(hash, stage);

@@ -31,19 +31,19 @@ import {
 import { prefixText } from "./quotaChecks.ts";
 import { applyCount, quotaCounts } from "./quotaCounts.ts";
 
-/** Members decide by these limits, so raising one needs a new feature level. */
+/** These limits decide the outcome of commands, so raising one needs a new feature level. */
 export const settingsMax = 5_000;
 export const quotasMax = 10_000;
 
 /** A missing field means no limit. */
 export interface UserLimit {
   readonly requestsPerSecond?: number | undefined;
-  /** Of requests and their responses. */
+  /** The limit counts both requests and responses. */
   readonly bytesPerSecond?: number | undefined;
   readonly watchers?: number | undefined;
 }
 
-/** Undefined means off. */
+/** A value is undefined if its setting is off. */
 export interface ConfigValues {
   readonly retention: Retention | undefined;
   readonly retentionMin: Retention | undefined;
@@ -74,6 +74,7 @@ export class ClusterConfig {
       }
       return true;
     });
+
     const use = engine.get(Table.meta, useKey);
     if (use !== undefined) restoreUse(store.quotas, use);
     store.quotas.hasChanged = false;
@@ -85,7 +86,7 @@ export class ClusterConfig {
     return this.#version;
   }
 
-  /** Of the settings and the limits of the quotas. */
+  /** The digest of the settings and of the quotas' limits. */
   get digest(): number {
     if (this.#digest?.version !== this.#version) {
       let value = 0;
@@ -109,22 +110,24 @@ export class ClusterConfig {
     return this.#values;
   }
 
-  /** In the order of their prefixes. */
+  /** Returns the quotas in the order of their prefixes. */
   quotas(): readonly QuotaStatus[] {
     return this.#store.quotas.all.map(statusOf);
   }
 
-  /** An empty text unsets the setting. The proposer has validated both. */
+  /** An empty text unsets the setting. The proposer has validated the name and the text. */
   changeSetting(body: Uint8Array): EtcdError | undefined {
     const request = settingRequest.decode(body);
     if (request instanceof Malformed) return errMalformed(request.reason);
     const { name, text } = request;
     if (text === (this.#settings.get(name) ?? "")) return undefined;
-    // Only the limits of users are unbounded. The others may be needed to end an alarm.
+
+    // Only per-user settings can grow in number. The others may be needed to clear an alarm.
     const isAdded = !this.#settings.has(name) && userOfSetting(name) !== undefined;
     if (isAdded && this.#settings.size >= settingsMax) {
       return errConflict(`a cluster can have at most ${settingsMax} settings`);
     }
+
     if (text === "") this.#settings.delete(name);
     else this.#settings.set(name, text);
     this.#values = undefined;
@@ -136,6 +139,7 @@ export class ClusterConfig {
   changeQuota(body: Uint8Array): EtcdError | undefined {
     const request = quotaRequest.decode(body);
     if (request instanceof Malformed) return errMalformed(request.reason);
+
     const { quotas } = this.#store;
     const { prefix } = request;
     const found = quotas.overlapping(prefix);
@@ -145,6 +149,7 @@ export class ClusterConfig {
       this.#stageChange(quotaKey(prefix), undefined);
       return undefined;
     }
+
     if (found !== undefined && found.prefix !== prefix) {
       return errConflict(
         `quotas must not overlap, but ${prefixText(prefix)} overlaps the quota of ${prefixText(found.prefix)}`,
@@ -157,8 +162,9 @@ export class ClusterConfig {
       return errConflict(`a cluster can have at most ${quotasMax} quotas`);
     }
     if (found?.bytesMax === bytesMax && found.keysMax === keysMax) return undefined;
+
     const quota = found ?? quotas.add(prefix);
-    quota.isNew ||= found === undefined;
+    if (found === undefined) quota.isNew = true;
     quota.bytesMax = bytesMax;
     quota.keysMax = keysMax;
     this.#stageChange(quotaKey(prefix), encodeNumbers([bytesMax, keysMax]));
@@ -181,7 +187,8 @@ export class ClusterConfig {
 
   #stageChange(key: Uint8Array, value: Uint8Array | undefined): void {
     this.#store.stage(Table.meta, key, value);
-    this.#store.stage(Table.meta, versionKey, encodeNumbers([++this.#version]));
+    this.#version++;
+    this.#store.stage(Table.meta, versionKey, encodeNumbers([this.#version]));
   }
 }
 
@@ -199,7 +206,8 @@ export const errNoQuota = (prefix: string): EtcdError =>
 function whenCompacted(values: ConfigValues): string {
   const kept = values.retentionMin ?? values.retention;
   if (kept === undefined) return "at the next compaction";
-  return `after about ${retention.format(kept)} (${values.retentionMin ? "retention-min" : "retention"})`;
+  const setting = values.retentionMin ? "retention-min" : "retention";
+  return `after about ${retention.format(kept)} (${setting})`;
 }
 
 function limitOf(requested: number, before = Number.POSITIVE_INFINITY): number {
@@ -221,12 +229,14 @@ function valuesOf(settings: ReadonlyMap<string, string>): ConfigValues {
     const text = settings.get(name.replace("NAME", () => user)) ?? fallback;
     return type.parse(text) as ReturnType<Table[Name]["type"]["parse"]>;
   };
+
   const users = new Set([...settings.keys()].flatMap((name) => userOfSetting(name) ?? []));
   const limitOfUser = (user: string): UserLimit => ({
     requestsPerSecond: read("user.NAME.requests-per-second", user),
     bytesPerSecond: read("user.NAME.bytes-per-second", user),
     watchers: read("user.NAME.watchers", user),
   });
+
   return {
     retention: read("retention"),
     retentionMin: read("retention-min"),

@@ -40,10 +40,12 @@ export function readConfigRow(key: Uint8Array, value: Uint8Array): ConfigRow | u
   if (latin1 === versionName && value.length === 8) {
     return { kind: "version", version: numberAt(0) };
   }
+
   if (latin1.startsWith(quotaStart) && value.length === 16) {
     const prefix = latin1.slice(quotaStart.length);
     return { kind: "quota", prefix, bytesMax: numberAt(0), keysMax: numberAt(1) };
   }
+
   const name = utf8Text(key).slice(settingStart.length);
   const isKnown = latin1.startsWith(settingStart) && findSetting(name) !== undefined;
   return isKnown ? { kind: "setting", name, text: utf8Text(value) } : undefined;
@@ -55,10 +57,11 @@ export function encodeNumbers(numbers: readonly number[]): Uint8Array {
   return new Uint8Array(view.buffer);
 }
 
-/** One row for all quotas, since a batch of the store may change most of them. */
+/** All quotas share one row, since a batch of the store may change most of them. */
 export function encodeUse({ epoch, all }: PrefixQuotas): Uint8Array {
   const view = new DataView(new ArrayBuffer(8 + 40 * all.length));
   view.setFloat64(0, epoch);
+
   let at = 8;
   for (const { rows, dataBytes, usedBytes, staleEpoch, countedEpoch } of all) {
     view.setFloat64(at, rows);
@@ -75,10 +78,13 @@ const useFields = ["rows", "dataBytes", "usedBytes", "staleEpoch", "countedEpoch
 
 export function restoreUse(quotas: PrefixQuotas, row: Uint8Array): void {
   const bytes = asBuffer(row);
-  let position = 0;
-  const next = (): number => bytes.readDoubleBE(8 * position++);
-  quotas.epoch = next();
+  quotas.epoch = bytes.readDoubleBE(0);
+
+  let at = 8;
   for (const quota of quotas.all) {
-    for (const field of useFields) quota[field] = next();
+    for (const field of useFields) {
+      quota[field] = bytes.readDoubleBE(at);
+      at += 8;
+    }
   }
 }

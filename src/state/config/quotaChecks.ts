@@ -19,13 +19,15 @@ export function plainPutRejection(
 ): EtcdError | undefined {
   const quota = store.quotas.find(key);
   if (quota === undefined) return undefined;
+
   const keyBytes = key.to - key.from;
   const valueBytes = value.to - value.from;
   // Far from the limits, it does not matter whether the key exists.
   const fits = quota.usedBytes + chargeOf(keyBytes, valueBytes, true) <= quota.bytesMax;
   if (fits && quota.keys < quota.keysMax) return undefined;
+
   const isNew = store.read.version(key.bytes.subarray(key.from, key.to)) === undefined;
-  const growth = { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: Number(isNew) };
+  const growth = { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: isNew ? 1 : 0 };
   return rejectionOf(store, quota, growth);
 }
 
@@ -44,17 +46,20 @@ export function quotaRejection(
   const deleted = deletions
     .map(({ key, rangeEnd }) => keyRange(key, rangeEnd))
     .sort((a, b) => compareBytes(a.from, b.from));
+
   for (const { key, value, ignoreValue } of puts) {
     const quota = store.quotas.find(spanOf(key));
     if (quota === undefined) continue;
     const version = store.read.version(key);
     const length = ignoreValue ? store.read.valueBytes(key) : value.length;
     const isNew = version === undefined || deleted.some((range) => contains(range, key));
+
     const growth = growths.get(quota) ?? { bytes: 0, keys: 0 };
     growth.bytes += chargeOf(key.length, length, isNew);
-    growth.keys += Number(isNew);
+    if (isNew) growth.keys++;
     growths.set(quota, growth);
   }
+
   for (const [quota, growth] of growths) {
     if (quota.keys + growth.keys > quota.keysMax) growth.keys -= deletedKeys(store, quota, deleted);
     const error = rejectionOf(store, quota, growth);
@@ -93,6 +98,7 @@ function rejectionOf(
   if (keys > 0 && quota.keys + keys > keysMax) {
     return errPrefixQuota(prefixText(prefix), `${keysMax} keys`, "delete keys");
   }
+
   if (quota.usedBytes + bytes <= bytesMax) return undefined;
   const limit = `${size.format(bytesMax)}, including the history`;
   if (bytes > bytesMax) return errPrefixQuota(prefixText(prefix), limit, "write less at once");

@@ -12,7 +12,7 @@ const quotaCount = message({
   /** The quota's epochs at the start. */
   countedEpoch: integer,
   staleEpoch: integer,
-  /** The corrections. */
+  /** The corrections to add to the quota's numbers. */
   rows: integer,
   dataBytes: integer,
   usedBytes: integer,
@@ -38,6 +38,7 @@ export function* countQuota(
     dataBytes += keyBytes + valueBytes;
     usedBytes += chargeOf(keyBytes, valueBytes, isLive);
   };
+
   yield* store.read.usage(totalsOnly, { ...bounds, onRow }).run([quota.range]);
   return { prefix, countedEpoch, staleEpoch, rows, dataBytes, usedBytes };
 }
@@ -46,6 +47,7 @@ export function* countQuota(
 export function applyCount(quotas: PrefixQuotas, count: QuotaCount): void {
   const quota = quotas.overlapping(count.prefix);
   if (quota?.prefix !== count.prefix || quota.countedEpoch !== count.countedEpoch) return;
+
   quota.countedEpoch = count.staleEpoch;
   quota.rejectedBytes = 0;
   quota.isNew = false;

@@ -22,20 +22,14 @@ export interface EtcdMeta {
   readonly authRevision: number;
 }
 
-/**
- * A row of the bucket `key`. Its value is a key-value, or empty if the row only raises the
- * revision.
- */
+/** A row of the bucket `key`. Its value is a key-value, or empty to only raise the revision. */
 export interface EtcdChange extends BoltEntry {
   readonly revision: number;
   readonly subRevision: number;
   readonly isDeletion: boolean;
 }
 
-/**
- * Every method throws a `BoltFileError` if the file is damaged. Only one iteration may run at a
- * time.
- */
+/** Every method throws a `BoltFileError` if the file is damaged. Iterations must not overlap. */
 export class EtcdDatabase {
   readonly file: BoltFile;
   readonly meta: EtcdMeta;
@@ -70,6 +64,7 @@ export class EtcdDatabase {
     if (rows === undefined) {
       throw new BoltFileError("it is a bbolt database, but not one of etcd: it has no key bucket");
     }
+
     for (const { key, value } of rows) {
       const isDeletion = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark;
       if (key.length !== revisionBytes && !isDeletion) throw damaged("invalid revision length");
@@ -77,7 +72,7 @@ export class EtcdDatabase {
     }
   }
 
-  /** The rows of a bucket; none if it is missing. */
+  /** Returns the rows of a bucket. A missing bucket has none. */
   rows(bucket: string): Iterable<BoltEntry> {
     return this.#bucket(bucket) ?? [];
   }
@@ -98,6 +93,7 @@ export class EtcdDatabase {
       const value = values.get(name);
       return value === undefined ? fallback : integerOf(value, 0);
     };
+
     const sweptRevision = integer("finishedCompactRev", -1);
     return {
       lastEntry: integer("consistent_index", 0),
@@ -109,7 +105,7 @@ export class EtcdDatabase {
   }
 }
 
-/** A u64, big endian. */
+/** Reads a big-endian u64, which must be a safe integer. */
 function integerOf(bytes: Uint8Array, at: number): number {
   const value = bytes.length < at + 8 ? -1 : Number(asBuffer(bytes).readBigUInt64BE(at));
   if (!Number.isSafeInteger(value) || value < 0) throw damaged("invalid integer");

@@ -49,6 +49,7 @@ type Gathered = { readonly key: Uint8Array; readonly value: Uint8Array }[];
 export class EtcdFile {
   readonly #rows: PinnedRows;
   readonly #file: DbFileWriter;
+
   readonly #members: MemberAttributes[] = [];
   readonly #removed: MemberId[] = [];
   readonly #alarms: Gathered = [];
@@ -56,6 +57,7 @@ export class EtcdFile {
   readonly #roles: Gathered = [];
   readonly #config: Gathered = [];
   #auth = { isEnabled: false, revision: firstAuthRevision };
+
   readonly #keys = new EtcdKeyWriter();
   readonly #writer = new Writer();
   #table: Table = Table.meta;
@@ -110,7 +112,7 @@ export class EtcdFile {
     else bucket.add(revision, etcdValueOf(stored));
   }
 
-  /** leasepb.Lease: id, TTL and remaining time, in seconds. */
+  /** Encodes a leasepb.Lease: the ID, and the TTL and remaining time in seconds. */
   #lease(key: Uint8Array, value: Uint8Array): Uint8Array {
     const { id, ttlSec, remainingSec } = leaseOfRow(key, value);
     this.#writer.integer(0x18, Math.ceil(remainingSec));
@@ -119,7 +121,7 @@ export class EtcdFile {
     return this.#writer.finish();
   }
 
-  /** AlarmMember: member and kind. */
+  /** Encodes an AlarmMember: the member and the kind. */
   #alarm(key: Uint8Array, value: Uint8Array): Uint8Array {
     const { memberId, kind } = alarmOfRow(key, value);
     this.#writer.integer(0x10, kind);
@@ -154,6 +156,7 @@ export class EtcdFile {
     const written = this.#bucket === undefined ? undefined : this.#table;
     if (written === undefined) this.#file.bucket("key");
     if (written !== Table.lease) this.#file.bucket("lease");
+
     this.#write(
       "members",
       this.#members.map((member) => {
@@ -165,12 +168,18 @@ export class EtcdFile {
       "members_removed",
       this.#removed.map((id) => row(id.toString(16), "removed")),
     );
+
     this.#write("meta", this.#metaRows(membership));
     this.#write("cluster", [row("clusterVersion", storageVersion)]);
+
     const { isEnabled, revision } = this.#auth;
-    const enabled =
-      revision > firstAuthRevision ? [row("authEnabled", Uint8Array.of(Number(isEnabled)))] : [];
-    this.#write("auth", [...enabled, row("authRevision", u64(revision))]);
+    const authRows: Gathered = [];
+    if (revision > firstAuthRevision) {
+      authRows.push(row("authEnabled", Uint8Array.of(isEnabled ? 1 : 0)));
+    }
+    authRows.push(row("authRevision", u64(revision)));
+    this.#write("auth", authRows);
+
     this.#write("alarm", this.#alarms);
     this.#write("authRoles", this.#roles);
     this.#write("authUsers", this.#users);
@@ -193,6 +202,7 @@ export class EtcdFile {
     const bytes = this.#rows.get(Table.meta, savedStateKey);
     const { applied, compacted, swept } =
       bytes === undefined ? freshState : decodeSavedState(bytes);
+
     const rows = [
       row("consistent_index", u64(applied.index)),
       row("term", u64(applied.term)),

@@ -32,7 +32,7 @@ import { RowFlag, StoredHead } from "../mvcc/rows/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
 import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
 
-/** Changes of one transaction that the store can number. */
+/** The highest sub-revision that the store can hold. */
 const subMax = 0xffff_ffff;
 /** The engine's limit for a key is 511 bytes, and the rows of users and roles need one of them. */
 const nameBytesMax = 510;
@@ -51,17 +51,16 @@ export interface NewCluster {
   readonly members: readonly MemberAttributes[];
   readonly continuation?: Continuation | undefined;
   /**
-   * Added to the revision; everything before counts as compacted then. 0: the revision stays, and
-   * so does the history. "auto": the first leader chooses the revision (restoredState.ts).
+   * This number is added to the revision, and everything before then counts as compacted. With 0, the revision and the history stay. With "auto", the first leader chooses the revision (restoredState.ts).
    */
   readonly bumpRevision: number | "auto";
-  /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
+  /** A revision that a bump of "auto" must exceed, whatever the leader's clock shows. */
   readonly revisionFloor?: number | undefined;
   /** Whether etcd's own restore has written the file, and may have applied its --bump-revision. */
   readonly isRestoredByEtcd?: boolean | undefined;
 }
 
-/** Where the log of each member begins: etcd's has one entry for each of them. */
+/** Returns where each member's log begins. A new log of etcd has one entry per member. */
 export const firstApplied = ({ members, continuation }: NewCluster): Applied =>
   continuation?.start ?? { index: LogIndex(members.length), term: Term(1) };
 
@@ -71,20 +70,22 @@ export function firstMembership({ members, continuation }: NewCluster): Membersh
   return { voters: ids.filter((id) => !learners.includes(id)), outgoing: [], learners };
 }
 
+/** The public properties are final only after `rows` has yielded the last row. */
 export class EtcdRows {
-  /** The settings and quotas. Final after the last row. */
+  /** The settings and quotas. */
   readonly config: ConfigRow[] = [];
+
   readonly #database: EtcdDatabase;
   readonly #cluster: NewCluster;
   readonly #applied: Applied;
   readonly #meta: EtcdMeta;
   /** The compacted revision of the snapshot, before any tool has raised its revision. */
   readonly #snapshotCompacted: number;
+
   readonly #head = new StoredHead();
   #lastKey = emptyBytes;
   #revision = 1;
   #digest = 0;
-  /** Of the leases and alarms. */
   #leaseAndAlarmDigest = 0;
   #hasCorruptAlarm = false;
   #featureLevel = 0;
@@ -95,32 +96,29 @@ export class EtcdRows {
     this.#meta = database.meta;
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
-    // etcd's bump adds an empty row, and schedules a compaction at it. The last finished one
-    // remains.
+
+    // etcd's bump adds an empty row and schedules a compaction at it, but leaves the record of the last finished compaction unchanged.
     const { compacted, sweptRevision } = database.meta;
     const last = cluster.isRestoredByEtcd ? database.lastChange() : undefined;
     const isBumped = last?.value.length === 0 && last.revision === compacted;
     this.#snapshotCompacted = isBumped ? sweptRevision : compacted;
   }
 
-  /** Final after the last row. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Final after the last row. */
   get featureLevel(): number {
     return this.#featureLevel;
   }
 
-  /** Final after the last row. */
   get hasCorruptAlarm(): boolean {
     return this.#hasCorruptAlarm;
   }
 
   /**
    * Distinguishes states by keys, history, leases, alarms and the revision of users. It leaves out
-   * what differs among the members of one etcd, such as salts. Final after the last row.
+   * what differs among the members of one etcd, such as salts.
    */
   get fingerprint(): string {
     const facts = [this.#snapshotCompacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
@@ -129,8 +127,7 @@ export class EtcdRows {
   }
 
   /**
-   * All rows, each with memory of its own. The last ones describe the whole, so the store must not
-   * be used without them.
+   * Yields all rows, each with its own memory. The last ones describe the whole state, so the store must not be used without them.
    *
    * @throws {BoltFileError} for a damaged file.
    */
@@ -140,6 +137,7 @@ export class EtcdRows {
       const row = this.#keyRow(change);
       if (row !== undefined) yield row;
     }
+
     for (const { key } of database.rows("alarm")) {
       this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
       const alarm = alarmOf(key, this.#cluster);
@@ -150,6 +148,7 @@ export class EtcdRows {
       this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
       yield { table: Table.lease, ...this.#leaseRow(value) };
     }
+
     for (const { key, value } of database.rows("authRoles")) {
       checkNamed(key, decodeRole(value));
       yield { table: Table.auth, key: roleKey(utf8Text(key)), value: copyBytes(value) };
@@ -158,6 +157,7 @@ export class EtcdRows {
       checkNamed(key, decodeUser(Buffer.from(value)));
       yield { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
     }
+
     for (const row of database.rows(configBucket)) yield this.#configRow(row);
     // The members in the file belong to the cluster that it comes from.
     yield* this.#lastRows();
@@ -171,10 +171,12 @@ export class EtcdRows {
     this.#revision = Math.max(this.#revision, main);
     // A row without content only raises the revision.
     if (value.length === 0) return undefined;
+
     // Only some releases of etcd keep a tombstone at the compacted revision.
     if (!isTombstone || main > this.#snapshotCompacted) {
       this.#digest = crc32c(value, 0, value.length, crc32c(key, 0, key.length, this.#digest));
     }
+
     const stored = Buffer.allocUnsafeSlow(1 + value.length);
     stored[0] = RowFlag.put;
     stored.set(value, 1);
@@ -183,6 +185,7 @@ export class EtcdRows {
     const { from, to } = head.key;
     const isComplete = from < to && to <= stored.length && head.main === (isTombstone ? 0 : main);
     if (!isComplete) throw damaged(`revision ${main} without its key`);
+
     const revision = Buffer.allocUnsafeSlow(revisionKeyBytes);
     writeKeyOf(revision, 0, main, sub);
     return {
@@ -192,9 +195,7 @@ export class EtcdRows {
     };
   }
 
-  /**
-   * Only the settings and quotas that still exist decide which releases can run the new cluster.
-   */
+  /** Only settings and quotas that still exist decide which releases can run the new cluster. */
   #configRow({ key, value }: EngineRow): TableRow {
     const row = readConfigRow(key, value);
     if (row === undefined) {
@@ -202,6 +203,7 @@ export class EtcdRows {
         `it has the setting ${JSON.stringify(utf8Text(key))}, which needs a later release of Quorlet`,
       );
     }
+
     if (row.kind !== "version") {
       this.config.push(row);
       const feature = row.kind === "setting" ? requireSetting(row.name).feature : "settings";
@@ -212,7 +214,7 @@ export class EtcdRows {
     return { table: Table.meta, key: copyBytes(key), value: copyBytes(value) };
   }
 
-  /** leasepb.Lease: id, TTL and remaining time, in seconds. */
+  /** Converts a leasepb.Lease: the ID, and the TTL and remaining time in seconds. */
   #leaseRow(value: Uint8Array): EngineRow {
     const reader = new Reader(value);
     let id = noLease;
@@ -225,6 +227,7 @@ export class EtcdRows {
       else reader.skip(tag, 3);
     }
     if (reader.fault !== undefined || id === noLease) throw damaged("invalid lease record");
+
     const changedIndex = this.#applied.index;
     return { key: leaseRowKey(id), value: leaseRow({ id, ttlSec, remainingSec, changedIndex }) };
   }
@@ -234,6 +237,7 @@ export class EtcdRows {
     // Members that continue a log begin at different indexes, but must have the same rows.
     const index = continuation ? LogIndex(1) : this.#applied.index;
     const hasUsers = this.#meta.authRevision > firstAuthRevision;
+
     for (const member of members) yield { table: Table.members, ...memberRow(member) };
     for (const id of continuation?.removed.slice(0, removedIdsMax) ?? []) {
       yield { table: Table.members, ...removedRow(id, index) };
@@ -247,6 +251,7 @@ export class EtcdRows {
       key: configurationsKey,
       value: encodeConfigurations([{ index, membership: firstMembership(this.#cluster) }]),
     };
+
     let { compacted } = this.#meta;
     this.#revision = Math.max(this.#revision, compacted);
     const isProvisional = bumpRevision === "auto";
@@ -261,6 +266,7 @@ export class EtcdRows {
         `the restored revision must be at most ${restoredRevisionMax}, but would be ${this.#revision}`,
       );
     }
+
     const restored = { revision: this.#revision, isProvisional, configDigest: this.#configDigest };
     yield { table: Table.meta, ...restoredRow(continuation ? convertedState : restored) };
     const description = `${this.fingerprint} ${this.#configDigest ?? ""}`;
@@ -272,7 +278,7 @@ export class EtcdRows {
         applied: this.#applied,
         revision: this.#revision,
         compacted,
-        // The member removes the rest after its start.
+        // The member removes the remaining compacted rows after its start.
         swept: this.#meta.sweptRevision,
         digest: this.#digest | 0,
         hasUsers,
@@ -289,7 +295,7 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
   return copyBytes(bytes.subarray(0, writeTombstone(bytes, 1, key, main)));
 }
 
-/** etcdserverpb.AlarmMember: member and kind. */
+/** Converts an etcdserverpb.AlarmMember: the member and the kind. */
 function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmRecord {
   const reader = new Reader(key);
   let memberId = 0n;
@@ -300,9 +306,9 @@ function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmR
     else reader.skip(tag, 2);
   }
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
+
   if (kind !== AlarmKind.noSpace || continuation) return { memberId, kind };
-  // A member ends only its own alarm, so a new one takes it over. All members must choose the same
-  // one, in whatever order they were named.
+  // A member clears only its own alarm, so a member of the new cluster takes it over. All members must choose the same one, in whatever order they were listed.
   const [owner = memberId] = members.map(({ id }) => id).sort((a, b) => Number(a - b));
   return { memberId: owner, kind };
 }

@@ -1,5 +1,5 @@
 // Which lease each key belongs to, and which keys each lease has. Both are plain lists: a Map or a
-// Set of a million keys would hold the thread whenever it grows or shrinks.
+// Set of a million keys would block the thread whenever it grows or shrinks.
 
 export interface Holder {
   /** Slots of the attached keys, in no order. Most leases have only one, which needs no list. */
@@ -42,6 +42,7 @@ export class Attachments<Lease extends Holder> {
   detach(slot: number): void {
     const lease = this.leaseOf(slot);
     if (lease === undefined) return;
+
     const page = this.#pageOf(slot);
     if (typeof lease.slots === "object" && lease.slots.length > 1) {
       const position = page.positions[slot & pageMask] ?? 0;
@@ -51,9 +52,12 @@ export class Attachments<Lease extends Holder> {
     } else {
       lease.slots = undefined;
     }
+
     page.leases[slot & pageMask] = undefined;
     this.count--;
-    if (--page.count > 0) return;
+    page.count--;
+    if (page.count > 0) return;
+
     this.#pages.delete(slot >>> pageBits);
     this.#sparePage = page;
   }
@@ -61,6 +65,7 @@ export class Attachments<Lease extends Holder> {
   #pageOf(slot: number): Page<Lease> {
     const found = this.#pages.get(slot >>> pageBits);
     if (found !== undefined) return found;
+
     const page = this.#sparePage ?? {
       leases: new Array<Lease | undefined>(pageSlots).fill(undefined),
       positions: new Array<number>(pageSlots).fill(0),

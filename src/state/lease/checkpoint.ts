@@ -8,18 +8,17 @@ import type { GrantedLease } from "./lessor.ts";
  * etcd's interval.
  */
 export const checkpointPeriodSec = 300;
-/** Most leases in one command. */
+/** The maximum number of leases in one command. */
 export const checkpointsPerCommandMax = 1_000;
 
 export interface Checkpoint {
   readonly id: LeaseId;
-  /** 0: the lease was renewed since the last checkpoint. */
+  /** A value of 0 means that the lease was renewed since the last checkpoint. */
   readonly remainingSec: number;
 }
 
 /**
- * Long leases whose remaining time has fallen by at least one period since the last checkpoint.
- * Leases that are renewed more often than that never qualify.
+ * Returns the long leases whose remaining time has fallen by at least one period since the last checkpoint. Leases that are renewed more often than that never qualify.
  *
  * @param leftMs remaining time by the leader's clock; undefined if unknown.
  */

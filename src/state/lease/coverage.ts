@@ -1,5 +1,4 @@
-// Remembers which sets of keys contain all keys of a large lease. While users are on, each put with
-// a lease and each renewal asks this about the caller's permissions.
+// Remembers which sets of keys contain all keys of a large lease. While authentication is enabled, each put with a lease and each renewal asks this about the caller's permissions.
 
 /** A set of keys in latin1 that never changes. */
 export interface KeyFilter {
@@ -8,7 +7,7 @@ export interface KeyFilter {
 
 /** The keys of a smaller lease are checked each time. */
 export const coveredKeysMin = 64;
-/** Most sets for one lease; the oldest is forgotten. */
+/** The maximum number of sets for one lease. Beyond it, the oldest is forgotten. */
 export const filtersMax = 32;
 
 export class Coverage {

@@ -26,9 +26,7 @@ export class Deadlines {
     return this.#slots.get(id)?.endMs;
   }
 
-  /**
-   * Sets the end of a known or new lease. A reported one stays out of the heap until `reinsert`.
-   */
+  /** Sets the end of a known or new lease. A lease that `takeDue` has returned stays out of the heap until `reinsert`. */
   set(id: LeaseId, endMs: number): void {
     const slot = this.#slots.get(id);
     if (slot === undefined) {
@@ -37,6 +35,7 @@ export class Deadlines {
       this.#push(added);
       return;
     }
+
     slot.endMs = endMs;
     if (slot.heapIndex === taken || endMs >= slot.heapKeyMs) return;
     slot.heapKeyMs = endMs;
@@ -70,10 +69,7 @@ export class Deadlines {
     return due;
   }
 
-  /**
-   * Allows a reported lease that did not end to be reported again. Does nothing for an unknown
-   * lease.
-   */
+  /** Lets `takeDue` return a lease again if it was not revoked. An unknown lease is ignored. */
   reinsert(id: LeaseId): void {
     const slot = this.#slots.get(id);
     if (slot === undefined || slot.heapIndex !== taken) return;
@@ -92,6 +88,7 @@ export class Deadlines {
     slot.heapIndex = taken;
     const last = this.#heap.pop();
     if (last === undefined || last === slot) return;
+
     last.heapIndex = place;
     this.#heap[place] = last;
     this.#rise(last);
@@ -110,8 +107,10 @@ export class Deadlines {
     for (;;) {
       const left = this.#heap[2 * slot.heapIndex + 1];
       const right = this.#heap[2 * slot.heapIndex + 2];
-      const child = right !== undefined && left && right.heapKeyMs < left.heapKeyMs ? right : left;
-      if (child === undefined || child.heapKeyMs >= slot.heapKeyMs) return;
+      if (left === undefined) return;
+
+      const child = right !== undefined && right.heapKeyMs < left.heapKeyMs ? right : left;
+      if (child.heapKeyMs >= slot.heapKeyMs) return;
       this.#swap(slot, child);
     }
   }

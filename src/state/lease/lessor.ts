@@ -111,9 +111,7 @@ export class Lessor {
     return this.#leases.size;
   }
 
-  /**
-   * Of the IDs and TTLs. Members that were imported from etcd may differ in the remaining times.
-   */
+  /** The digest covers only IDs and TTLs, because members that were imported from etcd may differ in the remaining times. */
   get digest(): number {
     return this.#digest >>> 0;
   }
@@ -122,7 +120,7 @@ export class Lessor {
     return this.#leases.get(id);
   }
 
-  /** Unordered. Leases must not be granted or removed during the iteration. */
+  /** Returns the leases in any order. None may be granted or removed during the iteration. */
   all(): Iterable<GrantedLease> {
     return this.#leases.values();
   }
@@ -131,7 +129,7 @@ export class Lessor {
     return this.#leases.has(id);
   }
 
-  /** The number of leases that a client has granted; with "", of those whose owner is unknown. */
+  /** The number of leases that a client has granted. The client "" stands for unknown owners. */
   countOf(client: string): number {
     return this.#owners.get(client)?.count ?? 0;
   }
@@ -179,7 +177,9 @@ export class Lessor {
     const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
     const { owner, ttlSec = 0 } = this.#leases.get(id) ?? {};
     assert(owner !== undefined && !hasKeys, "a lease ends once, without keys");
-    if (--owner.count === 0 && owner !== this.#unknownOwner) this.#owners.delete(owner.client);
+
+    owner.count--;
+    if (owner.count === 0 && owner !== this.#unknownOwner) this.#owners.delete(owner.client);
     this.#leases.delete(id);
     this.#digest ^= leaseDigest(id, ttlSec);
     this.#coverage.delete(id);
@@ -206,23 +206,23 @@ export class Lessor {
     return this.unsortedKeysOf(id, countMax).toSorted();
   }
 
-  /** The same without sorting. */
+  /** Like `keysOf`, without sorting. */
   unsortedKeysOf(id: LeaseId, countMax = Number.POSITIVE_INFINITY): readonly string[] {
     const { count, at } = this.listOf(id);
     return Array.from({ length: Math.min(count, countMax) }, (_, i) => at(i));
   }
 
-  /**
-   * Whether a set contains all attached keys. Those of a large lease are read once for each set.
-   */
+  /** Whether a set contains all attached keys. A large lease's keys are read once per set. */
   isWithin(id: LeaseId, filter: KeyFilter): boolean {
     const known = this.#coverage.get(id);
     if (known?.includes(filter)) return true;
+
     const keys = this.#keys;
     const slots = this.#slotsOf(id);
     for (const slot of slots) {
       if (!filter.has(keys.text(slot)) && keys.isAlive(slot)) return false;
     }
+
     if (slots.length >= coveredKeysMin) {
       const coverage = known ?? new Coverage();
       coverage.add(filter);
@@ -254,9 +254,10 @@ export class Lessor {
    */
   attach(id: LeaseId, slot: number): void {
     const lease = this.#leases.get(id);
-    // Also for a slot that is still attached: a long deletion may have hidden its key meanwhile.
+    // An attached slot needs this too, since a long deletion may have hidden its key meanwhile.
     if (this.#coverage.size > 0) this.#coverage.get(id)?.onAttached(this.#keys.text(slot));
     if (this.#attached.leaseOf(slot) === lease) return;
+
     this.#attached.detach(slot);
     if (lease !== undefined) this.#attached.attach(lease, slot);
     this.#attachedCount = this.#attached.count;
@@ -270,7 +271,8 @@ export class Lessor {
 
   #addTo(client: string): Owner {
     const owner = this.#owners.get(client) ?? { client, count: 0 };
-    if (owner.count++ === 0) this.#owners.set(client, owner);
+    if (owner.count === 0) this.#owners.set(client, owner);
+    owner.count++;
     return owner;
   }
 

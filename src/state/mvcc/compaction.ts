@@ -29,7 +29,7 @@ export class Compaction {
   #passRevision: number | undefined = undefined;
   /** The pass continues with the first key at or above this. */
   #cursor = emptyBytes;
-  /** For the present pass: keys to visit, and keys visited plus rows deleted. */
+  /** The current pass's keys left to visit, and its visited keys plus deleted rows. */
   #keysLeft = 0;
   #unitsDone = 0;
 
@@ -37,16 +37,14 @@ export class Compaction {
     this.#state = state;
   }
 
-  /** Why `revision` cannot be compacted; undefined if it can. */
+  /** Returns the reason why `revision` cannot be compacted, or undefined if it can. */
   rejection(revision: number): typeof errCompacted | undefined {
     if (revision <= this.#state.compacted) return errCompacted;
     if (revision > this.#state.revision) return errFutureRevision;
     return undefined;
   }
 
-  /**
-   * Raises the floor; reads below it fail from now on. `rejection` must have returned undefined.
-   */
+  /** Raises the floor, below which reads fail. `rejection` must have returned undefined. */
   start(revision: number): void {
     this.#state.compacted = revision;
     this.#state.quotas.onCompacted();
@@ -58,7 +56,7 @@ export class Compaction {
     return this.#state.swept >= this.#state.compacted;
   }
 
-  /** Of the present pass. The total grows as the pass finds rows to delete. */
+  /** The progress of the current pass. The total grows as the pass finds rows to delete. */
   get progress(): Progress | undefined {
     if (this.#passRevision === undefined) return undefined;
     const done = this.#unitsDone;
@@ -75,6 +73,7 @@ export class Compaction {
     if (this.done) return false;
     this.#passRevision ??= this.#begin();
     if (this.#passRevision === undefined || !state.mayRemove(this.#passRevision)) return false;
+
     let units = this.#noteDropped(unitsMax);
     while (units < unitsMax && this.#dropped.length === 0) {
       const visited = this.#visitKeys(unitsMax - units, this.#passRevision);
@@ -82,10 +81,12 @@ export class Compaction {
       units += visited + this.#noteDropped(unitsMax - units);
     }
     if (units >= unitsMax || this.#dropped.length > 0) return true;
-    // Only now, so that no key is moved that this pass removes.
+
+    // The index shrinks only after the visit, so that it moves no key that this pass removes.
     if (state.index.shrink()) return true;
     this.#deleteDead(unitsMax - units);
     if (this.#deadRows.count > 0) return state.deletions.length < 2 * deletionsMax;
+
     state.swept = this.#passRevision;
     state.dirty = true;
     this.#passRevision = undefined;
@@ -99,6 +100,7 @@ export class Compaction {
   #begin(): number | undefined {
     const revision = Math.min(this.#state.compacted, this.#state.holds.lowest);
     if (revision <= this.#state.swept) return undefined;
+
     this.#cursor = emptyBytes;
     this.#keysLeft = this.#state.index.size;
     this.#unitsDone = 0;
@@ -145,6 +147,7 @@ export class Compaction {
       this.#dropped.push({ pairs, next: 0 });
       dropped += pairs.length / 2;
     };
+
     let visited = 0;
     let last = noKey;
     index.visit({ from: this.#cursor, to: undefined }, (slot) => {
@@ -154,6 +157,7 @@ export class Compaction {
       if (index.hasHistory(slot) && index.compact(slot, revision, drop)) emptySlots.push(slot);
       return true;
     });
+
     if (last !== noKey) this.#cursor = keyAfter(index.key(last));
     for (const slot of emptySlots) index.remove(slot);
     this.#keysLeft -= visited;

@@ -1,6 +1,5 @@
 // The keys of one long deletion, in ascending order. At first the deletion only knows how many keys
-// it ends in each chunk of sorted keys. It lists and marks the keys of a chunk when a reader needs
-// them, so that millions of keys die at the cost of some thousand chunks.
+// it deletes in each chunk of sorted keys. It lists and marks the keys of a chunk when a reader needs them, so deleting millions of keys only costs a visit to a few thousand chunks.
 
 /** Slots by their position. */
 export interface SlotList {
@@ -11,9 +10,7 @@ export interface SlotList {
 export interface DeletedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
-  /**
-   * The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave.
-   */
+  /** The deletion that has yet to mark the keys of this chunk. Until it has, only keys that were already deleted may leave the chunk. */
   pendingDeletion: DeletedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
   offsetInDeletion: number;
@@ -26,7 +23,7 @@ export interface Marks {
 }
 
 export class DeletedKeys implements SlotList {
-  /** 0 where a key is not listed yet. */
+  /** An element is 0 until its key is listed. */
   readonly #slots: Uint32Array;
   readonly #marks: Marks;
   readonly #chunks: DeletedChunk[] = [];
@@ -69,7 +66,8 @@ export class DeletedKeys implements SlotList {
 
   markNext(chunksMax: number): void {
     for (let left = chunksMax; left > 0 && !this.isMarked; left--) {
-      const chunk = this.#chunks[this.#nextChunkToMark++];
+      const chunk = this.#chunks[this.#nextChunkToMark];
+      this.#nextChunkToMark++;
       if (chunk?.pendingDeletion === this) this.mark(chunk);
     }
   }
@@ -80,7 +78,9 @@ export class DeletedKeys implements SlotList {
     let to = offsetInDeletion;
     for (let i = 0; i < count; i++) {
       const slot = slots[i] ?? 0;
-      if (this.#marks.existsUnlessMarked(slot)) this.#slots[to++] = slot;
+      if (!this.#marks.existsUnlessMarked(slot)) continue;
+      this.#slots[to] = slot;
+      to++;
     }
     this.#marks.mark(this.#slots.subarray(offsetInDeletion, to), offsetInDeletion);
   }
@@ -93,6 +93,7 @@ export class DeletedKeys implements SlotList {
       if ((this.#chunkOffsets[middle] ?? 0) <= position) low = middle;
       else high = middle;
     }
+
     const chunk = this.#chunks[low];
     if (chunk?.pendingDeletion === this) this.mark(chunk);
   }

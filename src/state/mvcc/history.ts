@@ -31,6 +31,7 @@ export function visitHistory(
     });
     if (stopped) return;
   }
+
   recent.visit(from, visit);
 }
 

@@ -1,5 +1,4 @@
-// Port to the leases: which ones exist, and which keys are attached to them. The store reports
-// every change.
+// The store's interface to the leases: which ones exist, and which keys are attached to them. The store reports every change.
 import type { LeaseId } from "../../base/brand.ts";
 
 /** Finds the keys of slots. */
@@ -23,7 +22,7 @@ export interface LeaseIndex {
   detach(slot: number): void;
 }
 
-/** For a store without leases: none exists, so nothing is ever attached. */
+/** The index of a store without leases, in which nothing is ever attached. */
 export const noLeases: LeaseIndex = {
   bind() {},
   exists: () => false,

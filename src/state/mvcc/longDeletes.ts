@@ -25,7 +25,7 @@ interface LongDelete {
 
 const noPlaces = new Uint32Array(0);
 
-/** A step marks one chunk for this many tombstones that it enters. */
+/** A step marks one chunk for this many tombstones that it records. */
 const slotsPerChunk = 32;
 
 export class LongDeletes {
@@ -38,7 +38,7 @@ export class LongDeletes {
    * is missing.
    */
   #positionBySlot = noPlaces;
-  /** Oldest first. */
+  /** The unsettled deletions, oldest first. */
   #deletes: LongDelete[] = [];
   #positionCount = 0;
 
@@ -64,6 +64,7 @@ export class LongDeletes {
       places.set(this.#positionBySlot);
       this.#positionBySlot = places;
     }
+
     const before = this.#positionCount;
     const keys = new DeletedKeys(count, {
       existsUnlessMarked: (slot) => this.existsUnlessMarked(slot),
@@ -86,12 +87,9 @@ export class LongDeletes {
   /** The missing tombstone of a key for which `has` is true. */
   tombstone(slot: number): PendingTombstone {
     const place = (this.#positionBySlot[slot] ?? 0) - 1;
-    const pendingDeletes = this.#deletes.findLast(({ earlierKeyCount: before }) => before <= place);
-    assert(place >= 0 && pendingDeletes !== undefined, "a tombstone is pending");
-    return {
-      main: pendingDeletes.main,
-      sub: pendingDeletes.sub + place - pendingDeletes.earlierKeyCount,
-    };
+    const deletion = this.#deletes.findLast(({ earlierKeyCount }) => earlierKeyCount <= place);
+    assert(place >= 0 && deletion !== undefined, "a tombstone is pending");
+    return { main: deletion.main, sub: deletion.sub + place - deletion.earlierKeyCount };
   }
 
   /** Called when the tombstone was entered into the history of the key. */
@@ -103,8 +101,10 @@ export class LongDeletes {
   next(slotsMax: number): Uint32Array {
     const oldest = this.#deletes[0];
     if (oldest === undefined) return noPlaces;
+
     this.#unmarkedDeletions[0]?.markNext(Math.ceil(slotsMax / slotsPerChunk));
     while (this.#unmarkedDeletions[0]?.isMarked === true) this.#unmarkedDeletions.shift();
+
     const { keys, next } = oldest;
     return new Uint32Array(Math.min(slotsMax, keys.length - next)).map((_, i) => keys.at(next + i));
   }
@@ -115,6 +115,7 @@ export class LongDeletes {
     if (oldest === undefined) return;
     oldest.next += slots;
     if (oldest.next < oldest.keys.length) return;
+
     this.#deletes.shift();
     if (this.#deletes.length > 0) return;
     this.#positionBySlot = noPlaces;

@@ -9,7 +9,7 @@ import type { Index } from "./index/index.ts";
 import type { KeyBounds } from "./index/sortedKeys.ts";
 import { SortedPrefixes } from "./sortedPrefixes.ts";
 
-// Members decide by these numbers, so they must never change, whatever the engine's real layout is.
+// These numbers decide the outcome of writes, so they must never change with the engine's layout.
 const rowOverheadBytes = 80;
 const pageBytes = 4_096;
 const pageHeadBytes = 16;
@@ -33,27 +33,25 @@ export const chargeOf = (keyBytes: number, valueBytes: number, isNewKey: boolean
   storedBytesOf(keyBytes + valueBytes) + (isNewKey ? storedBytesOf(keyBytes) : 0);
 
 export class PrefixQuota {
-  /** In latin1. */
+  /** The prefix in latin1. */
   readonly prefix: string;
   readonly range: KeyBounds;
   bytesMax = Number.POSITIVE_INFINITY;
   keysMax = Number.POSITIVE_INFINITY;
-  /** Keys that exist. */
+
+  /** The number of keys that exist. */
   keys = 0;
   /** Puts and deletions, the bytes of their keys and values, and the sum of their charges. */
   rows = 0;
   dataBytes = 0;
   usedBytes = 0;
-  /**
-   * The epoch of the last event that requires a count, and of the last one that a count includes.
-   */
+
+  /** The epochs of the last event that requires a count, and of the last one that was counted. */
   staleEpoch = 0;
   countedEpoch = 0;
   /** The charge of the last write that lacked space, until the next count. It is not replicated. */
   rejectedBytes = 0;
-  /**
-   * Whether the use lacks the rows from before the quota, until the first count. It is not stored.
-   */
+  /** True until the first count, while the use omits rows older than the quota. It is not stored. */
   isNew = false;
 
   constructor(prefix: string) {
@@ -68,7 +66,7 @@ export class PrefixQuota {
 }
 
 export class PrefixQuotas {
-  /** Sorted. No prefix begins with another one. */
+  /** The quotas, sorted by prefix. No prefix begins with another one. */
   readonly all: PrefixQuota[] = [];
   /** Rises with each event that requires a count. */
   epoch = 0;
@@ -76,6 +74,7 @@ export class PrefixQuotas {
   hasChanged = false;
   /** Says when the settings cause history to be compacted, for the error of a full quota. */
   whenCompacted = (): string => "at the next compaction";
+
   readonly #index: Index;
   /** The prefixes of `all`. */
   readonly #prefixes = new SortedPrefixes();
@@ -111,9 +110,12 @@ export class PrefixQuotas {
   add(prefix: string): PrefixQuota {
     const quota = new PrefixQuota(prefix);
     quota.keys = this.countKeys(quota.range);
-    quota.countedEpoch = ++this.epoch;
-    quota.staleEpoch = ++this.epoch;
-    this.all.splice(this.#prefixes.add(quota.range.from), 0, quota);
+    quota.countedEpoch = this.epoch + 1;
+    quota.staleEpoch = this.epoch + 2;
+    this.epoch += 2;
+
+    const position = this.#prefixes.add(quota.range.from);
+    this.all.splice(position, 0, quota);
     this.hasChanged = true;
     return quota;
   }
@@ -129,21 +131,25 @@ export class PrefixQuotas {
     return this.#index.countAlive(range);
   }
 
-  /**
-   * Finds the lowest revision whose compaction frees space in a prefix; Infinity if there is none.
-   */
+  /** Finds the lowest revision whose compaction frees space in a prefix, or Infinity. */
   *firstObsolete({ range }: PrefixQuota, keysPerStep: number): Task<number> {
     const index = this.#index;
     let revision = Number.POSITIVE_INFINITY;
-    for (let next: Uint8Array | undefined = range.from; next !== undefined; yield) {
+    let next: Uint8Array | undefined = range.from;
+    while (next !== undefined) {
       const from: Uint8Array = next;
       let keysLeft = keysPerStep;
       next = undefined;
       index.visit({ from, to: range.to }, (slot) => {
-        if (keysLeft-- === 0) next = fromLatin1(index.text(slot));
-        else revision = Math.min(revision, index.firstObsolete(slot));
-        return next === undefined;
+        if (keysLeft === 0) {
+          next = fromLatin1(index.text(slot));
+          return false;
+        }
+        keysLeft--;
+        revision = Math.min(revision, index.firstObsolete(slot));
+        return true;
       });
+      yield;
     }
     return revision;
   }
@@ -151,6 +157,7 @@ export class PrefixQuotas {
   onPut(key: ByteSpan, valueBytes: number, isNewKey: boolean): void {
     const quota = this.find(key);
     if (quota === undefined) return;
+
     const keyBytes = key.to - key.from;
     if (isNewKey) quota.keys++;
     quota.rows++;
@@ -175,24 +182,28 @@ export class PrefixQuotas {
     /** The first of the slots whose key compares with a prefix as at least `order`. */
     const search = (position: number, order: number): number => {
       let low = 0;
-      for (let high = slots.length; low < high; ) {
+      let high = slots.length;
+      while (low < high) {
         const middle = (low + high) >>> 1;
         if (prefixes.compare(keyAt(middle), position) < order) low = middle + 1;
         else high = middle;
       }
       return low;
     };
+
     for (let next = 0; next < slots.length; ) {
       const position = prefixes.positionOf(keyAt(next));
       const quota = this.all[position];
       if (quota === undefined) return;
+
       const from = search(position, 0);
       next = search(position, 1);
       if (next - from <= summedKeysMax) {
         for (let at = from; at < next; at++) this.onDelete(keyAt(at));
       } else {
         quota.keys -= next - from;
-        quota.staleEpoch = ++this.epoch;
+        this.epoch++;
+        quota.staleEpoch = this.epoch;
         this.hasChanged = true;
       }
     }
@@ -201,7 +212,7 @@ export class PrefixQuotas {
   onCompacted(): void {
     if (this.isEmpty) return;
     this.epoch++;
-    // A prefix without history has nothing to lose.
+    // A compaction frees nothing in a prefix without history.
     for (const quota of this.all) {
       if (!quota.isCounted || quota.rows > quota.keys) quota.staleEpoch = this.epoch;
     }

@@ -4,7 +4,7 @@
 /** A response that holds a revision for as long as its client needs to read it. */
 export interface HoldingResponse {
   readonly waitsForClient: boolean;
-  /** It has delayed a compaction too long, and must end its holds. */
+  /** Called when the response has delayed a compaction too long. It must end its holds. */
   onExpired(): void;
 }
 
@@ -20,7 +20,7 @@ export class RevisionHolds {
   readonly #counts = new Map<number, number>();
   readonly #ofResponses = new Set<ResponseHold>();
 
-  /** Infinity if nothing is held. */
+  /** The lowest held revision, or Infinity if nothing is held. */
   get lowest(): number {
     let lowest = Number.POSITIVE_INFINITY;
     for (const revision of this.#counts.keys()) lowest = Math.min(lowest, revision);
@@ -35,6 +35,7 @@ export class RevisionHolds {
     this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
     const hold = response && { revision, response, delayTicks: 0 };
     if (hold) this.#ofResponses.add(hold);
+
     let isHeld = true;
     return () => {
       if (isHeld) this.#release(revision);
@@ -47,14 +48,16 @@ export class RevisionHolds {
    * Counts one tick, and ends the responses whose clients have delayed a compaction for `ticksMax`
    * in all.
    * @param needed returns the revision up to which the compaction cannot wait. Later holds stay.
-   * @returns their number.
+   * @returns the number of ended responses.
    */
   tick(compacted: number, ticksMax: number, needed = (): number => compacted): number {
     let neededRevision: number | undefined;
     let expiredCount = 0;
     for (const hold of this.#ofResponses) {
       if (hold.revision >= compacted || !hold.response.waitsForClient) continue;
-      if (++hold.delayTicks <= ticksMax) continue;
+      hold.delayTicks++;
+      if (hold.delayTicks <= ticksMax) continue;
+
       neededRevision ??= needed();
       if (hold.revision >= neededRevision) continue;
       hold.response.onExpired();

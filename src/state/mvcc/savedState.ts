@@ -1,5 +1,4 @@
-// The store's record in Table.meta. Every batch contains it,
-// so that the rows and the applied index always agree:
+// The store's record in Table.meta. Every batch contains it, so that the rows and the applied index always agree:
 //
 //   0        1          9       17         25          33      41
 //   | u8     | applied  | term  | revision | compacted | swept | digest |    safe integers as f64 BE
@@ -22,9 +21,9 @@ export interface Applied {
 export interface SavedState {
   readonly applied: Applied;
   readonly revision: number;
-  /** -1 if never compacted. */
+  /** The last compacted revision, or -1 if there is none. */
   readonly compacted: number;
-  /** -1 if never compacted. */
+  /** The last compaction whose rows are all deleted, or -1 if there is none. */
   readonly swept: number;
   readonly digest: number;
   /** Whether users or roles were ever changed. */
@@ -49,21 +48,24 @@ export const freshState: SavedState = {
 
 const formatVersion = 1;
 const formatVersionWithUsers = 2;
-/** Added to both versions. */
+/** This is added to the version while a change is partly written. */
 const aheadVersions = 2;
-/** Added to all four versions. */
+/** This is added to the version if the feature level is above 0. */
 const levelVersions = 4;
 const savedBytes = 49;
 
+const encodedLength = (featureLevel: number): number =>
+  featureLevel > 0 ? savedBytes + 1 : savedBytes;
+
 export function encodeSavedState(state: SavedState): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(savedBytes + Number(state.featureLevel > 0));
-  bytes[0] =
-    (state.hasUsers ? formatVersionWithUsers : formatVersion) +
-    (state.isPartlyWritten ? aheadVersions : 0);
+  const bytes = Buffer.allocUnsafeSlow(encodedLength(state.featureLevel));
+  bytes[0] = state.hasUsers ? formatVersionWithUsers : formatVersion;
+  if (state.isPartlyWritten) bytes[0] += aheadVersions;
   if (state.featureLevel > 0) {
     bytes[0] += levelVersions;
     bytes[savedBytes] = state.featureLevel;
   }
+
   bytes.writeDoubleBE(state.applied.index, 1);
   bytes.writeDoubleBE(state.applied.term, 9);
   bytes.writeDoubleBE(state.revision, 17);
@@ -79,8 +81,9 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
   checkLevel(featureLevel);
   const version = (bytes[0] ?? 0) - (featureLevel > 0 ? levelVersions : 0);
   const isKnown = version >= formatVersion && version <= formatVersionWithUsers + aheadVersions;
-  const isComplete = bytes.length === savedBytes + Number(featureLevel > 0);
+  const isComplete = bytes.length === encodedLength(featureLevel);
   assert(isComplete && isKnown, `unknown store format ${bytes[0]}`);
+
   const isPartlyWritten = version > formatVersionWithUsers;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {

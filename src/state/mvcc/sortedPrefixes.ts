@@ -8,11 +8,11 @@ export class SortedPrefixes {
   readonly #offsets = [0];
 
   /**
-   * @returns 0 if the key has the prefix at a position; otherwise whether it sorts before or after
-   *   those that do.
+   * @returns 0 if the key has the prefix at `position`, a negative number if it sorts before the keys with that prefix, and a positive one if it sorts after them.
    */
   compare({ bytes, from, to }: ByteSpan, position: number): number {
     if (position + 1 >= this.#offsets.length) return -1;
+
     const prefixes = this.#bytes;
     const end = this.#offsets[position + 1] ?? 0;
     for (let at = this.#offsets[position] ?? 0, keyAt = from; at < end; at++, keyAt++) {
@@ -26,7 +26,8 @@ export class SortedPrefixes {
   /** The position of the key's prefix, or else of the first later one. */
   positionOf(key: ByteSpan): number {
     let low = 0;
-    for (let high = this.#offsets.length - 1; low < high; ) {
+    let high = this.#offsets.length - 1;
+    while (low < high) {
       const middle = (low + high) >>> 1;
       const order = this.compare(key, middle);
       if (order === 0) return middle;
@@ -36,7 +37,7 @@ export class SortedPrefixes {
     return low;
   }
 
-  /** @returns its position. */
+  /** @returns the position of the new prefix. */
   add(prefix: Uint8Array): number {
     const position = this.positionOf({ bytes: prefix, from: 0, to: prefix.length });
     const from = this.#offsets[position] ?? 0;
@@ -46,6 +47,7 @@ export class SortedPrefixes {
       larger.set(this.#bytes);
       this.#bytes = larger;
     }
+
     this.#offsets.splice(position, 0, from);
     this.#move(position + 1, prefix.length);
     this.#bytes.set(prefix, from);

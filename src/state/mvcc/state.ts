@@ -14,7 +14,7 @@ import type { Rows } from "./rows/rows.ts";
 /** One change of a transaction, in the order of execution. */
 export interface Change {
   readonly kind: "put" | "delete";
-  /** latin1, one character per byte. */
+  /** The key in latin1, one character per byte. */
   readonly key: string;
   /** The `kv` field of the event. */
   readonly row: Uint8Array;
@@ -36,20 +36,17 @@ export interface ChangeSink {
 export interface LongChange {
   /** All changes except the long deletions and the lazy copies. */
   readonly changes: readonly Change[];
-  /** First and last key of each of those, in latin1. */
+  /** The first and last key of each long deletion or lazy copy, in latin1. */
   readonly unlisted: readonly { readonly first: string; readonly last: string }[];
 }
 
 /** How the work of a long deletion is split. */
 export interface LongDeleteBounds {
-  /** Least number of keys for which a deletion counts as long. */
+  /** The minimum number of keys for which a deletion counts as long. */
   readonly keysMin: number;
-  /** Keys whose tombstones are entered into the histories in one step. */
+  /** The number of keys whose tombstones are recorded in the histories in one step. */
   readonly keysPerStep: number;
-  /**
-   * Most rows in a batch while the deletion is written, since passing on a large batch blocks the
-   * thread.
-   */
+  /** The maximum number of rows in a batch while the deletion is written, since passing on a large batch blocks the thread. */
   readonly batchRowsMax: number;
 }
 
@@ -79,6 +76,7 @@ export class StoreState {
   readonly longDeletes: LongDeleteBounds;
   /** See `StoreOptions`. */
   readonly copyBytesMax: () => number;
+
   /**
    * Current main revision. Within a transaction, this is the transaction's own from its first
    * change on.
@@ -91,6 +89,7 @@ export class StoreState {
   /** Digest of all changes since the store was created, if `hasDigest`; see `Store.stateHash`. */
   digest: number;
   readonly hasDigest: boolean;
+
   /** Revisions of compacted rows that the next batch deletes, as pairs of main and sub. */
   deletions: number[] = [];
   /** Whether something other than rows changed since the last batch. */
@@ -120,16 +119,14 @@ export class StoreState {
     this.rows = parts.rows;
     this.writer = parts.writer;
     this.leases = parts.leases;
+
     this.revision = parts.saved.revision;
     this.compacted = parts.saved.compacted;
     this.swept = parts.saved.swept;
     this.digest = parts.saved.digest;
   }
 
-  /**
-   * Adds start and end of a row to the digest, so that the cost does not depend on the value's
-   * length.
-   */
+  /** Digests only the start and end of a row, so that a long value costs no more. */
   digestRow({ slab, from, to }: RowPlace): void {
     const headEnd = Math.min(to, from + sampledHeadBytes);
     let digest = mixBytes(this.digest, slab.bytes, from, headEnd);
@@ -147,14 +144,14 @@ export class StoreState {
     this.digest = mixInteger(mixInteger(mixInteger(this.digest, run.main), run.sub), run.count);
   }
 
-  /** Counts a key of work that cannot be cut into steps. */
+  /** Counts one key that is processed by work which cannot be divided into steps. */
   countWork(): void {
     this.#processedKeyCount = (this.#processedKeyCount + 1) % keysPerWorkCallback;
     if (this.#processedKeyCount === 0) this.onWork();
   }
 
   /**
-   * Whether history up to a revision may be removed: the long deletions up to there must be entered
+   * Whether history up to a revision may be removed: the long deletions up to there must be settled
    * and written, and so must the copies. Later ones do not matter, since the keys and values that
    * they need are not removed.
    */

@@ -50,17 +50,15 @@ export interface StoreOptions {
    * are then written in batches of this size.
    */
   readonly copyBytesMax?: () => number;
-  /**
-   * False saves the work for `stateHash`, which only tests and the simulator use. Default: true.
-   */
+  /** Whether to maintain `stateHash`, which only tests and the simulator use. Default: true. */
   readonly hasDigest?: boolean;
-  /** Most keys in a chunk of the sorted index. */
+  /** The maximum number of keys in a chunk of the sorted index. */
   readonly keysPerIndexChunk?: number | undefined;
   /** Secret bits for the hash function of keys, since clients choose the keys. */
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
   readonly onProgress?: OnProgress | undefined;
-  /** It has been given all rows of the engine, so none is read. */
+  /** A builder that already has all rows of the engine, so that none is read again. */
   readonly builder?: IndexBuilder | undefined;
 }
 
@@ -72,36 +70,36 @@ interface Staged {
 }
 
 export class Store {
-  /** For rows that are not in memory. */
+  /** Gives access to rows that are not in memory. */
   readonly rows: Omit<Rows, "recent" | "attempt" | "read" | "readInBulk" | "valueBytes">;
   /** Reads of the present state and of history. */
   readonly read: ReadView;
   /** The only transaction object: call `begin`, make changes, call `end`. */
   readonly write: WriteTxn;
   readonly quotas: PrefixQuotas;
+
   readonly #state: StoreState;
   readonly #compaction: Compaction;
   /** The state in the last complete batch. */
   #saved: SavedState;
   #featureLevel: number;
+
   /**
    * Whether the engine contains a partly written change, also from before a restart. Its rows must
    * then not be used as a state.
    */
   isPartlyWritten: boolean;
-  /**
-   * Most rows in a batch during that time, and the number of rows that were waiting at the previous
-   * one.
-   */
+  /** The row limit of a batch while a change is partly written, and the number of rows that were waiting at the previous batch. */
   #partialBatchRowsMax: number;
   #partialChangeRowsLeft = 0;
-  /** Whether that change includes a long deletion. */
+  /** Whether the partly written change includes a long deletion. */
   #limitsRows = false;
   /**
    * Rows of a change that was not completed before the restart, as pairs of main and sub. They are
    * deleted before anything is written.
    */
   #uncommittedRevisions: number[];
+
   /**
    * The highest compacted revision for which a client has requested a physical compaction. It is
    * not stored.
@@ -110,10 +108,8 @@ export class Store {
   /** `swept` in the engine, and in the batch in progress. */
   #sweptRevisionInEngine: number;
   #sweptRevisionInBatch: number;
-  /**
-   * By table and key. Only the last change of a row counts, since the changes of a batch have no
-   * order.
-   */
+
+  /** The staged rows by table and key. Only the last change of a row is kept, since the changes of a batch have no order. */
   #staged = new Map<string, Staged>();
   #stagedBytes = 0;
   /** The count of puts at the last `settle`, if that left work. */
@@ -127,7 +123,8 @@ export class Store {
     this.#uncommittedRevisions = leftovers;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
     this.#sweptRevisionInBatch = state.swept;
-    this.#sweptRevisionInEngine = this.#sweptRevisionInBatch;
+    this.#sweptRevisionInEngine = state.swept;
+
     this.rows = state.rows;
     this.read = new ReadView(state);
     this.write = new WriteTxn(state);
@@ -140,6 +137,7 @@ export class Store {
     const bytes = engine.get(Table.meta, savedStateKey);
     const saved = bytes === undefined ? freshState : decodeSavedState(bytes);
     const leases = options.leases ?? noLeases;
+
     const plan = {
       revision: saved.revision,
       hashSeed: options.hashSeed,
@@ -149,6 +147,7 @@ export class Store {
     const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
     assert(fits, "the index was built from the rows of this engine");
     const index = builder.finish(leases);
+
     const { recentRowBytes, rowCacheBytes } = fullMemoryLimits;
     const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentRowBytes);
     const rows = new Rows(engine, recent, options.cacheBytesMax ?? rowCacheBytes);
@@ -172,7 +171,7 @@ export class Store {
     return Revision(this.#state.revision);
   }
 
-  /** -1 if never compacted. */
+  /** The last compacted revision, or -1 if there is none. */
   get compactedRevision(): number {
     return this.#state.compacted;
   }
@@ -216,7 +215,7 @@ export class Store {
     return this.#state.rows.recent.pendingBytes + this.#stagedBytes;
   }
 
-  /** The part of them that takes memory which only the engine can free. */
+  /** The part of `pendingBytes` whose memory is freed only by writing it to the engine. */
   get backlogBytes(): number {
     return this.pendingBytes - this.#state.rows.recent.lazyBytes;
   }
@@ -308,7 +307,7 @@ export class Store {
   }
 
   /**
-   * One bounded step of deleting compacted rows.
+   * Does one bounded step of deleting compacted rows.
    * @returns true if there is more to do now.
    */
   sweep(unitsMax: number): boolean {
@@ -320,17 +319,17 @@ export class Store {
   }
 
   /**
-   * Enters some more tombstones of long deletions into the index: a step, and one for each put
-   * since the last call, so that writers cannot outrun it.
+   * Records more tombstones of long deletions in the index: `keysPerStep`, plus one for each put since the last call, so that writers cannot outrun it.
    *
    * @returns whether there are more.
    */
   settle(): boolean {
     const { counters, index, leases, longDeletes } = this.#state;
     if (index.isSettled) return false;
+
     const isAttached = leases.attachedCount > 0;
-    let left =
-      longDeletes.keysPerStep + counters.puts - (this.#putCountAtLastSettle ?? counters.puts);
+    const newPuts = counters.puts - (this.#putCountAtLastSettle ?? counters.puts);
+    let left = longDeletes.keysPerStep + newPuts;
     while (left > 0 && !index.isSettled) {
       const slots = index.settleNext(left);
       for (const slot of slots) {
@@ -338,6 +337,7 @@ export class Store {
       }
       left -= slots.length;
     }
+
     this.#putCountAtLastSettle = index.isSettled ? undefined : counters.puts;
     return !index.isSettled;
   }
@@ -405,8 +405,11 @@ export class Store {
     { hasUsers }: Pick<SavedState, "hasUsers"> = freshState,
   ): EngineBatch | undefined {
     const state = this.#state;
-    const moved = applied.index > this.savedApplied.index;
-    if (!moved && !state.dirty && !this.isPartlyWritten && this.waitingRows === 0) return undefined;
+    const hasNewEntries = applied.index > this.savedApplied.index;
+    const isUnchanged =
+      !hasNewEntries && !state.dirty && !this.isPartlyWritten && this.waitingRows === 0;
+    if (isUnchanged) return undefined;
+
     const puts: EngineBatch["puts"][number][] = [];
     const deletes: EngineBatch["deletes"][number][] = [];
     const { batchRowsMax } = state.longDeletes;
@@ -414,18 +417,21 @@ export class Store {
       this.#takeDeletions(this.#uncommittedRevisions.splice(0, 2 * batchRowsMax), deletes);
       return { puts, deletes };
     }
+
     if (!this.#takeRows(puts)) {
       this.isPartlyWritten = true;
       const value = encodeSavedState({ ...this.#saved, isPartlyWritten: true });
       puts.push({ table: Table.meta, key: savedStateKey, value });
       return { puts, deletes };
     }
+
     for (const { table, key, value } of this.#staged.values()) {
       if (value === undefined) deletes.push({ table, key });
       else puts.push({ table, key, value });
     }
     this.#takeDeletions(state.deletions, deletes);
     state.deletions = [];
+
     this.#saved = {
       applied,
       revision: state.revision,
@@ -437,6 +443,7 @@ export class Store {
       isPartlyWritten: false,
     };
     puts.push({ table: Table.meta, key: savedStateKey, value: encodeSavedState(this.#saved) });
+
     this.#staged.clear();
     this.#stagedBytes = 0;
     this.isPartlyWritten = false;
@@ -445,7 +452,7 @@ export class Store {
     return { puts, deletes };
   }
 
-  /** The last batch taken was written to the engine. */
+  /** Call it when the engine has written the batch from `takeBatch`. */
   flushed(): void {
     this.#state.rows.recent.flushed();
     this.#sweptRevisionInEngine = this.#sweptRevisionInBatch;
@@ -467,9 +474,13 @@ export class Store {
     const continues = this.isPartlyWritten && this.#limitsRows;
     this.#limitsRows = continues || hasRuns;
     if (!this.#limitsRows) return Number.POSITIVE_INFINITY;
-    if (!continues) this.#partialBatchRowsMax = longDeletes.batchRowsMax;
-    // Double the limit, so that the writing ends even if there are many new changes.
-    else if (waitingRows >= this.#partialChangeRowsLeft) this.#partialBatchRowsMax *= 2;
+
+    if (!continues) {
+      this.#partialBatchRowsMax = longDeletes.batchRowsMax;
+    } else if (waitingRows >= this.#partialChangeRowsLeft) {
+      // Double the limit, so that the writing ends even if there are many new changes.
+      this.#partialBatchRowsMax *= 2;
+    }
     this.#partialChangeRowsLeft = waitingRows;
     return this.#partialBatchRowsMax;
   }

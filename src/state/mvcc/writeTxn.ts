@@ -16,7 +16,7 @@ import { copyOverheadBytes, RowCopy } from "./rows/rowCopy.ts";
 import { TombstoneRun } from "./rows/tombstoneRun.ts";
 import type { Change, LongChange, StoreState } from "./state.ts";
 
-/** Fewer keys are deleted sooner than a long deletion is set up. */
+/** Deleting fewer keys one by one is faster than setting up a long deletion. */
 const runKeysMin = 16;
 
 /** Each store has one, which is reused for every transaction: `begin`, changes, `end`. */
@@ -40,7 +40,7 @@ export class WriteTxn {
     this.#changes = this.#state.sinks.length === 0 ? undefined : [];
   }
 
-  /** Revision of its changes; without changes, the revision before it. */
+  /** The revision of the transaction's changes, or the previous revision if it has none. */
   get revision(): Revision {
     return Revision(this.#state.revision);
   }
@@ -54,7 +54,7 @@ export class WriteTxn {
   }
 
   /**
-   * @param pair copied; the key must not be empty.
+   * @param pair is copied. Its key must not be empty.
    * @param lease must exist, or be `noLease`.
    */
   put(pair: KeyValueSpans, lease: LeaseId): void {
@@ -62,6 +62,7 @@ export class WriteTxn {
     const { index } = state;
     const sub = this.#nextSubRevision;
     const slot = this.#enter(pair.key, pair.value.to - pair.value.from, lease);
+
     const place = state.writer.put(index.lastPut, pair, lease);
     state.rows.recent.append(state.revision, sub, place);
     if (state.hasDigest) state.digestRow(place);
@@ -81,15 +82,17 @@ export class WriteTxn {
       this.put(pairOf(key, rowValue(rows.read(modified, fromSub))), lease);
       return;
     }
+
     const sub = this.#nextSubRevision;
-    const text = index.text(this.#enter(spanOf(key), source.valueBytes, lease));
+    const slot = this.#enter(spanOf(key), source.valueBytes, lease);
+    const text = index.text(slot);
     const copy = new RowCopy({ head: index.lastPut, sub, key: text, lease, source });
     rows.recent.appendCopy(state.revision, sub, copy);
     if (state.hasDigest) state.digestRow(copy.build());
     this.#unlisted.push({ first: text, last: text });
   }
 
-  /** Enters a put into everything except the rows. @returns the slot of its key. */
+  /** Records a put everywhere except in the rows, and returns the slot of its key. */
   #enter(key: ByteSpan, valueBytes: number, lease: LeaseId): number {
     const state = this.#state;
     const { index, leases, quotas } = state;
@@ -97,7 +100,9 @@ export class WriteTxn {
     state.countWork();
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + valueBytes;
-    const slot = index.put(key, main, this.#nextSubRevision++);
+
+    const slot = index.put(key, main, this.#nextSubRevision);
+    this.#nextSubRevision++;
     if (!quotas.isEmpty) quotas.onPut(key, valueBytes, index.lastPut.version === 1);
     state.revision = main;
     if (lease !== noLease) leases.attach(lease, slot);
@@ -127,12 +132,15 @@ export class WriteTxn {
     counters.deletes++;
     const count = index.countAlive(range);
     if (count === 0) return 0;
+
     // Many short deletions in one transaction add up to a long one.
     const { keysMin } = longDeletes;
-    if (this.#nextSubRevision + count >= keysMin && count >= Math.min(keysMin, runKeysMin)) {
+    const isLongTxn = this.#nextSubRevision + count >= keysMin;
+    if (isLongTxn && count >= Math.min(keysMin, runKeysMin)) {
       const first = { main: this.#revisionAtBegin + 1, sub: this.#nextSubRevision };
       return this.#deleteLong(index.endAll(range, first, count), deleted);
     }
+
     const doomed: number[] = [];
     index.visit(range, (slot) => {
       if (index.isAlive(slot)) doomed.push(slot);
@@ -154,6 +162,7 @@ export class WriteTxn {
       this.#deleteLong(index.deleteMany(slots, first), undefined);
       return;
     }
+
     index.sort(slots);
     for (const slot of slots) this.#delete(slot, undefined);
   }
@@ -181,6 +190,7 @@ export class WriteTxn {
     const changes = this.#changes;
     this.#changes = undefined;
     if (this.#nextSubRevision > 1) this.#state.counters.txns++;
+
     if (this.#nextSubRevision > 0 && changes !== undefined) {
       const revision = Revision(this.#state.revision);
       const unlisted = this.#unlisted;
@@ -189,6 +199,7 @@ export class WriteTxn {
         else sink.onChanges(revision, changes);
       }
     }
+
     if (this.#unlisted.length > 0) this.#unlisted = [];
     return Revision(this.#state.revision);
   }
@@ -203,12 +214,14 @@ export class WriteTxn {
     const main = this.#revisionAtBegin + 1;
     const sub = this.#nextSubRevision;
     const count = slots.length;
+
     deleted?.addLong(state, slots, { main, sub });
     this.#nextSubRevision += count;
     const first = slots.at(0);
     const last = slots.at(count - 1);
     if (!state.quotas.isEmpty) state.quotas.onLongDelete(slots);
     this.#unlisted.push({ first: index.text(first), last: index.text(last) });
+
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));
     state.rows.recent.appendRun(main, sub, run);
@@ -220,11 +233,14 @@ export class WriteTxn {
     const state = this.#state;
     const { index, leases } = state;
     const main = this.#revisionAtBegin + 1;
-    const sub = this.#nextSubRevision++;
+    const sub = this.#nextSubRevision;
+    this.#nextSubRevision++;
+
     deleted?.add(state, slot, { main, sub });
     state.countWork();
     index.tombstone(slot, main, sub);
     if (!state.quotas.isEmpty) state.quotas.onDelete(index.key(slot));
+
     const place = state.writer.tombstone(index.key(slot), main);
     state.revision = main;
     state.rows.recent.append(main, sub, place);

@@ -1,4 +1,4 @@
-// A long range within a txn that writes. Only the member that answers needs its rows. It
+// A long range within a txn that writes. Only the member that responds needs its rows. It
 // reads them in steps after the txn, as they were at the range's place among the txn's changes.
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { RangeOutcome } from "../apply/outcome.ts";
@@ -16,6 +16,7 @@ export function heldRange(
   const subEnd = isOfNow && write.changed ? write.nextSub : undefined;
   const source = read.source(request, isOfNow ? revision : request.revision, subEnd);
   const steps = source.open();
+
   return {
     kind: "range",
     revision,

@@ -18,7 +18,7 @@ import type { ReadBounds } from "./readBounds.ts";
 /** This many rows are compared at once, whatever their size. */
 const rowsPerStep = 8;
 
-/** Most failed keys of a finding. One is enough, unless it changes before the txn is applied. */
+/** A compare result lists at most this many failed keys. One is enough, unless it changes before the txn is applied. */
 const failedKeysMax = 8;
 
 /** False for the usual txn, which compares single keys. Needs no state and allocates nothing. */
@@ -49,6 +49,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
     if (readsRows(guard)) rows += all - dead;
   }
   if (rows <= rowsPerStep) return false;
+
   // The index does not know the size of a row.
   let bytes = 0;
   const fits = (version: KeyVersion): boolean => {
@@ -64,10 +65,10 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
 export class LongCompares {
   readonly #guards: readonly Compare[];
   #store: Store | undefined;
-  /** Of the compares that were begun; only the last one may have keys left. */
+  /** The scans of the compares begun so far. Only the last one may have keys left. */
   #scans: Scan[] = [];
   #revision = 0;
-  /** Its positions are the keys of all compares. */
+  /** The cursor's positions are the keys of all compares. */
   #cursor: RowCursor | undefined;
   readonly #hasWantedRows: boolean;
 
@@ -92,9 +93,10 @@ export class LongCompares {
     }
     this.#store = store;
     this.#revision = store.revision;
+
     const cursor = this.#cursor;
-    // A compare counts as a row, even if it has no key.
-    for (cursor.beginStep(bounds); !cursor.isStepOver; cursor.count(0)) {
+    cursor.beginStep(bounds);
+    while (!cursor.isStepOver) {
       const scan = this.#openScan(store, cursor);
       if (scan === undefined) {
         return {
@@ -103,14 +105,18 @@ export class LongCompares {
         };
       }
       scan.advance();
+      // A compare counts as a row, even if it has no key.
+      cursor.count(0);
     }
     return undefined;
   }
 
   #listKeys(store: Store, list: ListRow): void {
     const nextKey = this.#scans.at(-1)?.nextKey;
-    const guards = this.#guards.slice(this.#scans.length - (nextKey === undefined ? 0 : 1));
+    const finishedCount = nextKey === undefined ? this.#scans.length : this.#scans.length - 1;
+    const guards = this.#guards.slice(finishedCount);
     let hasSpace = !this.#hasWantedRows && guards.some(readsRows);
+
     for (const [at, guard] of guards.entries()) {
       if (!hasSpace) return;
       const { from, to } = keyRange(guard.key, guard.rangeEnd);
@@ -132,6 +138,7 @@ export class LongCompares {
   #openScan(store: Store, cursor: RowCursor): Scan | undefined {
     const last = this.#scans.at(-1);
     if (last?.nextKey !== undefined) return last;
+
     const guard = this.#guards[this.#scans.length];
     if (guard === undefined) return undefined;
     const scan = new Scan(store, guard, cursor);
@@ -148,7 +155,7 @@ class Scan {
   readonly #interval: Interval;
   readonly #failedKeys = new Set<string>();
   #hasMoreFailedKeys = false;
-  /** Undefined when the check is done. */
+  /** The key at which the check continues, or undefined when it is done. */
   nextKey: string | undefined;
 
   constructor(store: Store, guard: Compare, cursor: RowCursor) {
@@ -166,6 +173,7 @@ class Scan {
   advance(): void {
     const cursor = this.#cursor;
     if (this.nextKey === undefined) return;
+
     const from = fromLatin1(this.nextKey);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
     this.nextKey = undefined;

@@ -16,7 +16,7 @@ import { type ReadProgress, ReadTask } from "./readTask.ts";
 import { ResponseRows } from "./responseRows.ts";
 
 export interface LongReadLimits {
-  /** Most bytes of encoded rows; a longer response is rejected. */
+  /** The maximum size of the encoded rows. A longer response is rejected. */
   readonly bytesMax: number;
   readonly bounds: ReadBounds;
 }
@@ -32,6 +32,7 @@ function* longRange(
 ): Task<LongRangeOutcome> {
   const error = store.read.rejectionAt(request.revision);
   if (error !== undefined) throw error;
+
   const { revision } = store;
   const release = store.hold(request.revision > 0 ? request.revision : revision);
   try {
@@ -49,7 +50,7 @@ function* longRange(
 interface RangeContext {
   readonly revision: Revision;
   readonly bounds: ReadBounds;
-  /** Of the whole response. */
+  /** The size of the whole response, which may have several ranges. */
   readonly size: ResponseBytes;
   readonly progress: ReadProgress;
 }
@@ -64,6 +65,7 @@ export function* readRange(
   const source = store.read.source(request, request.revision > 0 ? request.revision : revision);
   const steps = source.open();
   const rows = new ResponseRows(source);
+
   for (;;) {
     rows.measure(steps, step, size);
     size.expect(steps.waitingBytes);
@@ -75,6 +77,7 @@ export function* readRange(
     if (rows.isMeasured) break;
     yield;
   }
+
   const { rowCount, parts } = rows;
   return { kind: "longRange", revision, rowCount, parts, more: steps.more, count: steps.count };
 }
@@ -92,11 +95,13 @@ export function beginRange(
   if (request.rangeEnd.length === 0) {
     return range(store, request, new ResponseBytes(parts.bytesMax));
   }
+
   const keys = keysToScan(store, request);
   // Only the steps can ask for rows that are selected by sorting.
   const isLong =
     keys >= bounds.singleStepKeysMax || (isSorted(request) && store.read.mayWait(request));
   if (isLong) return startLongRange(store, request, parts, keys);
+
   try {
     return range(store, request, bytesOfAttempt(parts.bytesMax, bounds));
   } catch (error) {
@@ -116,6 +121,7 @@ function startLongRange(
 ): LongRange {
   const rejection = store.read.rejectionAt(request.revision);
   if (rejection !== undefined) throw rejection;
+
   store.read.noteRange();
   return new ReadTask(
     (current, progress) => longRange(current, request, parts, progress),
@@ -131,6 +137,8 @@ export function keysToScan(store: Store, request: RangeRequest): number {
   const isOfNow = revision <= 0 || revision >= store.revision;
   if (countOnly && isOfNow) return 0;
   if (sortTarget === Target.value && !countOnly) return Number.POSITIVE_INFINITY;
+
   const { dead, all } = store.read.countDead(keyRange(key, rangeEnd));
-  return limit > 0 && isOfNow && isByKey(request) ? Math.min(all, limit + dead) : all;
+  const stopsAtLimit = limit > 0 && isOfNow && isByKey(request);
+  return stopsAtLimit ? Math.min(all, limit + dead) : all;
 }

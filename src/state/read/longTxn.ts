@@ -1,5 +1,4 @@
-// A txn with many reads, executed in steps: its compares and ranges all see the state at one
-// revision.
+// A txn with many reads, executed in steps. Its compares and ranges all see the same revision.
 
 import { minOf } from "../../base/collections/extremes.ts";
 import type { Task } from "../../base/task.ts";
@@ -36,6 +35,7 @@ function* longTxn(
     .map((range) => range.revision)
     .filter((at) => at > 0 && at >= compactedRevision);
   const release = store.hold(minOf([revision, ...requested]));
+
   try {
     const succeeded = yield* allHoldAt(store, compare, { revision, step: bounds.step });
     const ranges = rangesOf(succeeded ? success : failure);
@@ -43,6 +43,7 @@ function* longTxn(
       const error = revisionRejection({ revision, compactedRevision }, range.revision);
       if (error !== undefined) throw error;
     }
+
     const size = new ResponseBytes(bytesMax);
     const results: LongRangeOutcome[] = [];
     for (const range of ranges) {
@@ -56,7 +57,7 @@ function* longTxn(
 }
 
 /**
- * Executes a txn that only reads at once, or prepares it for execution in steps.
+ * Executes a read-only txn at once, or prepares it for execution in steps.
  * @throws {EtcdError} as `readTxn`.
  */
 export function beginTxn(
@@ -70,6 +71,7 @@ export function beginTxn(
     keys >= bounds.singleStepKeysMax ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return taskOf(request, parts, keys);
+
   try {
     return readTxn(store, request, bytesOfAttempt(parts.bytesMax, bounds));
   } catch (error) {

@@ -7,7 +7,7 @@ import type { Store } from "../mvcc/store.ts";
 
 /**
  * Also works within a transaction, whose writes it sees.
- * @param responseBytes the response that contains the range; undefined: no size limit.
+ * @param responseBytes measures the response. Without it, there is no size limit.
  * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
  */
 export function range(

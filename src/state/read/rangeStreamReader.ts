@@ -52,9 +52,11 @@ export class RangeStreamReader {
     // A snapshot has replaced the store after parts of the old one were sent.
     if (store !== started.store) throw errLeaderChanged;
     if (at < store.compactedRevision) throw errCompacted;
+
     const rows: Uint8Array[] = [];
     const hasMore = steps.step(bounds, rows);
     if (steps.sortBytes > streamSortBytesMax) throw errStreamOrder;
+
     const end = hasMore ? undefined : { revision, more: steps.more, count: steps.count };
     return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
   }
@@ -62,6 +64,7 @@ export class RangeStreamReader {
   #begin(store: Store): StartedRange {
     const rejection = store.read.rejectionAt(this.request.revision);
     if (rejection !== undefined) throw rejection;
+
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
     const steps = store.read.steps(this.request, at);

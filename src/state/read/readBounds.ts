@@ -22,7 +22,7 @@ export interface ReadBounds {
   readonly sortBytesMax?: number;
 }
 
-/** A step takes about a millisecond; a put beside it waits for one in each of its turns. */
+/** A step takes about a millisecond. A concurrent put waits for one step in each of its turns. */
 export const defaultReadBounds: ReadBounds = {
   singleStepKeysMax: 2_048,
   singleStepBytesMax: 2 * partBytesMin,

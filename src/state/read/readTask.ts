@@ -7,9 +7,12 @@ import type { Store } from "../mvcc/store.ts";
 
 /** A read that `StateReader.step` continues. */
 export interface IncrementalRead<T> {
-  /** Called before every step. @returns the error if the caller may not read. */
+  /** Called before every step. Returns the error if the caller may not read. */
   authorize?(access: Access): EtcdError | undefined;
-  /** @param store the current store, which a snapshot replaces. @throws {EtcdError} */
+  /**
+   * @param store the current store, which a snapshot replaces.
+   * @throws {EtcdError}
+   */
   step(store: Store, bounds: StepBounds): T;
 }
 
@@ -45,6 +48,7 @@ export class ReadTask<T> implements IncrementalRead<T | undefined> {
       this.#store = store;
       this.#task = this.#create(store, this.progress);
     }
+
     const step = this.#task.next();
     return step.done ? step.value : undefined;
   }

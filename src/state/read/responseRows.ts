@@ -15,18 +15,19 @@ const streamedPartBytesMin = 128 << 10;
 export type ResponsePart = Uint8Array | ResponseRows;
 
 export class ResponseRows {
-  /** Its owner must hold it from the first reading on. */
+  /** The owner of this object must hold the source from the first reading on. */
   readonly source: RowSource;
   isMeasured = false;
-  /** Of all encoded rows. */
+  /** The total length of the encoded rows. */
   length = 0;
   rowCount = 0;
   /** The most memory that sorting needed. */
   sortBytes = 0;
+
   #rowBytesMax = 0;
   readonly #encode: (rows: readonly Uint8Array[]) => Uint8Array;
   #kept: Uint8Array[] | undefined = [];
-  /** The second reading. */
+  /** The state of the second reading. */
   #steps: RowSteps | undefined;
   #streamedBytes = 0;
 
@@ -36,10 +37,11 @@ export class ResponseRows {
   }
 
   get parts(): readonly ResponsePart[] {
-    return this.#kept ?? (this.length > 0 ? [this] : []);
+    if (this.#kept !== undefined) return this.#kept;
+    return this.length > 0 ? [this] : [];
   }
 
-  /** What the second reading needs. */
+  /** The memory that the second reading needs. */
   get memoryBytes(): number {
     return streamedPartBytesMin + this.#rowBytesMax + this.sortBytes;
   }
@@ -57,6 +59,7 @@ export class ResponseRows {
     this.isMeasured = !steps.step(bounds, rows);
     this.sortBytes = Math.max(this.sortBytes, steps.sortBytes ?? 0);
     if (rows.length === 0) return;
+
     const part = this.#encode(rows);
     size.add(part);
     this.#kept?.push(part);
@@ -77,11 +80,13 @@ export class ResponseRows {
    */
   step(_store: unknown, bounds: StepBounds): Uint8Array {
     if (this.source.isLost()) throw errLeaderChanged;
+
     this.#steps ??= this.source.open();
     const rows: Uint8Array[] = [];
     const bytes = Math.min(bounds.bytes, streamedPartBytesMin);
     const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
     const part = this.#encode(rows);
+
     this.#streamedBytes += part.length;
     if (this.isReadAgain) this.#steps = undefined;
     else assert(hasMore && this.#streamedBytes < this.length, "a revision has the same rows twice");

@@ -8,7 +8,7 @@ import type { Watcher, WatchStream } from "./stream.ts";
 export interface WatchLimits {
   readonly watchersMax: number;
   readonly watchersPerStreamMax: number;
-  /** Keys and range ends of all watchers. */
+  /** The limit for the keys and range ends of all watchers together. */
   readonly keyBytesMax: number;
 }
 
@@ -18,13 +18,10 @@ export const defaultWatchLimits: WatchLimits = {
   keyBytesMax: 256 << 20,
 };
 
-/** The memory of a watcher, and without its keys of a range that watchers share. */
+/** The memory of a watcher, and that of a shared range without its keys. */
 const watcherBytes = 200;
 const rangeBytes = 400;
-/**
- * Finding the newest watchers visits all of a stream, so at least this part of a client's is
- * cancelled.
- */
+/** At least this share of a client's watchers is cancelled at once, because finding the newest ones visits all watchers of a stream. */
 const evictedShareMin = 1 / 64;
 
 /** The streams of one connection. */
@@ -40,7 +37,7 @@ export class WatchCapacity {
   readonly #limits: WatchLimits;
   readonly #bytesMax: () => number;
   readonly #evict: (watcher: Watcher) => void;
-  /** Only compares clients. It counts every watcher as if its range were its own. */
+  /** This budget only compares clients. It counts every watcher as if no other shared its range. */
   readonly #weights = new SharedBudget(Number.POSITIVE_INFINITY);
   readonly #holders = new Map<ClientKey, Holder>();
   #keyBytes = 0;
@@ -52,10 +49,7 @@ export class WatchCapacity {
     this.#evict = evict;
   }
 
-  /**
-   * @returns whether the stream may add a watcher, after heavier clients have lost some if
-   *   necessary.
-   */
+  /** Whether the stream may add a watcher. If necessary, heavier clients lose some first. */
   makeSpace(stream: WatchStream, interval: Interval): boolean {
     if (stream.idCount >= this.#limits.watchersPerStreamMax) return false;
     while (this.#isFull(interval)) {
@@ -90,7 +84,10 @@ export class WatchCapacity {
   close(stream: WatchStream): void {
     const { connection } = stream.queueClient;
     const holder = this.#holders.get(connection);
-    if (holder?.streams.delete(stream) !== true || holder.streams.size > 0) return;
+    if (holder === undefined) return;
+
+    const wasKnown = holder.streams.delete(stream);
+    if (!wasKnown || holder.streams.size > 0) return;
     holder.account.close();
     this.#holders.delete(connection);
   }
@@ -121,6 +118,7 @@ export class WatchCapacity {
       holder = { account, streams };
       this.#holders.set(connection, holder);
     }
+
     holder.streams.add(stream);
     return holder;
   }

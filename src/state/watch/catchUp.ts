@@ -32,7 +32,7 @@ const chunkBytesMax = 1 << 20;
 export const stepRowsMax = 256;
 /** The work after which a stream's turn with the index ends, in rows of history. */
 const turnRowsMax = seekRows * stepRowsMax;
-/** Most bytes of one chunk that a round sends; the remaining watchers wait for a later round. */
+/** A round sends at most this much of one chunk. The remaining watchers wait for a later round. */
 const sentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
@@ -45,7 +45,7 @@ export interface CatchUpHost {
    * @returns bytes sent.
    */
   send(watcher: Watcher, messages: readonly EventMessage[]): number;
-  /** Starts to send the message. @returns the work done, in rows of history. */
+  /** Starts to send the message, and returns the work done, in rows of history. */
   sendLong(watcher: Watcher, message: LongMessage): number;
   /** The first revision whose rows still exist. */
   oldestRevision(): number;
@@ -65,6 +65,7 @@ export class CatchUp {
   readonly #host: CatchUpHost;
   readonly #options: LongRevisionOptions;
   readonly #index: IndexReader;
+
   /**
    * A stream waits in one of two queues, according to what its first watcher reads. The index thus
    * remains available during the many rounds that a long revision takes.
@@ -77,6 +78,7 @@ export class CatchUp {
    * Watchers that the index could not serve. They do not try it again before they have caught up.
    */
   readonly #historyReaders = new Set<Watcher>();
+
   #scan: Scan | undefined;
   /**
    * Watchers that fell behind after the scan began. They must not receive its chunk. Otherwise:
@@ -85,6 +87,7 @@ export class CatchUp {
    * 3. It receives the chunk and continues at 1,001, without its events up to 500.
    */
   readonly #lateWatchers = new Set<Watcher>();
+
   /** Watchers whose next revision is long and has been read. */
   readonly #longMessages = new Map<Watcher, LongMessage>();
   /** Watchers whose next rows from the index were asked for, and the revision at that time. */
@@ -154,9 +157,10 @@ export class CatchUp {
       if (this.#fetching.at(-1) !== stream) this.#endTurn(stream);
     }
     for (const stream of this.#fetching.splice(0)) this.#endTurn(stream);
+
     this.#scan ??= this.#beginScan(store);
     if (this.#scan !== undefined) this.#continueScan(store, this.#scan);
-    // Its rows may have left the memory by the time of the next use.
+    // The rows that were read ahead may have left the memory by the time of the next use.
     if (!this.hasWork) this.#ahead = undefined;
   }
 
@@ -177,6 +181,7 @@ export class CatchUp {
         continue;
       }
       if (this.#finish(store, watcher)) continue;
+
       const cursor = store.rows.cursor((list) => {
         cost += this.#listRows(store, watcher, list);
       });
@@ -227,6 +232,7 @@ export class CatchUp {
       watcher.stream.lagging.moveToEnd(watcher);
       return read?.cost ?? 0;
     }
+
     const watchers = [watcher, ...span.behind];
     const sentBytes = this.#distribute(read.chunk, watchers, store.revision);
     return read.cost + watchers.length + costOfBytes(sentBytes);
@@ -249,7 +255,7 @@ export class CatchUp {
 
   #continueScan(store: Store, scan: Scan): void {
     const { chunk, watcher } = scan;
-    // If all its readers have left, nobody needs the rest.
+    // If all readers of the scan have left, nobody needs the rest.
     if (this.#historyReaders.size === 0) {
       this.#endScan(scan);
     } else if (chunk instanceof HistoryChunk) {
@@ -265,7 +271,9 @@ export class CatchUp {
   #readChunk(store: Store, chunk: HistoryChunk, watcher: Watcher): void {
     // A compaction may have overtaken the chunk while its rows were fetched.
     const isOvertaken = chunk.from < store.compactedRevision;
-    if (!isOvertaken || (this.#historyReaders.has(watcher) && !this.#finish(store, watcher))) {
+    const isNeeded =
+      !isOvertaken || (this.#historyReaders.has(watcher) && !this.#finish(store, watcher));
+    if (isNeeded) {
       this.#ahead ??= store.rows.readAhead();
       if (!chunk.step(this.#ahead)) return;
       if (chunk.startsWithLongRevision) {
@@ -293,6 +301,7 @@ export class CatchUp {
     const message = long.messageFor(watcher);
     message?.retain();
     this.#forgetLongMessage(watcher);
+
     if (message === undefined) {
       watcher.next = long.revision + 1;
       this.#endTurnOf(watcher, revision);
@@ -309,6 +318,7 @@ export class CatchUp {
       message?.source.revision === watcher.next &&
       (message.parts !== undefined || message.oldestRevision >= this.#host.oldestRevision());
     const cost = isAvailable ? this.#host.sendLong(watcher, message) : 0;
+
     this.#forgetLongMessage(watcher);
     if (isAvailable && watcher.stream.lagging.has(watcher)) {
       watcher.next++;
@@ -347,7 +357,9 @@ export class CatchUp {
     const { stream, span } = watcher;
     const messages = backlogs.get(span)?.messages(watcher, this.#host.coding, revision) ?? [];
     const sentBytes = this.#host.send(watcher, messages);
-    if (sentBytes === messages.reduce((sum, { bytes }) => sum + bytes, 0)) watcher.next = last + 1;
+
+    const allBytes = messages.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (sentBytes === allBytes) watcher.next = last + 1;
     if (stream.stalled && watcher !== stream.lagging.first) stream.lagging.isFirstOverdue = true;
     this.#endTurnOf(watcher, revision);
     return sentBytes;

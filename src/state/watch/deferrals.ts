@@ -12,7 +12,7 @@
 import type { Store } from "../mvcc/store.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
 
-/** Most queued progress requests of a stream. Further ones share these responses. */
+/** A stream queues at most this many progress requests. Further ones share their responses. */
 export const progressRequestsMax = 1_024;
 
 /** A client that reads nothing for this multiple of the limit delays no later compaction. */
@@ -90,6 +90,7 @@ export class Deferrals {
    */
   tick(store: Store): boolean {
     if (this.#streams.size === 0) return false;
+
     for (const [stream, deferral] of this.#streams) {
       const isBlocking = stream.stalled && oldestNeeded(deferral) < store.compactedRevision;
       if (isBlocking) deferral.stalledTicks++;
@@ -97,6 +98,7 @@ export class Deferrals {
       const ticks = Math.max(deferral.stalledTicks, deferral.ticksSinceLastRead / unreadFactor);
       if (ticks > this.#stalledTicksMax) this.#streams.delete(stream);
     }
+
     this.update(store);
     return this.#streams.size > 0;
   }
@@ -110,6 +112,7 @@ export class Deferrals {
       for (; deferral.progressRequests > 0; deferral.progressRequests--) stream.requestProgress();
       if (!stream.stalled || stream.watchers.size === 0) this.#streams.delete(stream);
     }
+
     this.#hold(store, oldest);
   }
 

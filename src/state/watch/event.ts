@@ -1,4 +1,4 @@
-// A change of one key, encoded at most twice: with and without the previous pair.
+// A change of one key, encoded at most twice: with and without the previous key-value.
 import { rowCreateRevision } from "../../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "../mvcc/rows/row.ts";
 
@@ -19,7 +19,7 @@ export interface EventCoding {
   readonly fragmentBytesMax: number;
 }
 
-/** The event of a row of the history. It copies the row. */
+/** Creates the event for a row of the history, with a copy of the row. */
 export const eventOfStored = (revision: number, key: string, stored: Uint8Array): KeyEvent =>
   new KeyEvent({
     revision,
@@ -31,9 +31,9 @@ export const eventOfStored = (revision: number, key: string, stored: Uint8Array)
 export class KeyEvent {
   readonly revision: number;
   readonly kind: "put" | "delete";
-  /** latin1, one character per byte. */
+  /** The key in latin1, one character per byte. */
   readonly key: string;
-  /** Encoded mvccpb.KeyValue; never changed any more. */
+  /** The encoded mvccpb.KeyValue, which never changes. */
   readonly row: Uint8Array;
   #encodedWithoutPrevKv: Uint8Array | undefined;
   #encodedWithPrevKv: Uint8Array | undefined;
@@ -50,7 +50,7 @@ export class KeyEvent {
     this.row = parts.row;
   }
 
-  /** @param prevKv whether to include the previous pair, if there was one. */
+  /** @param prevKv whether to include the previous key-value, if there was one. */
   encoded(prevKv: boolean, coding: EventCoding): Uint8Array {
     if (prevKv) {
       this.#encodedWithPrevKv ??= this.#encodeWithPrev(coding);

@@ -1,7 +1,7 @@
 // The options of a watcher, besides its keys.
 
 export interface WatchFlags {
-  /** Include the previous pair, unless there was none or it is compacted. */
+  /** Include the previous key-value, unless there was none or it is compacted. */
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;

@@ -11,7 +11,7 @@ import { type EventCoding, eventOfStored, type KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
 import type { WatchedRange } from "./stream.ts";
 
-/** A revision with more bytes, previous pairs included, is long. */
+/** A revision with more bytes, previous key-values included, is long. */
 export const bytesAtOnceMax = 4 << 20;
 /** Limit of events in a chunk, each counted once for every range that contains its key. */
 const matchesMax = 65_536;
@@ -41,6 +41,7 @@ export class HistoryChunk implements Chunk {
   startsWithLongRevision = false;
   /** Ends the hold that keeps these revisions from being compacted. */
   readonly release: () => void;
+
   readonly #store: Store;
   readonly #tree: RangeTree<WatchedRange>;
   readonly #options: ChunkOptions;
@@ -49,7 +50,7 @@ export class HistoryChunk implements Chunk {
   #rows = 0;
   #bytes = 0;
   #matches = 0;
-  /** Its positions are the rows of the history, at which previous key-values are read. */
+  /** The cursor's positions are the rows of the history, at which previous key-values are read. */
   readonly #cursor: RowCursor;
 
   constructor(store: Store, tree: RangeTree<WatchedRange>, from: number, options: ChunkOptions) {
@@ -78,13 +79,18 @@ export class HistoryChunk implements Chunk {
     let revisions = 0;
     let current = 0;
     let hasSpace = true;
+
     this.#store.history({ main: this.from, sub: 0 }, (main, sub, stored) => {
       const isFull = rows >= rowsMax || bytes >= runBytes || !hasSpace;
       if (sub >= stepRowsMax || bytes >= bytesAtOnceMax) return false;
-      if (main !== current && (isFull || revisions++ === messageRevisionsMax)) return false;
-      current = main;
+      if (main !== current) {
+        if (isFull || revisions === messageRevisionsMax) return false;
+        revisions++;
+        current = main;
+      }
       rows++;
       bytes += stored.length;
+
       const key = rowKeyText(rowOfStored(stored));
       let isNeeded = false;
       this.#tree.visit(key, (span) => {
@@ -119,6 +125,7 @@ export class HistoryChunk implements Chunk {
         current = main;
         this.#revisions++;
       }
+
       if (sub >= this.#options.stepRowsMax || this.#bytes >= bytesAtOnceMax) {
         this.#onLongRevision(main);
         return false;
@@ -143,8 +150,11 @@ export class HistoryChunk implements Chunk {
     let event: KeyEvent | undefined;
     this.#tree.visit(key, (span) => {
       if (span.behind.length === 0) return;
-      if (event === undefined) this.#bytes += stored.length;
-      event ??= eventOfStored(revision, key, stored);
+      if (event === undefined) {
+        this.#bytes += stored.length;
+        event = eventOfStored(revision, key, stored);
+      }
+
       let backlog = this.backlogs.get(span);
       if (backlog === undefined) {
         backlog = new Backlog([]);
@@ -153,11 +163,13 @@ export class HistoryChunk implements Chunk {
       }
       backlog.events.push(event);
       this.#matches++;
-      // Encode now, since the previous pair counts for the size of the chunk.
+
+      // Encode now, since the previous key-value counts towards the size of the chunk.
       if (this.#rangesWithPrevKv.has(span)) {
         this.#bytes += event.encoded(true, this.#options.coding).length - event.row.length;
       }
     });
+
     this.#rows++;
     this.#cursor.advance();
   }

@@ -43,7 +43,7 @@ import {
 const stalledTicksDefault = 50;
 /** Keeping more of long revisions would save little time, compared with sending it. */
 const keptBytesMax = 256 << 20;
-/** So many bytes in one delivery can fill the stream of a client that keeps up. */
+/** A delivery of this size can fill the stream even of a client that keeps up. */
 const burstBytesMin = 64 << 10;
 
 export interface WatchHubOptions extends ProgressOptions {
@@ -55,9 +55,9 @@ export interface WatchHubOptions extends ProgressOptions {
    * watcher.
    */
   readonly memoryLimits?: Pick<MemoryLimits, "watcherBytes" | "bufferedResponseBytes">;
-  /** A lower limit for those events. Default: the hub's own. */
+  /** A lower limit for the kept events of long revisions. Default: the hub's own limit. */
   readonly keptBytesMax?: number;
-  /** Most rows of history read in one turn. Default: the hub's own limit. */
+  /** The maximum number of rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
   /**
    * Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits.
@@ -65,10 +65,7 @@ export interface WatchHubOptions extends ProgressOptions {
   readonly bytesAtOnceMax?: number;
   /** How long a client that does not read its deferred events may delay a compaction. */
   readonly stalledTicksMax?: number;
-  /**
-   * Size of a message from which on it is fragmented, for watchers that allow it; default as in
-   * etcd.
-   */
+  /** Messages of this size or more are fragmented if the watcher allows it. Default: as in etcd. */
   readonly fragmentBytesMax?: number;
 }
 
@@ -78,7 +75,8 @@ export class WatchHub implements WatchStreamHost {
    * `reauthorize` if permissions have changed.
    */
   beforeSending: () => void = () => {};
-  /** Without the first store, whose index must be freed when a snapshot replaces it. */
+
+  /** The first store is omitted, since its index must be freed when a snapshot replaces it. */
   readonly #options: Omit<WatchHubOptions, "store">;
   readonly #capacity: WatchCapacity;
   readonly #tree = new RangeTree<WatchedRange>();
@@ -89,16 +87,18 @@ export class WatchHub implements WatchStreamHost {
   readonly #deferrals: Deferrals;
   readonly #deliveries: LongDeliveries;
   readonly #coding: EventCoding;
+
   #store: Store;
   #stopListening: (() => void) | undefined;
   /** Events given to streams since this member started. */
   eventCount = 0;
-  /** Spans with changes of this turn, and the revision of the last change. */
+
+  /** The ranges with changes in this turn, and the revision of the last change. */
   #changedRanges: WatchedRange[] = [];
   #lastChangeRevision = 0;
   /** Live watchers have received everything up to this revision. */
   #deliveredRevision = 0;
-  /** Size of the previous pairs that were read for this delivery. */
+  /** The size of the previous key-values that were read for this delivery. */
   #prevKvBytes = 0;
   readonly #mayReadPrevKv = ({ key, revision }: KeyEvent): boolean =>
     this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax) &&
@@ -115,6 +115,7 @@ export class WatchHub implements WatchStreamHost {
     this.#store = store;
     this.#progress = new ProgressNotifier(options);
     this.#deferrals = new Deferrals(stalledTicksMax);
+
     this.#deliveries = new LongDeliveries({
       stepRowsMax: Math.min(options.roundRowsMax ?? stepRowsMax, stepRowsMax),
       oldestRevision: () => this.#oldestRevision,
@@ -127,6 +128,7 @@ export class WatchHub implements WatchStreamHost {
       readRow: (key, revision) => this.#readRow(key, revision),
       fragmentBytesMax: options.fragmentBytesMax ?? messageBytesMax(defaultRequestLimits),
     };
+
     this.#catchUp = new CatchUp({
       tree: this.#tree,
       roundRowsMax: options.roundRowsMax ?? roundRowsMax,
@@ -199,6 +201,7 @@ export class WatchHub implements WatchStreamHost {
   turn(): boolean {
     this.deliver();
     if (!this.isCatchingUp) return false;
+
     this.#deliveries.round();
     this.#catchUp.round(this.#store);
     this.#deferrals.update(this.#store);
@@ -223,10 +226,12 @@ export class WatchHub implements WatchStreamHost {
     this.#changedRanges = [];
     this.#stopListening?.();
     this.#stopListening = undefined;
+
     if (store !== this.#store) this.#deliveries.onStoreReplaced();
     this.#store = store;
     this.#deferrals.clear(store);
     this.#catchUp.onStoreReplaced();
+
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
         if (watcher.pace === Pace.live) this.#fallBehind(watcher, this.#deliveredRevision + 1);
@@ -269,6 +274,7 @@ export class WatchHub implements WatchStreamHost {
     if (interval.to !== undefined && interval.to <= interval.from) return "emptyRange";
     if (spec.id !== 0 && stream.isUsed(spec.id)) return "duplicateId";
     if (!this.#capacity.makeSpace(stream, interval)) return "tooMany";
+
     this.deliver();
     const revision = this.#store.revision;
     const startsNow = spec.start === 0 || isUnchangedKey(this.#store, interval, spec.start);
@@ -277,11 +283,13 @@ export class WatchHub implements WatchStreamHost {
     assert(!stream.watchers.has(id), "the watchers of a stream have different IDs");
     const wants = bitsOf(spec.wants);
     const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
+
     stream.watchers.set(id, watcher);
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
     this.#capacity.add(watcher, watcher.span.isEmpty);
     this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount + 1);
     if ((wants & Want.progress) !== 0) this.#progress.add(watcher);
+
     if (next > revision) watcher.span.add(watcher);
     else this.#addBehind(watcher);
     this.#listenIfNeeded();
@@ -298,6 +306,7 @@ export class WatchHub implements WatchStreamHost {
       this.#deferrals.delete(watcher);
       this.#catchUp.delete(watcher);
     }
+
     if (span.isEmpty) this.#tree.delete(span.interval);
     this.#capacity.remove(watcher, span.isEmpty);
     if (stream.clientWatcherCount === 1) this.#watcherCounts.delete(stream.queueClient.group);
@@ -323,6 +332,7 @@ export class WatchHub implements WatchStreamHost {
       stream.progressRequests = Math.min(stream.progressRequests + 1, progressRequestsMax);
       return;
     }
+
     const { revision } = this.#store;
     this.#deferrals.queueProgress(stream);
     if (stream.lagging.size > 0 || stream.watchers.size === 0) return;
@@ -334,6 +344,7 @@ export class WatchHub implements WatchStreamHost {
       }
       if (stream.startRevisionMax > revision + 1) return;
     }
+
     assert(this.#changedRanges.length === 0, "events are delivered before a progress message");
     if (!stream.sink.onProgress(undefined, revision)) stream.stalled = true;
   }
@@ -373,8 +384,9 @@ export class WatchHub implements WatchStreamHost {
 
   #listenIfNeeded(): void {
     if (this.watcherCount === 0 || this.#stopListening !== undefined) return;
+
     this.#lastChangeRevision = this.#store.revision;
-    this.#deliveredRevision = this.#lastChangeRevision;
+    this.#deliveredRevision = this.#store.revision;
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
       onLongChange: (revision, change) => this.#onLongChange(revision, change),
@@ -388,6 +400,7 @@ export class WatchHub implements WatchStreamHost {
       this.#onLongChange(revision, { changes, unlisted: [] });
       return;
     }
+
     this.#lastChangeRevision = revision;
     for (const { kind, key, row } of changes) {
       let event: KeyEvent | undefined;
@@ -411,9 +424,11 @@ export class WatchHub implements WatchStreamHost {
     // 2. A watcher falls behind, with 6 as its next revision.
     // 3. The turn ends, and revision 5 is delivered only to the watchers that are still live.
     this.deliver();
+
     const spans = new Set<WatchedRange>();
     for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
+
     for (const { live } of spans) {
       for (const watcher of [...live]) this.#defer(watcher, revision);
     }
@@ -436,6 +451,7 @@ export class WatchHub implements WatchStreamHost {
   #deliverTo(span: WatchedRange): void {
     const backlog = new Backlog(span.newEvents ?? []);
     span.newEvents = undefined;
+
     // A watcher that falls behind is removed from `live`, and the last one moves to its place.
     for (let i = 0; i < span.live.length; ) {
       const watcher = span.live[i];
@@ -453,10 +469,10 @@ export class WatchHub implements WatchStreamHost {
   #sendLive(watcher: Watcher, messages: readonly EventMessage[]): void {
     const { stream } = watcher;
     const bytes = this.#send(watcher, messages);
-    stream.lastDeliveryBytes =
-      bytes +
-      (stream.lastDeliveryRevision === this.#lastChangeRevision ? stream.lastDeliveryBytes : 0);
+    if (stream.lastDeliveryRevision === this.#lastChangeRevision) stream.lastDeliveryBytes += bytes;
+    else stream.lastDeliveryBytes = bytes;
     stream.lastDeliveryRevision = this.#lastChangeRevision;
+
     if (!stream.stalled) return;
     if (stream.lastDeliveryBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
     this.#beginDeferral(stream);
@@ -554,6 +570,7 @@ export class WatchHub implements WatchStreamHost {
   #goLive(watcher: Watcher): void {
     assert(watcher.pace === Pace.behind, "only a watcher that is behind can catch up");
     assert(watcher.next > this.#store.revision, "a watcher is live only after the whole history");
+
     watcher.span.remove(watcher);
     watcher.pace = Pace.live;
     watcher.span.add(watcher);

@@ -25,7 +25,7 @@ interface ChangeList {
 }
 
 export interface IndexedRead {
-  /** Undefined if the range has too many keys or changes, or its next revision is too long. */
+  /** There is no chunk if the range has too many keys or changes, or its next revision is long. */
   readonly chunk: Chunk | undefined;
   /** The work done, in rows of history. */
   readonly cost: number;
@@ -53,6 +53,7 @@ export class IndexReader {
   ): IndexedRead {
     const { list, visited } = this.#listOf(store, span, from);
     if (list === undefined) return { chunk: undefined, cost: visited };
+
     const last = Math.min(list.last, lastMax);
     const { chunk, cost } = this.#readRows(store, span, from, { ...list, last });
     const isNew = list !== this.#lists.get(span);
@@ -60,14 +61,15 @@ export class IndexReader {
     return { chunk, cost: cost + visited };
   }
 
-  /** Lists the rows that `read` needs. @returns the work done, in rows of history. */
+  /** Lists the rows that `read` needs, and returns the work done, in rows of history. */
   listRows(store: Store, span: WatchedRange, from: number, listRow: ListRow): number {
     const { list, visited } = this.#listOf(store, span, from);
     const { needsPrevKv } = span;
     let events = 0;
     for (const { key, main, sub } of list?.changes ?? []) {
       if (main < from) continue;
-      if (events++ === this.#options.stepRowsMax) break;
+      events++;
+      if (events > this.#options.stepRowsMax) break;
       listRow({ modified: main, sub });
       if (needsPrevKv) listRow(store.read.versionAt(key, main - 1));
     }
@@ -97,6 +99,7 @@ export class IndexReader {
     if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last) {
       return { list: kept, visited: 0 };
     }
+
     const { rowsMax, stepRowsMax } = this.#options;
     const revisions = store.revision - from + 1;
     // Reading the history is cheaper than visiting many keys, or than finding most of its rows.
@@ -123,6 +126,7 @@ export class IndexReader {
     const events: KeyEvent[] = [];
     let { last } = list;
     let bytes = 0;
+
     const cursor = store.rows.cursor();
     cursor.beginStep();
     for (const change of list.changes) {
@@ -133,11 +137,13 @@ export class IndexReader {
         last = change.main - 1;
         break;
       }
+
       cursor.advance();
       const event = eventOf(store, change);
       events.push(event);
       bytes += event.encoded(needsPrevKv, coding).length;
     }
+
     const cost = seekRows * events.length + costOfBytes(bytes);
     if (last < from) return { chunk: undefined, cost };
     const backlog = new Backlog(events.filter(({ revision }) => revision <= last));
@@ -145,7 +151,7 @@ export class IndexReader {
   }
 }
 
-/** In rows of history: a mebibyte counts as much as 8,192 rows. */
+/** Converts bytes to rows of history. A mebibyte counts as much as 8,192 rows. */
 export const costOfBytes = (bytes: number): number => bytes / 128;
 
 /**
@@ -166,7 +172,7 @@ function keysOf(interval: Interval): string | KeyBounds {
   if (isOneKey(interval)) return from;
   return {
     from: Buffer.from(from, "latin1"),
-    to: to === undefined ? to : Buffer.from(to, "latin1"),
+    to: to === undefined ? undefined : Buffer.from(to, "latin1"),
   };
 }
 
@@ -177,6 +183,7 @@ function eventOf(store: Store, change: KeyChange): KeyEvent {
     if (foundMain === main && foundSub === sub) row = Buffer.from(rowOfStored(stored));
     return false;
   });
+
   return new KeyEvent({
     revision: main,
     kind: isDeletion ? "delete" : "put",

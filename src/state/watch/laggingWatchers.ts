@@ -31,10 +31,12 @@ export class LaggingWatchers<Watcher extends ListNode<Watcher>> {
   add(watcher: Watcher): void {
     const { first } = this;
     const isNearer = watcher.next > (this.#last?.next ?? 0);
-    if (first === undefined || !isNearer || (this.#overtaken?.times ?? 0) >= this.size) {
+    const mayOvertake = (this.#overtaken?.times ?? 0) < this.size;
+    if (first === undefined || !isNearer || !mayOvertake) {
       this.#link(this.#last, watcher, undefined);
       return;
     }
+
     this.#overtaken ??= { watcher: first, times: 0 };
     this.#overtaken.times++;
     this.#link(undefined, watcher, first);

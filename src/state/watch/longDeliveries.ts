@@ -39,15 +39,14 @@ interface Delivery {
   readonly store: Store;
   readonly watcher: Watcher;
   readonly message: LongMessage;
-  /** For the headers. */
+  /** The revision for the headers of the responses. */
   readonly revision: number;
-  /** Undefined while the message keeps its parts. */
+  /** There is no reader while the message keeps its parts. */
   reader: Reader | undefined;
   /** Position of the first unsent event within the revision. */
   nextSub: number;
   partCount: number;
   fragmentIndex: number;
-  /** Of the current fragment. */
   sentBytes: number;
   /** Whether it waits for `onDrained`. If not, it is queued. */
   isWaiting: boolean;
@@ -92,6 +91,7 @@ export class LongDeliveries {
       isWaiting: false,
     };
     this.#open.set(watcher.stream, delivery);
+
     const cost = this.#step(delivery);
     if (this.has(watcher.stream)) watcher.stream.stalled = true;
     return cost;
@@ -130,6 +130,7 @@ export class LongDeliveries {
     const { store, message, nextSub } = delivery;
     const { source, lastSub, oldestRevision } = message;
     if (oldestRevision < this.#host.oldestRevision()) return undefined;
+
     const rows = new RevisionRows(store, {
       revision: source.revision,
       firstSub: nextSub,
@@ -151,37 +152,44 @@ export class LongDeliveries {
     this.#queue.push(delivery.watcher.stream.queueClient, delivery);
   }
 
-  /** Sends one part, if possible. @returns the work done, in rows of history. */
+  /** Sends one part if possible, and returns the work done, in rows of history. */
   #step(delivery: Delivery): number {
     const { watcher, message } = delivery;
-    // The client may have been told already that the watcher is cancelled.
+    // The client may already have been notified that the watcher is cancelled.
     if (delivery.partCount === 0 && watcher.stream.watchers.get(watcher.id) !== watcher) {
       this.#finish(delivery, true);
       return seekRows;
     }
+
     if (message.parts === undefined) delivery.reader ??= this.#newReader(delivery);
     const { reader } = delivery;
     if (message.parts === undefined && reader === undefined) {
       this.#interrupt(delivery);
       return seekRows;
     }
+
     const unsentBytes = (message.fragmentLengths[delivery.fragmentIndex] ?? 0) - delivery.sentBytes;
     const bytesMax = Math.min(unsentBytes, eventPartBytesMin);
     if (watcher.stream.sink.mustPostpone?.(bytesMax) === true) {
       delivery.isWaiting = true;
       return seekRows;
     }
+
     const { part, rowCount } = reader
       ? readPart(message, reader.rows, bytesMax)
       : { part: message.parts?.[delivery.partCount], rowCount: 0 };
     const bytes = part?.bytes.length ?? 0;
     const laterBytes = unsentBytes - bytes;
+
     // A compaction at this very revision removes a put whose key the revision also deletes.
-    if (laterBytes < 0 || (laterBytes > 0 && reader?.rows.isRead)) this.#interrupt(delivery);
+    const hasLengthChanged = laterBytes < 0 || (laterBytes > 0 && reader?.rows.isRead);
+    if (hasLengthChanged) this.#interrupt(delivery);
     else if (part !== undefined) this.#send(delivery, part, laterBytes);
     else if (rowCount > 0) this.#enqueue(delivery);
     else this.#fetching.push(delivery);
-    return seekRows * (1 + rowCount) + (reader ? costOfBytes(bytes) : bytes / keptBytesPerRow);
+
+    const byteCost = reader ? costOfBytes(bytes) : bytes / keptBytesPerRow;
+    return seekRows * (1 + rowCount) + byteCost;
   }
 
   #send(delivery: Delivery, part: Part, laterBytes: number): void {
@@ -191,6 +199,7 @@ export class LongDeliveries {
     if (laterBytes === 0) delivery.fragmentIndex++;
     delivery.partCount++;
     delivery.nextSub = part.lastSub + 1;
+
     const acceptsMore = this.#host.send(watcher, {
       revision,
       first: message.source.revision,
@@ -202,6 +211,7 @@ export class LongDeliveries {
       laterBytes,
       fragment,
     });
+
     if (laterBytes === 0 && !fragment) this.#finish(delivery, acceptsMore);
     else if (acceptsMore) this.#enqueue(delivery);
     else delivery.isWaiting = true;
@@ -232,8 +242,10 @@ function readPart(
   let lastSub = 0;
   const rowCount = rows.step(bytesMax, (key, stored, sub) => {
     lastSub = sub;
-    const event = contains(message, key) ? eventOfStored(source.revision, key, stored) : undefined;
-    if (event === undefined || !wantsKind(wants, event.kind)) return 0;
+    if (!contains(message, key)) return 0;
+    const event = eventOfStored(source.revision, key, stored);
+    if (!wantsKind(wants, event.kind)) return 0;
+
     const encoded = event.encoded((wants & Want.prevKv) !== 0, source.coding);
     events.push(encoded);
     return encoded.length;

@@ -51,7 +51,8 @@ export class LongMessage {
   /** Positions of its first and last event within the revision. */
   firstSub = 0;
   lastSub = 0;
-  /** Undefined if the events must be read again. */
+
+  /** The kept events, or undefined if they must be read again. */
   parts: Part[] | undefined = [];
   keptBytes = 0;
   #unpacked: Uint8Array[] = [];
@@ -83,6 +84,7 @@ export class LongMessage {
       lengths.push(bytes + event.length);
     }
     this.lastSub = sub;
+
     if (this.parts === undefined) return;
     this.#unpacked.push(event);
     this.#unpackedBytes += event.length;
@@ -110,7 +112,8 @@ export class LongMessage {
   }
 
   release(): void {
-    if (--this.#userCount === 0) this.dropEvents();
+    this.#userCount--;
+    if (this.#userCount === 0) this.dropEvents();
   }
 
   #count(bytes: number): void {

@@ -30,12 +30,13 @@ export class LongRevision {
 
   /** @param revision must be readable. */
   constructor(store: Store, revision: number, options: LongRevisionOptions) {
-    // Decided once, because a compaction must not change the length of a message.
+    // This is decided once, because a compaction must not change the length of a message.
     const hasPrevious = revision > 1 && revision - 1 >= options.oldestRevision();
     const oldestRevision = hasPrevious ? revision - 1 : revision;
     const readRow = (key: string, at: number): Uint8Array | undefined =>
       hasPrevious ? store.read.rowAt(key, Revision(at)) : undefined;
     const coding = { ...options.coding, readRow };
+
     this.revision = revision;
     this.#options = options;
     this.#source = { revision, coding, oldestRevision, memory: options.memory };
@@ -108,7 +109,9 @@ export class LongRevision {
 
   #messagesOf(span: WatchedRange): readonly LongMessage[] {
     const known = this.#messages.get(span);
-    if (known !== undefined || span.behind.length === 0) return known ?? [];
+    if (known !== undefined) return known;
+    if (span.behind.length === 0) return [];
+
     const readers = span.behind.filter(({ next }) => next <= this.revision);
     const allWants = new Set(readers.map(({ wants }) => wants & sharedWants));
     const messages = [...allWants].map(
@@ -129,6 +132,7 @@ export class LongRevision {
       if (message.source === this.#source) break;
       message.dropEvents();
     }
+
     const meanBytes = memory.keptBytes / memory.messages.size;
     for (const message of memory.messages) {
       if (message.keptBytes >= meanBytes / 2) message.dropEvents();

@@ -5,7 +5,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import type { EventCoding, KeyEvent } from "./event.ts";
 import { sharedWants, Want, wantsKind } from "./flags.ts";
 
-/** Most revisions in one message (etcd's limit for watchers that catch up). */
+/** The maximum number of revisions in one message (etcd's limit for watchers that catch up). */
 export const messageRevisionsMax = 1000;
 /** A message of this size or more gets no further revision. */
 const eventMessageBytesMax = 1 << 20;
@@ -21,7 +21,7 @@ export interface EventMessage {
   readonly parts: readonly Uint8Array[];
   readonly count: number;
   readonly bytes: number;
-  /** If this is only a part of a long response: the bytes of its remaining parts, which follow. */
+  /** The size of the parts that still follow, if this is only a part of a long response. */
   readonly laterBytes: number;
   /** Revision for the response's header. */
   readonly revision: number;
@@ -49,7 +49,7 @@ export class Backlog {
   }
 
   /**
-   * Encodes the events with their previous pairs, while `mayRead` returns true.
+   * Encodes the events with their previous key-values, while `mayRead` returns true.
    * @returns false if some are left.
    */
   readPrevious(
@@ -66,18 +66,17 @@ export class Backlog {
     return true;
   }
 
-  /** @param revision for the headers; undefined: the last revision of each message. */
+  /** @param revision goes into the headers. If undefined, each message uses its last revision. */
   messages(
     wishes: MessageOptions,
     coding: EventCoding,
     revision: number | undefined,
   ): readonly EventMessage[] {
     const [oldest] = this.events;
-    // The watcher needs all events, or a part that other watchers at the same position need as
-    // well.
-    // The position is relative, since a multiple of a restored revision may not be a safe integer.
+    // Watchers with the same options and position share their messages. The position is relative, since a multiple of a restored revision may not be a safe integer.
     const skipped = oldest === undefined ? 0 : Math.max(0, wishes.next - oldest.revision);
     const name = skipped * (sharedWants + 1) + (wishes.wants & sharedWants);
+
     let messages = this.#shared.get(name);
     if (messages === undefined) {
       messages = cut(wanted(this.events, wishes), wishes.wants, coding, revision);
@@ -118,6 +117,7 @@ function cut(
       encoded.push(part);
       bytes += part.length;
     }
+
     const unfragmented = {
       revision: revision ?? last,
       first,
@@ -140,7 +140,7 @@ function cut(
 
 /**
  * Fragments stay below the limit; a longer event gets one of its own.
- * @param bytes of the last fragment.
+ * @param bytes the size of the last fragment so far.
  */
 export const startsFragment = (event: Uint8Array, bytes: number, coding: EventCoding): boolean =>
   bytes > 0 && bytes + event.length >= coding.fragmentBytesMax;
@@ -156,6 +156,7 @@ function fragments(unfragmented: EventMessage, coding: EventCoding): EventMessag
     groups.at(-1)?.push(event);
     bytes += event.length;
   }
+
   return groups.map((events, i) => ({
     ...unfragmented,
     events,

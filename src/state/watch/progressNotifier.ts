@@ -27,6 +27,7 @@ export class ProgressNotifier {
     const { random, progressTicks, wake } = this.#options;
     stream.progressWatchers.add(watcher);
     if (this.#streams.has(stream)) return;
+
     if (this.#streams.size === 0) wake();
     this.#streams.add(stream);
     const jitter = random.integer(Math.floor(progressTicks / 10) + 1);
@@ -36,9 +37,8 @@ export class ProgressNotifier {
 
   delete(watcher: Watcher): void {
     const { stream } = watcher;
-    if (stream.progressWatchers.delete(watcher) && stream.progressWatchers.size === 0) {
-      this.#streams.delete(stream);
-    }
+    const wasKnown = stream.progressWatchers.delete(watcher);
+    if (wasKnown && stream.progressWatchers.size === 0) this.#streams.delete(stream);
   }
 
   /**
@@ -46,7 +46,8 @@ export class ProgressNotifier {
    * @returns whether any watcher wants progress messages.
    */
   tick(revision: number): boolean {
-    if (++this.#ticks >= this.#nextTick) this.#sendDue(revision);
+    this.#ticks++;
+    if (this.#ticks >= this.#nextTick) this.#sendDue(revision);
     return this.#streams.size > 0;
   }
 

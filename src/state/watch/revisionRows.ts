@@ -33,12 +33,10 @@ export class RevisionRows {
   readonly #store: Store;
   readonly #options: RevisionRowsOptions;
   readonly #ahead: ReadAhead;
-  /** Its positions are the rows of the revision, at which previous key-values are read. */
+  /** The cursor's positions are the rows of the revision, at which previous key-values are read. */
   readonly #cursor: RowCursor;
   #sub: number;
-  /**
-   * Follows the size of the last rows, since that of a previous key-value is not known in advance.
-   */
+  /** This limit adapts to the size of the last rows, since that of a previous key-value is not known in advance. */
   #listedRowsMax = firstListedRowsMax;
 
   /** The caller must keep the revision from being compacted. */
@@ -58,6 +56,7 @@ export class RevisionRows {
     const cursor = this.#cursor;
     const isFetching = this.#store.rows.wantFrom(this.#ahead, this.#options.revision, this.#sub);
     if (isFetching || !cursor.beginStep()) return 0;
+
     let rows = 0;
     let bytes = 0;
     this.isRead = true;
@@ -72,6 +71,7 @@ export class RevisionRows {
       cursor.advance();
       return true;
     });
+
     this.#listedRowsMax = Math.ceil((listedBytesMax * rows) / Math.max(1, bytes));
     return rows;
   }
@@ -84,16 +84,17 @@ export class RevisionRows {
     this.#visitUnread((key, stored) => {
       bytes += stored.length;
       const previous = needsPrevKv(key) ? this.#store.read.versionAt(key, revision - 1) : undefined;
-      return list(previous) && ++rows < rowsMax && bytes < runBytes;
+      if (!list(previous)) return false;
+      rows++;
+      return rows < rowsMax && bytes < runBytes;
     });
   }
 
   #visitUnread(visit: (key: string, stored: Uint8Array, sub: number) => boolean): void {
     const { revision, lastSub } = this.#options;
-    this.#store.history(
-      { main: revision, sub: this.#sub },
-      (main, sub, stored) =>
-        main === revision && sub <= lastSub && visit(rowKeyText(rowOfStored(stored)), stored, sub),
-    );
+    this.#store.history({ main: revision, sub: this.#sub }, (main, sub, stored) => {
+      if (main !== revision || sub > lastSub) return false;
+      return visit(rowKeyText(rowOfStored(stored)), stored, sub);
+    });
   }
 }

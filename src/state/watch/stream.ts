@@ -1,6 +1,5 @@
 // One client stream with its watchers, and the interface to its client. A live watcher gets each
-// change as it is applied. Of a watcher that is behind, the hub keeps only the revision that it
-// needs next.
+// change as it is applied. For a watcher that is behind, the hub keeps only its next revision.
 
 import type { Client, ClientKey } from "../../base/collections/fairQueue.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
@@ -16,9 +15,9 @@ import type { EventMessage } from "./message.ts";
  * resumes.
  */
 export interface WatchSink {
-  /** For the dashboard and the load report. Missing for the member's own watchers. */
+  /** Names the client in the dashboard and the load report. The member's own watchers have none. */
   readonly client?: { readonly user: string; readonly address: string };
-  /** Whose turns the stream uses to catch up. Default: it is a client of its own. */
+  /** The client whose turns the stream uses to catch up. By default, the stream has its own. */
   readonly queueClient?: Client;
   /** Whether memory is too short for a message now. `WatchStream.drained` resumes. */
   mustPostpone?(bytes: number): boolean;
@@ -45,12 +44,12 @@ export type WatchGuard = (interval: Interval) => EtcdError | undefined;
 
 export interface WatchSpec {
   readonly key: Uint8Array;
-  /** Empty: only `key`. One zero byte: all keys from `key` on. */
+  /** An empty end selects only `key`, and a single zero byte selects all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
-  /** First revision to send, from 1; 0: only future changes. */
+  /** The first revision to send, or 0 to send only future changes. */
   readonly start: number;
   readonly wants: WatchFlags;
-  /** 0: choose the next free id. */
+  /** With 0, the stream chooses the next free ID. */
   readonly id: WatcherId;
 }
 
@@ -72,6 +71,7 @@ export class WatchStream {
   readonly guard: WatchGuard;
   readonly queueClient: Client;
   readonly #host: WatchStreamHost;
+
   readonly watchers = new Map<WatcherId, Watcher>();
   /** Watchers that want progress messages. */
   readonly progressWatchers = new Set<Watcher>();
@@ -81,6 +81,7 @@ export class WatchStream {
    * Ids of watchers cancelled by a compaction: in use until the client cancels them, as in etcd.
    */
   readonly compacted = new Set<WatcherId>();
+
   /** Events written since the client stopped accepting more. */
   waitingEvents = 0;
   /** The client accepts nothing at the moment. */
@@ -175,7 +176,7 @@ export class Watcher {
   readonly stream: WatchStream;
   readonly span: WatchedRange;
   readonly wants: number;
-  /** Behind: the first revision not sent yet. Live: older revisions are not sent. */
+  /** No revision before this one is sent. If the watcher is behind, it is the next to send. */
   next: number;
   pace: Pace = Pace.live;
   /** Index in `span.live` or `span.behind`. */
@@ -183,7 +184,7 @@ export class Watcher {
   /** Its neighbours in `stream.lagging`. */
   predecessor: Watcher | undefined = undefined;
   successor: Watcher | undefined = undefined;
-  /** Whether it got an event since the last time for a progress message. */
+  /** Whether the watcher has received an event since a progress message was last due. */
   hasSentEvent = false;
 
   constructor(parts: {
@@ -217,7 +218,7 @@ export class WatchedRange {
     return this.live.length === 0 && this.behind.length === 0;
   }
 
-  /** Whether a watcher that is behind wants previous pairs. */
+  /** Whether a watcher that is behind wants previous key-values. */
   get needsPrevKv(): boolean {
     return this.behind.some(({ wants }) => (wants & Want.prevKv) !== 0);
   }

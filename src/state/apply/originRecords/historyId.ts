@@ -42,9 +42,7 @@ export type RecoveryMethod = "restore" | "force-new-cluster";
 export const isRenewedHistoryId = (origin: BatchOrigin): boolean =>
   isHistoryId(origin) && origin.sequence > middleRank;
 
-/**
- * @returns the IDs as 16 hexadecimal digits, by descending rank, so the one in force is the first.
- */
+/** @returns the IDs as 16 hexadecimal digits, by descending rank. The first one is in force. */
 export function historyIdsAmong(origins: Iterable<BatchOrigin>): readonly string[] {
   const ranked = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);
   return ranked.map(({ member }) => member.toString(16).padStart(16, "0"));

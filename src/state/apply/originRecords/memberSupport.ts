@@ -10,11 +10,11 @@
 import { MemberId } from "../../../base/brand.ts";
 import type { BatchOrigin } from "../command.ts";
 
-/** "features" in ASCII. */
+/** The bytes spell "features" in ASCII. */
 const idMask = 0x66656174_75726573n;
 
 export interface MemberSupport {
-  /** Such as "0.7.0"; empty for a release that publishes no record. */
+  /** A version such as "0.7.0", or empty for a release that publishes no record. */
   readonly release: string;
   readonly level: number;
 }
@@ -22,7 +22,7 @@ export interface MemberSupport {
 /** Describes the releases before 0.7.0. */
 export const noSupport: MemberSupport = { release: "", level: 0 };
 
-/** The `member` of the origins that are records of this member. */
+/** Returns the value of `member` under which this member's records are stored. */
 export const supportKeyOf = (id: MemberId): MemberId => MemberId(id ^ idMask);
 
 export function encodeSupport({ release, level }: MemberSupport): number {

@@ -41,7 +41,7 @@ function wordAt(bytes: Uint8Array, at: number): number {
   );
 }
 
-/** The digest of one record. That of a set is the XOR of its records', in any order. */
+/** Computes the digest of one record. To get the digest of a set, XOR those of its records. */
 export function recordDigest(...fields: readonly (string | number | boolean)[]): number {
   const bytes = Buffer.from(JSON.stringify(fields));
   return finished(mixBytes(0, bytes, 0, bytes.length));

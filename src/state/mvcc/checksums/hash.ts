@@ -17,10 +17,10 @@ export type HashKind = "etcd" | "peer";
 export const hashStepBytesMax = 1 << 19;
 
 export interface ContentHash {
-  /** Unsigned 32 bits. */
+  /** An unsigned 32-bit number. */
   readonly hash: number;
   readonly hashRevision: Revision;
-  /** -1 if the store was never compacted. */
+  /** The compacted revision, or -1 if the store was never compacted. */
   readonly compactRevision: number;
 }
 
@@ -36,24 +36,26 @@ export class HashRun {
   #nextSubRevision = 0;
 
   /**
-   * @param revision 0: the current one; negative: before all changes, which gives the hash of
-   * nothing, as in etcd.
+   * @param revision is 0 for the current one. As in etcd, a negative revision precedes all changes, so no rows are hashed.
    * @throws {EtcdError} for a compacted or future revision.
    */
   constructor(state: StoreState, revision: number, kind: HashKind = "etcd") {
     if (revision > state.revision) throw errFutureRevision;
     if (isBelow(revision, state.compacted)) throw errCompacted;
+
     this.#state = state;
     this.#ahead = state.rows.readAhead();
     this.#revision = revision === 0 ? state.revision : revision;
     this.#compacted = state.compacted;
     this.#release = state.holds.hold(state.compacted);
-    this.#sum =
-      kind === "peer"
-        ? new PeerSum()
-        : new EtcdSum(state.compacted, (main, sub, stored) =>
-            this.#isValueAt(this.#revision, main, sub, stored),
-          );
+
+    if (kind === "peer") {
+      this.#sum = new PeerSum();
+    } else {
+      this.#sum = new EtcdSum(state.compacted, (main, sub, stored) =>
+        this.#isValueAt(this.#revision, main, sub, stored),
+      );
+    }
   }
 
   /**
@@ -73,12 +75,14 @@ export class HashRun {
     const from = { main: this.#nextMainRevision, sub: this.#nextSubRevision };
     const { engine, rows: source } = this.#state;
     if (source.wantFrom(this.#ahead, from.main, from.sub)) return undefined;
+
     const cursor = source.cursor();
     cursor.beginStep({ keys: rowsMax, rows: rowsMax, bytes: hashStepBytesMax });
     visitHistory({ engine, recent: source.recent }, from, (main, sub, stored) => {
       if (main > this.#revision) return false;
       complete = !cursor.isStepOver;
       if (!complete) return false;
+
       cursor.advance();
       cursor.count(stored.length);
       this.#nextMainRevision = main;
@@ -87,6 +91,7 @@ export class HashRun {
       if (isKept) this.#sum.add(main, sub, stored);
       return true;
     });
+
     if (!complete) return undefined;
     return {
       hash: this.#sum.value,

@@ -1,5 +1,4 @@
-// The two checksums of history. Each gets the rows that compaction keeps, in the order of
-// revisions.
+// The two checksums of history. Each receives the rows that compaction keeps, oldest first.
 import { utf8Bytes } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc.ts";
 import { EtcdKeyWriter, etcdValueOf } from "../rows/etcdRow.ts";
@@ -7,13 +6,12 @@ import { finished, mixBytes, mixInteger } from "./digest.ts";
 
 export interface RowSum {
   add(main: number, sub: number, stored: Uint8Array): void;
-  /** Unsigned 32 bits. */
+  /** An unsigned 32-bit number. */
   readonly value: number;
 }
 
 /**
- * What members compare with each other. It is a part of the peer protocol: with any change, members
- * of two releases would take each other's data for corrupt.
+ * The checksum that members compare with each other. It is part of the peer protocol: after any change to it, members of two releases would consider each other's data corrupt.
  */
 export class PeerSum implements RowSum {
   #digest = 0;
@@ -34,8 +32,7 @@ type IsPresent = (main: number, sub: number, stored: Uint8Array) => boolean;
 const bucketNameChecksum = crc32c(utf8Bytes("key"));
 
 /**
- * What etcd responds to HashKV. A row at or below the compacted revision only counts if it is
- * present, unless no row is. So there are two sums until the first present row.
+ * The checksum that etcd returns for HashKV. A row at or below the compacted revision only counts if it is present, unless no row is. So there are two sums until the first present row.
  */
 export class EtcdSum implements RowSum {
   readonly #compacted: number;
@@ -55,6 +52,7 @@ export class EtcdSum implements RowSum {
     if (main > this.#compacted || this.#isPresent(main, sub, stored)) {
       this.#sum = extended(extended(this.#sum, key), value);
     }
+
     if (this.#sumIfNoKeyPresent === undefined) return;
     this.#sumIfNoKeyPresent = this.#isPresent(main, sub, stored)
       ? undefined

@@ -11,9 +11,7 @@ export class FirstKeys {
   readonly #bytes = new KeyBytes();
   /** The address and the length of each key. */
   readonly #places: number[] = [];
-  /**
-   * Lengths of the prefixes that the key of the last `find` shares with the key found and the next.
-   */
+  /** After `find`, these are the lengths of the prefixes that its argument shares with the key that was found, and with the key after that. */
   sharedWithLower = 0;
   sharedWithUpper = 0;
 
@@ -48,6 +46,7 @@ export class FirstKeys {
         sharedHigh = this.#bytes.commonPrefixLength;
       }
     }
+
     this.sharedWithLower = sharedLow;
     this.sharedWithUpper = sharedHigh;
     return low - 1;
@@ -63,6 +62,7 @@ export class FirstKeys {
     const bytes = this.#bytes;
     const places = this.#places;
     bytes.free(places[2 * at] ?? 0, places[2 * at + 1] ?? 0);
+
     const indexByAddress = new Map<number, number>();
     bytes.emptyNext((_, address) => {
       if (indexByAddress.size === 0) {

@@ -29,11 +29,9 @@ const noSeed: HashSeed = { low: 0, high: 0 };
 /** Visiting this many keys in their order takes about as long as sorting and finding one. */
 const visitsPerSearch = 2_048;
 
-/** The record of a key, its bucket, and its place in a chunk. */
+/** The memory for a key's record, its bucket, and its place in a chunk. */
 export const slotBytes = 64;
-/**
- * Free space in the newest page of each kind. Like the code, it is part of a member's fixed memory.
- */
+/** The free space in the newest page of each kind. It counts as a member's fixed memory. */
 const openPagesBytes = 512 << 10;
 
 export class Index {
@@ -41,18 +39,18 @@ export class Index {
   readonly lastPut = { created: 0, main: 0, version: 0 };
   /** The part of `bytes` that deleted keys take, without their history. */
   deletedKeyBytes = 0;
+
   #isSettled = true;
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
   readonly #runs = new NumberRuns((slot, address) => this.#table.setHistory(slot, address));
   /**
-   * Long deletions that are not entered completely. The table still contains the previous state of
-   * their slots.
+   * Long deletions that are not settled, that is, whose tombstones are not all recorded. The table still contains the previous state of their slots.
    */
   readonly #pendingDeletes: LongDeletes;
 
-  /** @param seed for the hashes; it has no visible effect. */
+  /** @param seed is used for the hashes, and has no visible effect. */
   constructor(seed: HashSeed = noSeed, keysPerIndexChunk?: number) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
@@ -64,7 +62,7 @@ export class Index {
     this.#pendingDeletes = new LongDeletes(this.#table, this.#sorted);
   }
 
-  /** Whether all deletions are entered completely. */
+  /** Whether the tombstones of all deletions are recorded. */
   get isSettled(): boolean {
     return this.#isSettled;
   }
@@ -92,7 +90,7 @@ export class Index {
     return this.#table.find(key);
   }
 
-  /** The same for a key in latin1. */
+  /** Like `find`, for a key in latin1. */
   findText(key: string): number {
     return this.#table.find(spanOf(fromLatin1(key)));
   }
@@ -113,6 +111,7 @@ export class Index {
         this.deletedKeyBytes -= this.#bytesOf(slot);
       }
     }
+
     table.recordPut(slot, main, sub, this.lastPut);
     if (isNew) this.#sorted.add(slot, key);
     return slot;
@@ -139,10 +138,11 @@ export class Index {
     return ended;
   }
 
-  /** The same for the keys in these slots, which may be in any order. The call may sort them. */
+  /** Like `endAll`, for slots in any order. The call may sort them. */
   deleteMany(slots: Uint32Array, first: RevisionOf): SlotList {
     const ended = this.#pendingDeletes.begin(slots.length, first);
     this.#isSettled = false;
+
     if (slots.length * visitsPerSearch < this.size) {
       this.sort(slots);
       for (const slot of slots) this.#sorted.noteDead(slot, 1);
@@ -153,15 +153,13 @@ export class Index {
     return ended;
   }
 
-  /**
-   * Main revision of the oldest deletion that is not entered completely; Infinity if there is none.
-   */
+  /** The main revision of the oldest unsettled deletion, or Infinity if there is none. */
   get firstUnsettled(): number {
     return this.#pendingDeletes.firstMain;
   }
 
   /**
-   * Enters the deletion of some more keys.
+   * Records the tombstones of some more keys.
    * @returns their slots. Some of these keys may exist again.
    */
   settleNext(slotsMax: number): Uint32Array {
@@ -324,7 +322,7 @@ export class Index {
   /** Keeps the order of keys up to date. Call it before each row is recorded. */
   place(slot: number, isPut: boolean): void {
     if (this.#table.main(slot) === 0) {
-      // A key joins the order alive.
+      // A key must be alive when it is added to the sorted keys.
       this.#table.setVersion(slot, 1);
       this.#sorted.add(slot, this.#table.span(slot));
     }
@@ -354,7 +352,7 @@ export class Index {
     this.#fill(slots);
   }
 
-  /** The same in short steps. Nothing may change the index meanwhile. */
+  /** Like `seal`, in short steps. Nothing may change the index meanwhile. */
   *sealInSteps(): Generator<void, void> {
     const slots = this.#table.slots();
     yield;
@@ -372,7 +370,7 @@ export class Index {
     this.#sorted.fill(sorted, isDead);
   }
 
-  /** Enters the missing tombstone of the key, if there is one. */
+  /** Records the key's pending tombstone, if it has one. */
   #settle(slot: number): void {
     if (!this.#pendingDeletes.has(slot)) return;
     const { main, sub } = this.#pendingDeletes.tombstone(slot);

@@ -39,8 +39,9 @@ export class IndexBuilder {
    * completely written.
    */
   readonly uncommittedRevisions: number[] = [];
+
   readonly #index: Index;
-  /** Sorting many keys at once is quicker. Later keys take their places one by one. */
+  /** Sorting many keys at once is faster. Keys that arrive later are inserted one by one. */
   #isSorted = false;
   #sorting: Generator<void, void> | undefined;
   readonly #slots = new Int32Array(groupRows);
@@ -59,6 +60,7 @@ export class IndexBuilder {
     const rows = engine.rowCount(Table.key);
     const builder = new IndexBuilder({ ...plan, rows });
     const writer = new RowHeadsWriter(groupRows, (heads) => builder.add(heads));
+
     let read = 0;
     engine.scan({ table: Table.key, from: Buffer.alloc(revisionKeyBytes) }, (revision, stored) => {
       if (read % reportedRows === 0) onProgress?.(read, rows);
@@ -80,7 +82,7 @@ export class IndexBuilder {
   }
 
   /**
-   * One short step of sorting the keys so far. No rows may be added until the last one.
+   * Does one short step of sorting the keys so far. No rows may be added until the last step.
    * @returns whether there are more steps.
    */
   sortNext(): boolean {
@@ -92,7 +94,8 @@ export class IndexBuilder {
   /** Sorts the keys so far without pauses. */
   sort(onProgress?: OnProgress): void {
     if (this.#sorting !== undefined) {
-      while (this.sortNext());
+      let hasMore = true;
+      while (hasMore) hasMore = this.sortNext();
     } else if (!this.#isSorted) {
       this.#index.seal(onProgress);
     }
@@ -121,6 +124,7 @@ export class IndexBuilder {
     leases.bind(this.#index);
     const [next] = this.#leasePages;
     if (next === undefined) return false;
+
     const [number, page] = next;
     for (const [i, lease] of page.entries()) {
       if (lease !== noLease) leases.attach(LeaseId(lease), number * leasePageSlots + i);
@@ -132,11 +136,12 @@ export class IndexBuilder {
   /** Does what is left after the last row. */
   finish(leases: LeaseIndex): Index {
     this.sort();
-    while (this.attachNext(leases));
+    let hasMore = true;
+    while (hasMore) hasMore = this.attachNext(leases);
     return this.#index;
   }
 
-  /** @returns the number of rows before them. */
+  /** Notes the rows after the saved revision, and returns the number of rows before them. */
   #takeLeftovers({ count, numbers }: RowHeads): number {
     const mainOf = (row: number): number => numbers[headFields * row + HeadField.main] ?? 0;
     let kept = count;
@@ -155,6 +160,7 @@ export class IndexBuilder {
       const sub = numbers[headFields * row + HeadField.sub] ?? 0;
       const created = numbers[headFields * row + HeadField.created] ?? 0;
       const version = numbers[headFields * row + HeadField.version] ?? 0;
+
       if (this.#isSorted) index.place(slot, version > 0);
       if (version === 0) index.restoreTombstone(slot, main, sub);
       else index.restorePut(slot, { main, sub, created, version });

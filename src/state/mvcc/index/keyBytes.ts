@@ -30,10 +30,12 @@ export class KeyBytes {
   usedBytes = 0;
   /** Length of the common prefix found by the last `compare`. */
   commonPrefixLength = 0;
+
   readonly #slabs: Uint8Array[] = [];
   /** For each shared slab: the same memory as units, and the number of those that were freed. */
   readonly #units: Int32Array[] = [];
   readonly #freedUnitCounts: number[] = [];
+
   /** Number of the slab with free space, where that starts, and the size of the next slab. */
   #currentSlabIndex = -1;
   #freeOffset = 0;
@@ -56,6 +58,7 @@ export class KeyBytes {
     } else {
       for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
     }
+
     this.usedBytes += storedKeyBytes(length);
     return address;
   }
@@ -68,6 +71,7 @@ export class KeyBytes {
       this.#release(number);
       return;
     }
+
     const units = this.#units[number] ?? noUnits;
     const freedCount = (this.#freedUnitCounts[number] ?? 0) + unitsOf(length);
     units[(address & 0xffff) - 1] = -unitsOf(length);
@@ -78,19 +82,31 @@ export class KeyBytes {
   /**
    * Releases one slab with much free space.
    * @param move called for each remaining key. It must add the key again, and return its length.
-   * @returns false if there was none.
+   * @returns false if there was no such slab.
    */
   emptyNext(move: (owner: number, address: number) => number): boolean {
     const [number] = this.#sparseSlabs;
     if (number === undefined) return false;
+
     this.#sparseSlabs.delete(number);
     const units = this.#units[number] ?? noUnits;
     if (number === this.#currentSlabIndex) this.#currentSlabIndex = -1;
+
     const { usedBytes } = this;
-    for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0) {
-      at += owner < 0 ? -owner : unitsOf(move(owner, (number << 16) | (at + 1)));
+    let at = 0;
+    let owner = units[0] ?? 0;
+    while (owner !== 0) {
+      if (owner < 0) {
+        // A freed key has its negated size in place of the owner.
+        at -= owner;
+      } else {
+        const length = move(owner, (number << 16) | (at + 1));
+        at += unitsOf(length);
+      }
+      owner = units[at] ?? 0;
     }
     this.usedBytes = usedBytes;
+
     this.#release(number);
     return true;
   }
@@ -129,6 +145,7 @@ export class KeyBytes {
       this.#currentSlabIndex < 0 ? noUnits : (this.#units[this.#currentSlabIndex] ?? noUnits);
     // An empty key also needs an address within the slab.
     if (this.#freeOffset + count >= units.length) units = this.#openNext(4 * (count + 1));
+
     units[this.#freeOffset] = owner;
     const address = (this.#currentSlabIndex << 16) | (this.#freeOffset + 1);
     this.#freeOffset += count;
@@ -163,7 +180,7 @@ export class KeyBytes {
   }
 }
 
-/** Includes the unit of the owner. */
+/** The count includes the unit that holds the owner. */
 const unitsOf = (length: number): number => 1 + ((length + 3) >>> 2);
 
 export const storedKeyBytes = (length: number): number => 4 * unitsOf(length);

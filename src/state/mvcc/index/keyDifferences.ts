@@ -48,9 +48,11 @@ export function insertCode(
   const isAfter = table.compare(closest, key, 0) < 0;
   const offset = table.commonPrefixLength;
   if (offset > offsetMax) return undefined;
+
   if (isAfter) {
     const code = codeOf(key, offset);
-    for (position++; position < count && (codes[position] ?? 0) < code; ) position++;
+    position++;
+    while (position < count && (codes[position] ?? 0) < code) position++;
     codes.copyWithin(position + 1, position, count);
     codes[position] = code;
   } else {
@@ -62,7 +64,7 @@ export function insertCode(
   return position;
 }
 
-/** @param count of the keys before the removal. */
+/** @param count the number of keys before the removal. */
 export function removeCode(codes: Uint16Array, position: number, count: number): void {
   // The successor differs from its new predecessor at the earlier of the two offsets.
   const code = Math.max(codes[position] ?? 0, codes[position + 1] ?? 0);

@@ -22,7 +22,8 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
   let v3 = 0x74656462 ^ v1;
   const words = (to - from) >>> 2;
   const tailAt = from + 4 * words;
-  // One loop for all rounds: whole words, the rest with the length, then the final rounds.
+
+  // One loop does all rounds: whole words, the rest with the length, then the final rounds.
   for (let step = 0; step <= words + finalRounds; step++) {
     let word = 0;
     if (step < words) {
@@ -34,6 +35,7 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
     } else if (step === words + 1) {
       v2 ^= 0xff;
     }
+
     v3 ^= word;
     v0 = (v0 + v1) | 0;
     v1 = ((v1 << 5) | (v1 >>> 27)) ^ v0;

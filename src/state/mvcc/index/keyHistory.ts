@@ -1,5 +1,5 @@
 // The changes of each key, in the order of revisions. A generation starts with the put that creates
-// the key and ends with its tombstone (etcd calls it a generation):
+// the key and ends with its tombstone, as in etcd:
 //
 //   put 2.0  put 4.0  delete 6.0   put 8.0
 //   |------- a past generation |   |-- the current one:  created 8, version 1
@@ -31,10 +31,10 @@ export interface KeyVersion {
 /** Receives revisions that are no longer visible, ascending, as pairs of main and sub. */
 export type Drop = (pairs: Float64Array) => void;
 
-/** `version` is 0 for a deletion. @returns false to stop. */
+/** `version` is 0 for a deletion. Return false to stop. */
 export type VisitChange = (main: number, sub: number, version: number) => boolean;
 
-/** The numbers of each change. */
+/** How many numbers a run stores for each change. */
 const Width = { mains: 1, subs: 2 } as const;
 /** `shape` is twice the number of generations, plus 1 if the changes have subs. */
 const Head = { count: 1, shape: 2, lastSub: 3 } as const;
@@ -48,6 +48,7 @@ const noRun = 0;
 export class KeyHistories {
   readonly #table: KeyTable;
   readonly #runs: NumberRuns;
+
   /** The key that `#open` chose. Its positions [0, count) are in the run, `count` is the record. */
   #slot = 0;
   #count = 0;
@@ -55,7 +56,7 @@ export class KeyHistories {
   #generationCount = 0;
   #page: Float64Array = new Float64Array(0);
   #words: Int32Array = new Int32Array(0);
-  /** The places of the first change, and after the run. */
+  /** The offsets in the page of the first change, and of the end of the run. */
   #from = 0;
   #end = 0;
   #lastSub = 0;
@@ -120,14 +121,18 @@ export class KeyHistories {
     const count = this.#count;
     const kept = this.#firstKept(revision);
     if (kept <= 0) return false;
+
     const pairs = new Float64Array(Width.subs * kept);
     for (let i = 0; i < kept; i++) this.#copy(i, pairs, Width.subs * i, Width.subs);
+
     const left = count - kept;
     if (left > 0) {
-      this.#move(kept, this.#width, (left + (left >= longCountMin ? 1 : 0)) * this.#width);
+      const spareCount = left >= longCountMin ? 1 : 0;
+      this.#move(kept, this.#width, (left + spareCount) * this.#width);
     } else {
       this.#replaceRun(noRun);
     }
+
     drop(pairs);
     return kept > count;
   }
@@ -165,12 +170,14 @@ export class KeyHistories {
       this.#move(0, width, places);
       this.#open(slot);
     }
+
     const page = this.#page;
     const head = 2 * (this.#from - headPlaces);
     this.#copy(count, page, this.#from + count * width, width);
     this.#words[head + Head.count] = count + 1;
     this.#words[head + Head.lastSub] = table.sub(slot);
     if (!isTombstone) return;
+
     const at = this.#generationAt(this.#generationCount);
     page[at + Generation.tombstone] = count;
     page[at + Generation.created] = table.created(slot);
@@ -188,6 +195,7 @@ export class KeyHistories {
       this.#width = Width.mains;
       return;
     }
+
     const page = this.#runs.page(address);
     const place = placeOf(page, address);
     this.#page = page.numbers;
@@ -202,8 +210,7 @@ export class KeyHistories {
   }
 
   /**
-   * Replaces the run by one with the changes from a position on. The key must be opened again after
-   * it.
+   * Replaces the run by one with the changes from `from` on. The key must then be opened again.
    * @param places what the run needs besides its head and its present generations.
    */
   #move(from: number, width: number, places: number): void {
@@ -214,10 +221,12 @@ export class KeyHistories {
     const target = this.#runs.page(address);
     const { numbers: page, words } = target;
     const place = placeOf(target, address);
+
     const count = this.#count - from;
     words[2 * place + Head.count] = count;
     words[2 * place + Head.shape] = shapeOf(generationCount, width);
     words[2 * place + Head.lastSub] = this.#lastSub;
+
     const start = place + headPlaces;
     if (width === this.#width && count * width > loopPlacesMax) {
       const first = this.#from + from * width;
@@ -225,6 +234,7 @@ export class KeyHistories {
     } else {
       for (let i = 0; i < count; i++) this.#copy(from + i, page, start + i * width, width);
     }
+
     for (let i = 0; i < generationCount; i++) {
       const at = place + runPlaces - generationPlaces * (i + 1);
       const field = (offset: number): number => this.#generationField(firstGeneration + i, offset);
@@ -232,12 +242,13 @@ export class KeyHistories {
       page[at + Generation.created] = field(Generation.created);
       page[at + Generation.lastVersion] = field(Generation.lastVersion);
     }
+
     this.#replaceRun(address);
   }
 
   #replaceRun(address: number): void {
     const oldAddress = this.#table.history(this.#slot);
-    // In this order, because freeing the old run may move the new one.
+    // The new address is stored first, because freeing the old run may move the new one.
     this.#table.setHistory(this.#slot, address);
     if (oldAddress !== noRun) this.#runs.free(oldAddress);
   }
@@ -292,6 +303,7 @@ export class KeyHistories {
     const isLast = generation === this.#generationCount;
     const version = isLast ? this.#table.version(this.#slot) : 0;
     if (version > 0) return version - (this.#count - position);
+
     const tombstone = isLast
       ? this.#count
       : this.#generationField(generation, Generation.tombstone);

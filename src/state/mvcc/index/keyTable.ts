@@ -36,9 +36,9 @@ const versionOffset = 2;
 const Word = { sub: 6, hash: 7, next: 8, address: 9, length: 10, history: 11 } as const;
 const headPageBits = 13;
 const headPageMask = (1 << headPageBits) - 1;
-/** Most buckets that `reserve` creates: 128 MiB, in case they are not needed. */
+/** `reserve` creates at most this many buckets (128 MiB), since they may not be needed. */
 const reservedMax = 2 ** 25;
-/** A power of two, so that no group crosses the end of a round of splits. */
+/** This is a power of two, so that no group crosses the end of a round of splits. */
 const bucketsPerSplit = 64;
 /** Records that are fetched per bucket before a split. Few buckets have more. */
 const fetchedChainLength = 4;
@@ -58,30 +58,30 @@ interface PageUse {
 export class KeyTable {
   readonly #seed: HashSeed;
   readonly #bytes = new KeyBytes();
+
   readonly #pageUses: PageUse[] = [];
   /** The pages with a free record, and the numbers of released pages. */
   readonly #openPages: PageUse[] = [];
   readonly #releasedPages: number[] = [];
   readonly #float64Pages: Float64Array[] = [];
   readonly #int32Pages: Int32Array[] = [];
+
   /** First record of each bucket. */
   readonly #bucketHeads: Int32Array[] = [];
-  /**
-   * Buckets at the start of this round of splits, a power of two, and the number of those already
-   * split.
-   */
+  /** The number of buckets when this round of splits began (a power of two), and how many of them have been split. */
   #bucketsAtRoundStart = 1;
   #splitBucketCount = 0;
   #size = 0;
+
   /** Length of the common prefix found by the last `compare`. */
   commonPrefixLength = 0;
-  /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
+  /** Scratch space of `findOrAddAll`: the hash of each key, and a record of its bucket. */
   #hashes = noWords;
   #prefetchedRecords = noWords;
   readonly #fetchedSlots = new Int32Array(bucketsPerSplit);
   /** The reserved pages of `#bucketHeads` as one array, which spares a cache miss. */
   #reservedBucketHeads = noWords;
-  /** From `reserve` to `filled`. */
+  /** The bitmap exists only between `reserve` and `filled`. */
   #seenHashes: SeenHashes | undefined;
 
   constructor(seed: HashSeed) {
@@ -92,7 +92,7 @@ export class KeyTable {
     return this.#size;
   }
 
-  /** Greater than all slots in use. */
+  /** A number that is greater than all slots in use. */
   get slotEnd(): number {
     return this.#int32Pages.length << pageBits;
   }
@@ -133,7 +133,9 @@ export class KeyTable {
     let count = 0;
     for (let slot = 1; count < slots.length; slot++) {
       const length = this.#int32Pages[slot >>> pageBits]?.[words * (slot & pageMask) + Word.length];
-      if ((length ?? freeLength) !== freeLength) slots[count++] = slot;
+      if (length === undefined || length === freeLength) continue;
+      slots[count] = slot;
+      count++;
     }
     return slots;
   }
@@ -164,10 +166,12 @@ export class KeyTable {
     for (let i = 0; i < count; i++) {
       hashes[i] = keyHash(this.#seed, bytes, offsets[i] ?? 0, offsets[i + 1] ?? 0);
     }
+
     // Until its look-up, a key's place in `slots` says whether the table may have it.
     if (this.#seenHashes === undefined) slots.fill(1);
     else this.#seenHashes.addAll(hashes, count, slots);
     this.#fetch(count, slots);
+
     for (let i = 0; i < count; i++) {
       const key = { bytes, from: offsets[i] ?? 0, to: offsets[i + 1] ?? 0 };
       const hash = hashes[i] ?? 0;
@@ -207,6 +211,7 @@ export class KeyTable {
     page[at + Word.hash] = hash;
     page[at + Word.address] = this.#bytes.add(key, slot);
     page[at + Word.length] = key.to - key.from;
+
     this.#size++;
     if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitGroup();
     const bucket = this.#bucketOf(hash);
@@ -225,12 +230,13 @@ export class KeyTable {
       while (this.#word(before, Word.next) !== slot) before = this.#word(before, Word.next);
       this.#setWord(before, Word.next, next);
     }
+
     this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
     this.#freeSlot(slot);
     this.#size--;
   }
 
-  /** Releases some memory of removed keys. @returns false if there was none. */
+  /** Releases some memory of removed keys. Returns false if there was none. */
   shrink(): boolean {
     return this.#bytes.emptyNext((slot) => {
       this.#setWord(slot, Word.address, this.#bytes.add(this.span(slot), slot));
@@ -246,12 +252,12 @@ export class KeyTable {
     return this.#word(slot, Word.sub) >>> 0;
   }
 
-  /** Of the last generation, even if the key is deleted. */
+  /** The create revision of the last generation, even if the key is deleted. */
   created(slot: number): number {
     return this.#double(slot, createdOffset);
   }
 
-  /** 0 for a deleted key. */
+  /** Returns 0 for a deleted key. */
   version(slot: number): number {
     return Math.max(0, this.#double(slot, versionOffset));
   }
@@ -328,7 +334,7 @@ export class KeyTable {
 
   /**
    * Loads a byte of each key into the processor's cache; see `#fetch`.
-   * @param slots overwritten.
+   * @param slots is overwritten.
    */
   fetchKeys(slots: Int32Array, count: number, offset: number): void {
     for (let i = 0; i < count; i++) slots[i] = this.#word(slots[i] ?? noKey, Word.address);
@@ -348,6 +354,7 @@ export class KeyTable {
     use.firstFreeSlot = page[at + Word.next] ?? noKey;
     use.keyCount++;
     if (use.firstFreeSlot === noKey) this.#openPages.pop();
+
     for (let word = 0; word < words; word++) page[at + word] = 0;
     return slot;
   }
@@ -358,8 +365,10 @@ export class KeyTable {
     this.#setWord(slot, Word.next, use.firstFreeSlot);
     this.#setWord(slot, Word.length, freeLength);
     use.firstFreeSlot = slot;
+    use.keyCount--;
+
     // The first page stays, because look-ups read the record of `noKey`.
-    if (--use.keyCount > 0 || use.number === 0) return;
+    if (use.keyCount > 0 || use.number === 0) return;
     this.#openPages.splice(this.#openPages.lastIndexOf(use), 1);
     this.#float64Pages[use.number] = noDoubles;
     this.#int32Pages[use.number] = noWords;
@@ -371,16 +380,16 @@ export class KeyTable {
     const page = new Int32Array(words << pageBits);
     this.#float64Pages[number] = new Float64Array(page.buffer);
     this.#int32Pages[number] = page;
+
     const use = { number, keyCount: 0, firstFreeSlot: noKey };
-    for (
-      let slot = (number << pageBits) + pageMask;
-      slot >= Math.max(1, number << pageBits);
-      slot--
-    ) {
+    const firstSlot = Math.max(1, number << pageBits);
+    const lastSlot = (number << pageBits) + pageMask;
+    for (let slot = lastSlot; slot >= firstSlot; slot--) {
       page[words * (slot & pageMask) + Word.next] = use.firstFreeSlot;
       page[words * (slot & pageMask) + Word.length] = freeLength;
       use.firstFreeSlot = slot;
     }
+
     this.#pageUses[number] = use;
     this.#openPages.push(use);
     return use;
@@ -403,6 +412,7 @@ export class KeyTable {
       this.#reservedBucketHeads[bucket] = slot;
       return;
     }
+
     const number = bucket >>> headPageBits;
     let page = this.#bucketHeads[number];
     if (page === undefined) {
@@ -437,6 +447,7 @@ export class KeyTable {
       else low = slot;
       slot = next;
     }
+
     this.#setHead(this.#splitBucketCount, low);
     this.#setHead(this.#splitBucketCount + this.#bucketsAtRoundStart, high);
     this.#splitBucketCount++;

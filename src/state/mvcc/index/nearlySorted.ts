@@ -3,23 +3,26 @@
 // ordered keys on a shared two-core machine, this cuts the CPU time of sorting from 0.8 s to 0.4 s.
 import type { KeyTable } from "./keyTable.ts";
 
-/** Costs, counted in comparisons: of the searches for one stretch, and of moving one slot. */
+/** The cost of the searches for one stretch, and of moving one slot, counted in comparisons. */
 const searchCost = 48;
 const moveCost = 1 / 256;
 /** The cost may exceed the number of keys seen so far by this share of all keys. */
 const advanceShare = 1 / 32;
 
-/** Sorts slots by their keys, in place. @returns false if it gave up, since that costs too much. */
+/** Sorts slots by their keys, in place. Returns false if it gave up because of the cost. */
 export function sortNearlySorted(table: KeyTable, slots: Uint32Array): boolean {
   let cost = 0;
-  for (let sorted = endOfAscent(table, slots, 0); sorted < slots.length; ) {
+  let sorted = endOfAscent(table, slots, 0);
+  while (sorted < slots.length) {
     const end = endOfAscent(table, slots, sorted);
     while (sorted < end) {
       const place = countBelow(table, slots.subarray(0, sorted), slots[sorted] ?? 0);
       if (place === sorted) break;
+
       const count = countBelow(table, slots.subarray(sorted, end), slots[place] ?? 0);
       cost += searchCost + moveCost * (sorted - place);
       if (cost > end + advanceShare * slots.length) return false;
+
       const late = slots.slice(sorted, sorted + count);
       slots.copyWithin(place + count, place, sorted);
       slots.set(late, place);

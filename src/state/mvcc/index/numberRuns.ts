@@ -42,6 +42,7 @@ export class NumberRuns {
   /** The size of all pages, and of the runs in use. */
   allocatedBytes = 0;
   usedBytes = 0;
+
   readonly #onMoved: OnMoved;
   readonly #pages: (RunPage | undefined)[] = [undefined];
   readonly #sizeClasses = new Map<number, SizeClass>();
@@ -72,12 +73,14 @@ export class NumberRuns {
       this.#releasePage(address >>> runBits);
       return;
     }
+
     const size = this.#sizeClassOf(runPlaces);
-    const last = addressAt(size, --size.runCount);
+    size.runCount--;
+    const last = addressAt(size, size.runCount);
     if (last !== address) this.#move(last, address);
-    if (size.pageNumbers.length - size.runCount / size.runsPerPage > freePagesMax) {
-      this.#releasePage(size.pageNumbers.pop() ?? 0);
-    }
+
+    const freePages = size.pageNumbers.length - size.runCount / size.runsPerPage;
+    if (freePages > freePagesMax) this.#releasePage(size.pageNumbers.pop() ?? 0);
   }
 
   /** The page that contains a run, starting at `placeOf`; valid until any run is freed. */
@@ -90,7 +93,10 @@ export class NumberRuns {
     if (size.runCount === size.pageNumbers.length * size.runsPerPage) {
       size.pageNumbers.push(this.#addPage(places, size.runsPerPage));
     }
-    return addressAt(size, size.runCount++);
+
+    const address = addressAt(size, size.runCount);
+    size.runCount++;
+    return address;
   }
 
   #move(address: number, newAddress: number): void {
@@ -99,6 +105,7 @@ export class NumberRuns {
     const from = 2 * placeOf(source, address);
     const to = 2 * placeOf(target, newAddress);
     const length = 2 * source.runPlaces;
+
     if (length > loopPlacesMax) {
       target.words.set(source.words.subarray(from, from + length), to);
     } else {

@@ -1,9 +1,9 @@
-// What the index needs of some rows of Table.key, in plain arrays that can move between threads.
+// The fields of rows in Table.key that the index needs, in arrays that can move between threads.
 import { noLease } from "../../../base/brand.ts";
 import { mainOfKey, subOfKey } from "../revision.ts";
 import { StoredHead } from "../rows/row.ts";
 
-/** Places among the numbers of one row. A tombstone has version 0. */
+/** The offsets among the numbers of one row. A tombstone has version 0. */
 export const HeadField = { main: 0, sub: 1, created: 2, version: 3 } as const;
 export const headFields = 4;
 
@@ -13,7 +13,7 @@ export interface RowHeads {
   /** The key of row i is bytes [keyOffsets[i], keyOffsets[i + 1]) of `keys`. */
   readonly keys: Uint8Array;
   readonly keyOffsets: Int32Array;
-  /** Undefined if no row has a lease. */
+  /** The lease of each row, or undefined if no row has one. */
   readonly leases: BigInt64Array | undefined;
 }
 
@@ -44,7 +44,7 @@ export class RowHeadsWriter {
     this.#addHead(mainOfKey(revision), subOfKey(revision));
   }
 
-  /** The same without views: the revision starts at `at`, and flag and row are [from, to). */
+  /** Like `add`, without views: the revision starts at `at`, and flag and row are [from, to). */
   addWithin(bytes: Uint8Array, at: number, from: number, to: number): void {
     this.#head.read(bytes, from, to);
     this.#addHead(mainOfKey(bytes, at), subOfKey(bytes, at));
@@ -53,6 +53,7 @@ export class RowHeadsWriter {
   /** Hands on the rows of a group that is not full. */
   flush(): void {
     if (this.#count === 0) return;
+
     this.#onGroup({
       count: this.#count,
       numbers: this.#numbers,
@@ -66,7 +67,9 @@ export class RowHeadsWriter {
 
   #addHead(main: number, sub: number): void {
     const { created, version, lease } = this.#head;
-    const row = this.#count++;
+    const row = this.#count;
+    this.#count++;
+
     const numbers = this.#numbers;
     numbers[headFields * row + HeadField.main] = main;
     numbers[headFields * row + HeadField.sub] = sub;
@@ -76,6 +79,7 @@ export class RowHeadsWriter {
       this.#leases ??= new BigInt64Array(this.#rowsMax);
       this.#leases[row] = lease;
     }
+
     const keyBytes = this.#addKey(this.#keyOffsets[row] ?? 0);
     this.#keyOffsets[row + 1] = keyBytes;
     if (this.#count === this.#rowsMax || keyBytes >= groupKeyBytesMax) this.flush();
@@ -90,8 +94,9 @@ export class RowHeadsWriter {
       grown.set(this.#keys);
       this.#keys = grown;
     }
+
     const keys = this.#keys;
-    for (let at = from, next = start; at < to; at++) keys[next++] = bytes[at] ?? 0;
+    for (let at = from, next = start; at < to; at++, next++) keys[next] = bytes[at] ?? 0;
     return end;
   }
 }

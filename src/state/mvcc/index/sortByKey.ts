@@ -12,7 +12,7 @@ const itemWords = 4;
 const slotWord = 3;
 /** For smaller groups, comparing items is faster. */
 const groupMin = 24;
-/** The keys of such a group lie close enough in the table to move their windows early. */
+/** In a group of this size, keys lie close enough in the table to move their windows early. */
 const denseMin = 65_536;
 /** Reading this many keys from the table takes a millisecond or two. */
 const stepItems = 8_192;
@@ -35,14 +35,13 @@ export function sortByKey(table: KeyTable, slots: Uint32Array, onProgress?: OnPr
   if (slots.length < groupMin) {
     slots.sort((a, b) => table.compare(a, table.span(b), 0));
   } else {
-    for (const _ of new KeySort(table, slots.length).run(slots, onProgress));
+    for (const _ of new KeySort(table, slots.length).run(slots, onProgress)) {
+      // The steps run without pauses.
+    }
   }
 }
 
-/**
- * The same with a pause after about `stepItems` keys were read. The table must not change
- * meanwhile.
- */
+/** Like `sortByKey`, but pauses after about `stepItems` keys were read. The table must not change meanwhile. */
 export function sortInSteps(table: KeyTable, slots: Uint32Array): Generator<void, void> {
   return new KeySort(table, slots.length).run(slots);
 }
@@ -51,9 +50,7 @@ class KeySort {
   readonly #table: KeyTable;
   readonly #items: Int32Array;
   readonly #scratchItems: Int32Array;
-  /**
-   * By the value of a byte: first a number of items, then their place. Zeros between two splits.
-   */
+  /** For each value of a byte, `#split` stores the number of items here, and then their offset. All elements are 0 between two splits. */
   readonly #bucketOffsets = new Int32Array(256);
   readonly #unsorted: Group[] = [];
 
@@ -65,9 +62,11 @@ class KeySort {
 
   *run(slots: Uint32Array, onProgress?: OnProgress): Generator<void, void> {
     if (slots.length === 0) return;
+
     onProgress?.(0, slots.length);
     this.#load(slots);
     yield* this.#moveWindows({ from: 0, to: slots.length, commonPrefixLength: 0, digit: 0 });
+
     let work = 0;
     for (let group = this.#unsorted.pop(); group !== undefined; group = this.#unsorted.pop()) {
       work += group.to - group.from;
@@ -80,6 +79,7 @@ class KeySort {
       if (this.#isInOrder(group)) continue;
       if (group.digit > windowBytes || !this.#split(group)) yield* this.#moveWindows(group);
     }
+
     this.#store(slots);
   }
 
@@ -91,13 +91,14 @@ class KeySort {
     for (let i = 0; i < slots.length; i++) slots[i] = this.#slot(i);
   }
 
-  /** Moves the windows behind the prefix that all keys of the group share. */
+  /** Moves the windows past the prefix that all keys of the group share. */
   *#moveWindows({ from, to, commonPrefixLength: known }: Group): Generator<void, void> {
     const prefix = { ...this.#table.span(this.#slot(from)) };
     for (let at = from + 1; at < to && prefix.to > prefix.from + known; at += stepItems) {
       if (at > from + 1) yield;
       this.#shorten(prefix, known, at, Math.min(at + stepItems, to));
     }
+
     const commonPrefixLength = prefix.to - prefix.from;
     for (let at = from; at < to; at += stepItems) {
       if (at > from) yield;
@@ -132,8 +133,8 @@ class KeySort {
       const start = keyFrom + offset;
       items[at] = wordAt(bytes, start, end);
       items[at + 1] = wordAt(bytes, start + 4, end);
-      items[at + 2] =
-        (wordAt(bytes, start + 8, end) & ~255) | Math.min(end - start, windowBytes + 1);
+      const bytesLeft = Math.min(end - start, windowBytes + 1);
+      items[at + 2] = (wordAt(bytes, start + 8, end) & ~255) | bytesLeft;
     }
   }
 
@@ -152,12 +153,14 @@ class KeySort {
       this.#unsorted.push({ from, to, commonPrefixLength, digit: digit + 1 });
       return true;
     }
+
     for (let byte = low, place = 0; byte <= high; byte++) {
       const count = places[byte] ?? 0;
       places[byte] = place;
       place += count;
     }
     this.#scatter(group);
+
     for (let byte = low, start = from; byte <= high; byte++) {
       const end = from + (places[byte] ?? 0);
       places[byte] = 0;
@@ -196,7 +199,7 @@ class KeySort {
     items.set(spare.subarray(0, itemWords * (to - from)), itemWords * from);
   }
 
-  /** An insertion sort. */
+  /** Sorts by insertion. */
   #sortSmallGroup(from: number, to: number, commonPrefixLength: number): void {
     const table = this.#table;
     const items = this.#items;
@@ -228,7 +231,7 @@ class KeySort {
   }
 }
 
-/** Four bytes, big-endian; those from `end` on count as 0. */
+/** Reads four bytes, big-endian. Those from `end` on count as 0. */
 function wordAt(bytes: Uint8Array, from: number, end: number): number {
   let word = 0;
   for (let at = from; at < from + 4; at++) word = (word << 8) | (at < end ? (bytes[at] ?? 0) : 0);

@@ -18,9 +18,7 @@ interface Chunk extends DeletedChunk {
   count: number;
   /** Number of deleted keys, which only have history. */
   dead: number;
-  /**
-   * See keyDifferences.ts. They are computed when a chunk splits, since it then receives many keys.
-   */
+  /** See keyDifferences.ts. A split computes them, since the chunk is then receiving many keys. */
   codes: Uint16Array | undefined;
 }
 
@@ -41,7 +39,7 @@ export class SortedKeys {
   #chunks: Chunk[] = [];
   #firstKeys = new FirstKeys();
 
-  /** @param isAlive is asked only about keys of chunks that no deletion has yet to mark. */
+  /** @param isAlive is never called for the keys of a chunk with a pending deletion. */
   constructor(table: KeyTable, isAlive: (slot: number) => boolean, slotsMax = chunkSlotsMax) {
     this.#slotsMax = Math.min(slotsMax, chunkSlotsMax);
     this.#initialSlotsPerChunk = Math.ceil((this.#slotsMax * 3) / 4);
@@ -57,12 +55,14 @@ export class SortedKeys {
       this.#insertChunk(0, [slot], 0);
       return;
     }
+
     chunk.pendingDeletion?.mark(chunk);
     let position = chunk.codes && insertCode(this.#table, chunk, chunk.codes, key);
     if (position === undefined) {
       chunk.codes = undefined;
       position = this.#within(chunk, key);
     }
+
     chunk.slots.copyWithin(position + 1, position, chunk.count);
     chunk.slots[position] = slot;
     chunk.count++;
@@ -76,6 +76,7 @@ export class SortedKeys {
     const at = this.#firstKeys.find(key);
     const chunk = this.#chunks[at];
     assert(chunk !== undefined, "a known key has a chunk");
+
     const position = this.#within(chunk, key);
     chunk.slots.copyWithin(position, position + 1, chunk.count);
     if (chunk.codes !== undefined) removeCode(chunk.codes, position, chunk.count);
@@ -85,6 +86,7 @@ export class SortedKeys {
       this.#removeChunk(at);
       return;
     }
+
     if (position === 0) this.#firstKeys.replace(at, this.#table.span(chunk.slots[0] ?? noKey));
     this.#mergeWithNext(at);
   }
@@ -114,10 +116,12 @@ export class SortedKeys {
         count = endMarked(chunk, marks, found, count);
       }
     };
+
     visit(this.#chunks.slice(start));
     const upper = count;
     visit(this.#chunks.slice(0, start));
     assert(count === slots.length, "a known key has a chunk");
+
     const ended = new Uint32Array(count);
     ended.set(found.subarray(upper));
     ended.set(found.subarray(0, upper), count - upper);
@@ -144,7 +148,7 @@ export class SortedKeys {
     });
   }
 
-  /** Lets a deletion that has ended the chunk of this slot mark its keys. */
+  /** If the chunk of this slot has a pending deletion, marks its keys now. */
   markAround(slot: number): void {
     const chunk = this.#chunks[this.#firstKeys.find(this.#table.span(slot))];
     chunk?.pendingDeletion?.mark(chunk);
@@ -177,6 +181,7 @@ export class SortedKeys {
   countDead(range: KeyBounds): { readonly dead: number; readonly all: number } {
     const [first, from] = this.#placeOf(range.from);
     const [last, to] = range.to ? this.#placeOf(range.to) : [this.#chunks.length, 0];
+
     const sum = { dead: 0, all: 0 };
     for (let at = first; at <= last; at++) {
       const chunk = this.#chunks[at];
@@ -224,10 +229,7 @@ export class SortedKeys {
     }
   }
 
-  /**
-   * Visits the chunks of a range, with the positions [from, to) in them, until `visit` returns
-   * false.
-   */
+  /** Visits a range's chunks, each with its positions [from, to), until `visit` returns false. */
   #visitChunks(range: KeyBounds, visit: (chunk: Chunk, from: number, to: number) => boolean): void {
     const from = spanOf(range.from);
     const to = range.to && spanOf(range.to);
@@ -245,19 +247,21 @@ export class SortedKeys {
   }
 
   #split(at: number, chunk: Chunk, position: number): void {
-    // Keys added in ascending order leave full chunks behind; other insertions split a chunk in
-    // half.
+    // Keys added in ascending order leave full chunks behind. Other insertions halve a chunk.
     const appended = at === this.#chunks.length - 1 && position === chunk.count - 1;
     const cut = appended ? position : chunk.count >>> 1;
     const right = chunk.slots.subarray(cut, chunk.count);
+
     let dead = 0;
     if (chunk.dead > 0) {
       for (const slot of right) {
         if (!this.#isAlive(slot)) dead++;
       }
     }
+
     chunk.codes ??= codesOf(this.#table, chunk);
-    this.#insertChunk(at + 1, right, dead).codes = chunk.codes?.slice().copyWithin(0, cut);
+    const added = this.#insertChunk(at + 1, right, dead);
+    added.codes = chunk.codes?.slice().copyWithin(0, cut);
     chunk.count = cut;
     chunk.dead -= dead;
   }
@@ -279,6 +283,7 @@ export class SortedKeys {
     const next = this.#chunks[at + 1];
     if (chunk === undefined || next === undefined) return;
     if (chunk.count + next.count > this.#slotsMax / 2) return;
+
     chunk.pendingDeletion?.mark(chunk);
     next.pendingDeletion?.mark(next);
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);
@@ -288,7 +293,7 @@ export class SortedKeys {
     this.#removeChunk(at + 1);
   }
 
-  /** Position in the chunk that `FirstKeys.find` has just returned. */
+  /** Finds the key's position in the chunk that `FirstKeys.find` has just returned. */
   #within(chunk: Chunk, key: ByteSpan): number {
     const { sharedWithLower, sharedWithUpper } = this.#firstKeys;
     return this.#lowerBound(chunk, key, sharedWithLower, sharedWithUpper);
@@ -330,7 +335,7 @@ export class SortedKeys {
   }
 }
 
-/** A bit for each slot, so that the marks of millions of keys fit the processor's cache. */
+/** Uses one bit per slot, so that the marks of millions of keys fit the processor's cache. */
 function bitsOf(slots: Uint32Array, slotEnd: number): Uint8Array {
   const bits = new Uint8Array((slotEnd >>> 3) + 1);
   for (let i = 0, { length } = slots; i < length; i++) {
@@ -340,20 +345,22 @@ function bitsOf(slots: Uint32Array, slotEnd: number): Uint8Array {
   return bits;
 }
 
-/** Writes the marked slots of a chunk to `found`, from `from` on. @returns the end of them. */
+/** Writes the marked slots of a chunk to `found`, from `from` on, and returns where they end. */
 function endMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from: number): number {
   const { slots, count } = chunk;
   let to = from;
   for (let i = 0; i < count; i++) {
     const slot = slots[i] ?? noKey;
-    if (((marks[slot >>> 3] ?? 0) & (1 << (slot & 7))) !== 0) found[to++] = slot;
+    if (((marks[slot >>> 3] ?? 0) & (1 << (slot & 7))) === 0) continue;
+    found[to] = slot;
+    to++;
   }
   chunk.dead += to - from;
   return to;
 }
 
 function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {
-  // One more slot than the limit, since a chunk is split only after it exceeded that.
+  // A chunk is split only after it has exceeded the limit, so it needs one more slot.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);
   return {

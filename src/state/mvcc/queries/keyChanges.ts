@@ -4,7 +4,7 @@ import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { StoreState } from "../state.ts";
 
 export interface KeyChange {
-  /** latin1. */
+  /** The key in latin1. */
   readonly key: string;
   readonly main: number;
   readonly sub: number;
@@ -16,13 +16,13 @@ export interface ChangesQuery {
   readonly keys: string | KeyBounds;
   /** The first revision. It must not be compacted. */
   readonly from: number;
-  /** Counts deleted keys too. */
+  /** The limit includes deleted keys. */
   readonly keysMax: number;
   readonly changesMax: number;
 }
 
 export interface FoundChanges {
-  /** In the order of revisions; undefined if a limit was exceeded. */
+  /** The changes in the order of revisions, or undefined if a limit was exceeded. */
   readonly changes: readonly KeyChange[] | undefined;
   /** The number of keys and changes that were visited. */
   readonly visited: number;
@@ -31,19 +31,28 @@ export interface FoundChanges {
 export function keyChanges({ index }: StoreState, query: ChangesQuery): FoundChanges {
   const { keys, from, keysMax, changesMax } = query;
   const slots: number[] = [];
-  if (typeof keys === "string") slots.push(index.findText(keys));
-  else index.visit(keys, (slot) => slots.push(slot) <= keysMax);
+  if (typeof keys === "string") {
+    slots.push(index.findText(keys));
+  } else {
+    index.visit(keys, (slot) => {
+      slots.push(slot);
+      return slots.length <= keysMax;
+    });
+  }
   if (slots.length > keysMax) return { changes: undefined, visited: slots.length };
+
   const changes: KeyChange[] = [];
   for (const slot of slots) {
     if (slot === noKey || index.main(slot) < from) continue;
     const key = index.text(slot);
     index.visitChanges(slot, Number.POSITIVE_INFINITY, (main, sub, version) => {
       if (main < from) return false;
-      return changes.push({ key, main, sub, isDeletion: version === 0 }) <= changesMax;
+      changes.push({ key, main, sub, isDeletion: version === 0 });
+      return changes.length <= changesMax;
     });
     if (changes.length > changesMax) break;
   }
+
   const visited = slots.length + changes.length;
   if (changes.length > changesMax) return { changes: undefined, visited };
   return { changes: changes.sort((a, b) => a.main - b.main || a.sub - b.sub), visited };

@@ -11,7 +11,7 @@ import type { HeldRows, RowSource, RowSteps } from "./rowSource.ts";
 
 interface Changes {
   readonly state: StoreState;
-  /** In ascending order of keys. */
+  /** The changed slots, in ascending order of keys. */
   readonly slots: SlotList | readonly number[];
   /** Revision of the first change; the others follow with consecutive sub-revisions. */
   readonly main: number;
@@ -19,7 +19,7 @@ interface Changes {
 }
 
 export class PreviousRows {
-  /** Those that were read at once. */
+  /** The rows that were read immediately. */
   readonly rows: Uint8Array[] = [];
   readonly #budget: ReadBudget | undefined;
   #later: Changes | undefined;
@@ -40,15 +40,18 @@ export class PreviousRows {
     const sub = state.index.sub(slot);
     if (this.#slots !== undefined) {
       this.#slots.push(slot);
-    } else if (
-      this.#budget !== undefined &&
-      (state.rows.mayWait(main, sub) || !this.#budget.takeKeys(1))
-    ) {
+      return;
+    }
+
+    const budget = this.#budget;
+    const mustReadLater =
+      budget !== undefined && (state.rows.mayWait(main, sub) || !budget.takeKeys(1));
+    if (mustReadLater) {
       this.#slots = [slot];
       this.addLong(state, this.#slots, change);
     } else {
       const row = state.rows.read(main, sub);
-      this.#budget?.noteBytes(row.length);
+      budget?.noteBytes(row.length);
       this.rows.push(row);
     }
   }
@@ -62,11 +65,12 @@ export class PreviousRows {
     this.#later = { state, slots, ...first };
   }
 
-  /** Call it after the last change. @returns all rows; undefined if `rows` is complete. */
+  /** Call it after the last change. Returns all rows, or undefined if `rows` is complete. */
   hold(): HeldRows | undefined {
     const changes = this.#later;
     const rows = this.rows;
     if (changes === undefined) return undefined;
+
     const { state, slots, main } = changes;
     const source: RowSource = {
       isLost: () => state.isReplaced,
@@ -103,6 +107,7 @@ class PreviousRowSteps implements RowSteps {
     const cursor = this.#cursor;
     const { length } = this.#changes.slots;
     for (const row of this.#earlierRows.splice(0)) rows.push(row);
+
     cursor.beginStep(bounds);
     for (; this.#next < length && !cursor.isStepOver; this.#next++) {
       cursor.advance();

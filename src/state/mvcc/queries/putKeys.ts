@@ -19,9 +19,11 @@ export function keysPutAfter(
   const starts = [{ main: revision + 1, sub: 0 }];
   for (const start of starts) {
     visitHistory({ engine, recent }, start, (main, sub, stored) => {
-      if (++rows > rowsMax) return false;
+      rows++;
+      if (rows > rowsMax) return false;
       if (!isTombstone(stored)) keys.add(rowKeyText(rowOfStored(stored)));
-      // Continue behind the tombstones of a long deletion.
+
+      // Continue after the tombstones of a long deletion.
       const skipped = recent.runRowsAt(main, sub);
       if (skipped > 0) starts.push({ main, sub: sub + skipped });
       return skipped === 0;

@@ -5,11 +5,11 @@ import type { KeyBounds } from "../index/sortedKeys.ts";
 /** The fields of a RangeRequest that the store uses, with the protocol's numbers. */
 export interface RangeQuery {
   readonly key: Uint8Array;
-  /** Empty: only `key`. One zero byte: all keys from `key` on. */
+  /** An empty end selects only `key`, and a single zero byte selects all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
-  /** 0 or less: no limit. */
+  /** A value of 0 or less means no limit. */
   readonly limit: number;
-  /** 0 or less: the current revision. */
+  /** A value of 0 or less means the current revision. */
   readonly revision: number;
   readonly sortOrder: number;
   readonly sortTarget: number;

@@ -22,20 +22,21 @@ export class RangeSteps {
   readonly #range: KeyBounds;
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
-  /** Undefined if the response is in the order of keys. */
+  /** The sorter is undefined if the response is in the order of keys. */
   readonly #topResults: TopResults | undefined;
   /** Number of matching keys after which only counting is left. */
   readonly #matchingKeysMax: number;
   /** Whether the keys were counted at the start. */
   readonly #wasCountedAtStart: boolean;
+
   #count: number;
   #matched = 0;
   #returnedCount = 0;
   /** Key at which the next step continues; undefined if nothing relevant is left. */
   #nextKey: Uint8Array | undefined;
-  /** Its positions are the keys, and then the sorted results. */
+  /** The cursor's positions are the keys, and then the sorted results. */
   readonly #cursor: RowCursor;
-  /** The next sorted results, whose rows were asked for; the first one is last. */
+  /** The next sorted results, whose rows have been requested, in reverse order. */
   readonly #wantedResults: Match[] = [];
   #endsWithRow = false;
   /**
@@ -45,7 +46,7 @@ export class RangeSteps {
 
   /**
    * @param revision must not be compacted or in the future.
-   * @param subEnd within a transaction: its changes from this sub revision on are not seen.
+   * @param subEnd hides the changes of the open transaction from this sub-revision on.
    */
   constructor(state: StoreState, query: RangeQuery, revision: number, subEnd?: number) {
     const { limit, sortOrder } = query;
@@ -58,10 +59,13 @@ export class RangeSteps {
     this.#subRevisionEnd = subEnd;
     this.#range = keyRange(query.key, query.rangeEnd);
     this.#nextKey = this.#range.from;
-    this.#rowsMax = query.countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
+
+    if (query.countOnly) this.#rowsMax = 0;
+    else this.#rowsMax = limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilter = hasFilter(query);
     this.#wasCountedAtStart = revision === state.revision;
     this.#count = this.#wasCountedAtStart ? state.index.countAlive(this.#range) : 0;
+
     const isDown = sortOrder === Order.descend;
     const isByKey = query.countOnly || (query.sortTarget === Target.key && !isDown);
     // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
@@ -105,10 +109,14 @@ export class RangeSteps {
    */
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
     const best = this.#topResults;
-    if (best?.needsPruning === true) best.pick(bounds.rows);
-    else if (!this.#cursor.beginStep(bounds)) return true;
-    else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
-    else if (best !== undefined) return this.#returnResults(best, rows);
+    if (best?.needsPruning === true) {
+      best.pick(bounds.rows);
+    } else {
+      if (!this.#cursor.beginStep(bounds)) return true;
+      if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
+      else if (best !== undefined) return this.#returnResults(best, rows);
+    }
+
     if (this.#nextKey !== undefined || best !== undefined) return true;
     if (this.#unread !== undefined && this.#cursor.isStepOver) return true;
     this.#returnUnread(rows);
@@ -116,7 +124,7 @@ export class RangeSteps {
   }
 
   /**
-   * Replaces all steps, for a few rows. They pass through the cache, and may wait for the disk.
+   * Reads a few rows without steps. They pass through the cache, and may wait for the disk.
    * @throws what `size` throws.
    */
   readAtOnce(size?: ResponseBytes): readonly Uint8Array[] {
@@ -128,6 +136,7 @@ export class RangeSteps {
       size?.add(row, read);
       rows.push(row);
     };
+
     const matches: Match[] = [];
     this.#state.index.visit(this.#range, (slot) => {
       const version = this.#select(slot);
@@ -136,6 +145,7 @@ export class RangeSteps {
       else matches.push(this.#matchOf(version));
       return true;
     });
+
     // In the descending order of keys, only the last matches can be returned.
     const candidates =
       this.#query.sortTarget === Target.key ? matches.slice(-this.#rowsMax) : matches;
@@ -151,21 +161,27 @@ export class RangeSteps {
     const isSorted = this.#topResults !== undefined;
     let rowsLeft = (isSorted ? this.#matchingKeysMax : this.#rowsMax) - this.#matched;
     if (rowsLeft <= 0 || (isSorted && this.#query.sortTarget !== Target.value)) return;
+
     this.#state.index.visit({ from, to: this.#range.to }, (slot) => {
       const version = this.#versionOf(slot);
       const isRead = version !== undefined && (!this.#hasFilter || passes(this.#query, version));
-      return list(isRead ? version : undefined) && (!isRead || --rowsLeft > 0);
+      if (!isRead) return list(undefined);
+      if (!list(version)) return false;
+      rowsLeft--;
+      return rowsLeft > 0;
     });
   }
 
   #listResults(list: ListRow): void {
     if (this.#unread !== undefined) list(this.#unread);
+
     const wanted = this.#wantedResults;
     while (this.#returnedCount + wanted.length < this.#rowsMax) {
       const match = this.#topResults?.take();
       if (match === undefined) break;
       wanted.push(match);
-      if (!list(match.row.length > 0 ? undefined : { modified: match.main, sub: match.sub })) break;
+      const unread = match.row.length > 0 ? undefined : { modified: match.main, sub: match.sub };
+      if (!list(unread)) break;
     }
     wanted.reverse();
   }
@@ -187,11 +203,13 @@ export class RangeSteps {
         this.#nextKey = copyOf(index.key(slot));
         return false;
       }
+
       this.#cursor.advance();
       const version = this.#select(slot);
       if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
+
     if (this.#nextKey === undefined) this.#cursor.skipListed();
     this.#topResults?.add(matches);
   }
@@ -200,11 +218,12 @@ export class RangeSteps {
     return !this.#wasCountedAtStart || this.#matched < this.#matchingKeysMax;
   }
 
-  /** Counts a key. @returns its version if the response may contain it. */
+  /** Counts a key, and returns its version if the response may contain it. */
   #select(slot: number): KeyVersion | undefined {
     const version = this.#versionOf(slot);
     if (version === undefined) return undefined;
     if (!this.#wasCountedAtStart) this.#count++;
+
     if (this.#matched >= this.#matchingKeysMax) return undefined;
     if (this.#hasFilter && !passes(this.#query, version)) return undefined;
     this.#matched++;
@@ -254,6 +273,7 @@ export class RangeSteps {
       if (cursor.isStepOver) return true;
       const match = this.#wantedResults.pop() ?? best.take();
       if (match === undefined) break;
+
       cursor.advance();
       const hasRow = match.row.length > 0;
       if (hasRow) cursor.count(match.row.length);

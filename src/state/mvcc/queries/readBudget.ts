@@ -1,10 +1,6 @@
-// What a write may still read at once for its response, over all its operations. The member that
-// answers reads the rest in steps after the write. The writes of a batch share the bytes, since all
-// their responses are in memory together.
+// Limits how much a write reads immediately for its response, over all its operations. The member that responds reads the rest in steps after the write. The writes of a batch share the bytes, since all their responses are in memory together.
 
-/**
- * Each write adds this share of the bytes, so that any number of small responses is read at once.
- */
+/** Each write adds this share of the bytes, so any number of small responses is read at once. */
 const sharePerWrite = 1 / 256;
 
 interface Bounds {

@@ -1,5 +1,4 @@
-// Queries of the store. `RangeSteps` evaluates ranges; one key and the plain list have fast paths
-// here.
+// Queries of the store. `RangeSteps` evaluates ranges, except for the two fast paths here: a single key, and a plain list of current keys.
 
 import type { LeaseId, Revision } from "../../../base/brand.ts";
 import { copyOf, spanOf } from "../../../base/bytes.ts";
@@ -40,20 +39,23 @@ export class ReadView {
   }
 
   /**
-   * @param responseBytes the response that the rows belong to; undefined: no size limit.
+   * @param responseBytes measures the response. Without it, there is no size limit.
    * @throws {EtcdError} for a compacted or future revision, or if the response becomes too large.
    */
   range(query: RangeQuery, responseBytes?: ResponseBytes): RangeRows {
     const current = this.#state.revision;
     const rejection = this.rejectionAt(query.revision);
     if (rejection !== undefined) throw rejection;
+
     this.#state.counters.ranges++;
     this.#state.rows.attempt = responseBytes;
+
     const revision = query.revision <= 0 ? current : query.revision;
     if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
-    if (revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly))) {
-      return this.#listNow(query, responseBytes);
-    }
+    const isPlainList =
+      revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly));
+    if (isPlainList) return this.#listNow(query, responseBytes);
+
     const steps = this.steps(query, revision);
     return { rows: steps.readAtOnce(responseBytes), more: steps.more, count: steps.count };
   }
@@ -67,7 +69,7 @@ export class ReadView {
     return new RangeSteps(this.#state, query, revision, subEnd);
   }
 
-  /** The same range for repeated reading. */
+  /** Like `steps`, for a range that may be read repeatedly. */
   source(query: RangeQuery, revision: number, subEnd?: number): RowSource<RangeSteps> {
     // Within a transaction, it may need rows that later changes of the same revision replace.
     const heldRevision = subEnd === undefined ? revision : revision - 1;
@@ -81,6 +83,7 @@ export class ReadView {
   /** See `StateReader.wantRows`. */
   wantRows(read: RangesToRead, isAllowed?: (query: RangeQuery) => boolean): boolean {
     if (!this.#state.rows.isCold) return false;
+
     let mustFetch = false;
     for (const query of read.ranges()) {
       if (isAllowed?.(query) === false || this.rejectionAt(query.revision) !== undefined) continue;
@@ -105,17 +108,14 @@ export class ReadView {
     return this.#state.index.countDead(range);
   }
 
-  /** Why a range at `revision` (0 or less: the current one) cannot be read; undefined if it can. */
+  /** Returns the error for a read at `revision`, if any. 0 or less means the current revision. */
   rejectionAt(revision: number): typeof errCompacted | undefined {
     if (revision > this.#state.revision) return errFutureRevision;
     if (revision > 0 && revision < this.#state.compacted) return errCompacted;
     return undefined;
   }
 
-  /**
-   * The row of a key (latin1) at a revision that is not compacted; undefined if the key did not
-   * exist.
-   */
+  /** Returns the row of a key (latin1) at an uncompacted revision, if the key existed then. */
   rowAt(key: string, revision: Revision): Uint8Array | undefined {
     const version = this.versionAt(key, revision);
     return version === undefined ? undefined : this.rowOf(version);
@@ -165,10 +165,12 @@ export class ReadView {
     let next: Uint8Array | undefined;
     let seen = 0;
     index.visit(range, (slot) => {
-      if (seen++ === keysMax) {
+      if (seen === keysMax) {
         next = copyOf(index.key(slot));
         return false;
       }
+
+      seen++;
       const version = index.at(slot, revision);
       if (version !== undefined) versions.push(version);
       return true;
@@ -185,7 +187,7 @@ export class ReadView {
     index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
   }
 
-  /** The same, but creates the text of a key only on request. */
+  /** Like `visitKeys`, but creates the text of a key only on request. */
   visitVersions(
     range: KeyBounds,
     visit: (key: () => string, version: KeyVersion | undefined) => boolean,
@@ -208,6 +210,7 @@ export class ReadView {
     const { index } = this.#state;
     const slot = index.findText(key);
     if (slot === noKey) return undefined;
+
     const put = index.at(slot, upTo);
     if (put !== undefined) return { revision: put.modified, version: put.version };
     const revision = index.lastDeletion(slot, upTo);
@@ -247,6 +250,7 @@ export class ReadView {
     const version = index.at(slot, revision);
     if (version === undefined) return nothing;
     if (query.countOnly || !passes(query, version)) return { rows: noRows, more: false, count: 1 };
+
     const read = rows.read(version.modified, version.sub);
     const row = query.keysOnly ? withoutValue(read) : read;
     responseBytes?.add(row, read);
@@ -258,6 +262,7 @@ export class ReadView {
     const { index, rows: source } = this.#state;
     const range = keyRange(query.key, query.rangeEnd);
     if (query.countOnly) return { ...nothing, count: index.countAlive(range) };
+
     const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
     const rows: Uint8Array[] = [];
     let more = false;
@@ -265,6 +270,7 @@ export class ReadView {
       if (!index.isAlive(slot)) return true;
       more = rows.length === rowsMax;
       if (more) return false;
+
       this.#state.countWork();
       const row = source.read(index.main(slot), index.sub(slot));
       responseBytes?.add(row);

@@ -5,7 +5,7 @@ export class ResponseBytes {
   bytes = 0;
   protected readonly bytesMax: number;
 
-  /** @param bytesMax for all rows in the response, over all its ranges. */
+  /** @param bytesMax limits all rows in the response, over all its ranges. */
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
   }
@@ -33,10 +33,7 @@ export class ResponseBytes {
 /** Whoever creates a `ReadAttempt` catches this, and starts the read again in steps. */
 export const errNeedsSteps = new Error("the read is too long for one step");
 
-/**
- * Ends a read in one step when it has read too many bytes, returned or not, or has waited for the
- * disk.
- */
+/** Aborts a single-step read that has read too many bytes, whether it returns them or not, or that has waited for the disk. */
 export class ReadAttempt extends ResponseBytes {
   #hasWaited = false;
 

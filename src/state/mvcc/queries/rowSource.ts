@@ -1,5 +1,4 @@
-// Rows of the history that can be read from their beginning any number of times, while they are
-// held.
+// Rows of the history that can be read any number of times while they are held.
 import type { HoldingResponse } from "../revisionHolds.ts";
 import type { StepBounds } from "../rows/rowCursor.ts";
 
@@ -23,16 +22,13 @@ export interface RowSteps {
   step(bounds: StepBounds, rows: Uint8Array[]): boolean;
 }
 
-/**
- * Rows for the response to a write, which are read after it. Compaction waits until they are
- * released.
- */
+/** Rows for a write's response, which are read after it. Compaction waits for their release. */
 export interface HeldRows {
   readonly source: RowSource;
-  /** The first reading. */
+  /** The first pass over the rows. */
   readonly steps: RowSteps;
   readonly keysToVisit: number;
-  /** Set if not every key has a row to read. */
+  /** This is set if not every key has a row to read. */
   readonly keysPerStep?: number;
   readonly release: () => void;
 }

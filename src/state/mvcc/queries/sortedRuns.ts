@@ -1,19 +1,17 @@
-// Sorts finds that arrive in steps: those of one step form a sorted run, and the runs are merged
-// while finds are taken. Runs consist of plain numbers and bytes: for the garbage collector, a
-// million finds are a few hundred objects.
+// Sorts matches that arrive in steps: those of one step form a sorted run, and the runs are merged while matches are taken. Runs consist of plain numbers and bytes, so the garbage collector sees a million matches as a few hundred objects.
 import { compareBytes, emptyBytes, totalBytes } from "../../../base/bytes.ts";
 import { MergedRuns, type Run } from "../../../base/collections/mergedRuns.ts";
 import { rowValue } from "../../../protocol/proto/row.ts";
 
-/** A class, since V8 allocates literals slowly once a field has held both kinds of number. */
+/** This is a class because V8 allocates literals slowly once a field has held both small integers and doubles. */
 export class Match {
   /** Sort key; for values, a number made from their first bytes. */
   readonly rank: number;
-  /** Order of finds that are otherwise equal, ascending. */
+  /** Matches that are otherwise equal are in ascending order of this number. */
   readonly tieBreaker: number;
   readonly main: number;
   readonly sub: number;
-  /** Empty unless rows are sorted by value. */
+  /** The row is empty unless rows are sorted by value. */
   readonly row: Uint8Array;
 
   constructor(
@@ -49,17 +47,17 @@ export class SortedRuns {
     this.#isDescending = isDescending;
   }
 
-  /** Number of finds that were not taken yet. */
+  /** The number of matches that have not been taken. */
   get count(): number {
     return this.#count;
   }
 
-  /** Size of their rows. */
+  /** The size of the remaining matches' rows. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds the finds of one step, a few hundred or thousand, and sorts the array in place. */
+  /** Adds the matches of one step, a few hundred or thousand, and sorts the array in place. */
   add(matches: Match[]): void {
     if (matches.length === 0) return;
     matches.sort((a, b) => this.compare(a, b));
@@ -68,7 +66,7 @@ export class SortedRuns {
     this.#runs.add(new PackedRun(matches));
   }
 
-  /** The next find in order; undefined if all were taken. */
+  /** Returns the next match in order, or undefined if all were taken. */
   take(): Match | undefined {
     const next = this.#runs.take();
     if (next === undefined) return undefined;
@@ -81,8 +79,9 @@ export class SortedRuns {
    * Negative if `a` comes first. Equal ranks stay in the order of keys; etcd does not specify this.
    */
   compare(a: Match, b: Match): number {
-    const up = a.rank - b.rank || compareRows(a.row, b.row);
-    return (this.#isDescending ? -up : up) || a.tieBreaker - b.tieBreaker;
+    const order = a.rank - b.rank || compareRows(a.row, b.row);
+    if (order === 0) return a.tieBreaker - b.tieBreaker;
+    return this.#isDescending ? -order : order;
   }
 }
 
@@ -90,21 +89,22 @@ function compareRows(a: Uint8Array, b: Uint8Array): number {
   return a.length === 0 ? 0 : compareBytes(rowValue(a), rowValue(b));
 }
 
-/** Numbers stored for each find. */
+/** How many numbers are stored for each match. */
 const fields = 5;
 
 class PackedRun implements Run<Match> {
-  /** For each find: rank, place, main, sub, and the end of its row. */
+  /** Each match's rank, tie-breaker, main and sub revision, and the end of its row. */
   readonly #numbers: Float64Array;
   readonly #rows: ArrayBuffer;
   #at = 0;
   next: Match;
 
-  /** @param matches sorted, not empty. */
+  /** @param matches must be sorted and not empty. */
   constructor(matches: readonly Match[]) {
     this.#numbers = new Float64Array(fields * matches.length);
     const bytes = totalBytes(matches.map(({ row }) => row));
     this.#rows = new ArrayBuffer(bytes);
+
     const rows = new Uint8Array(this.#rows);
     let end = 0;
     for (const [at, { rank, tieBreaker: place, main, sub, row }] of matches.entries()) {
@@ -112,6 +112,7 @@ class PackedRun implements Run<Match> {
       end += row.length;
       this.#numbers.set([rank, place, main, sub, end], fields * at);
     }
+
     this.next = this.#find();
   }
 

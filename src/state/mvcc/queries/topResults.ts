@@ -1,8 +1,7 @@
-// Keeps the first finds in sort order, up to a limit, while further ones arrive, with little memory
-// for those that will not be returned.
+// Keeps the first matches in sort order, up to a limit, while further ones arrive. It uses little memory for those that will not be returned.
 import { type Match, SortedRuns } from "./sortedRuns.ts";
 
-/** Finds and bytes beyond twice the needed ones, before a clean-up pays off. */
+/** Pruning pays off once there are this many matches or bytes beyond twice the needed amount. */
 const spareMatches = 8_192;
 const spareBytes = 4 << 20;
 /** The memory of a `Match` without its row. */
@@ -12,14 +11,14 @@ export class TopResults {
   readonly #isDescending: boolean;
   readonly #limit: number;
   #runs: SortedRuns;
-  /** During a clean-up: the best finds of `#runs`, which they will replace. */
+  /** Pruning collects the best matches of `#runs` here, and then replaces `#runs` with them. */
   #retainedRuns: SortedRuns | undefined;
-  /** Size of the rows after the last clean-up. */
+  /** The size of the rows after the last pruning. */
   #retainedBytes = 0;
-  /** The last find that can still be returned: enough better ones are known. */
+  /** The last match that can still be returned, since enough better ones are known. */
   #cutoffMatch: Match | undefined;
 
-  /** @param parts.limit number of finds to return; may be infinite. */
+  /** @param parts.limit the number of matches to return, which may be infinite. */
   constructor({ isDown, limit }: { readonly isDown: boolean; readonly limit: number }) {
     this.#isDescending = isDown;
     this.#limit = limit;
@@ -35,7 +34,7 @@ export class TopResults {
     return this.#runs.bytes + matchBytes * this.#runs.count;
   }
 
-  /** Whether `pick` must be called before more finds are added. */
+  /** Whether `pick` must be called before more matches are added. */
   get needsPruning(): boolean {
     if (this.#retainedRuns !== undefined) return true;
     const { count, bytes } = this.#runs;
@@ -46,12 +45,12 @@ export class TopResults {
   /** Takes ownership of the array. */
   add(matches: Match[]): void {
     const worst = this.#cutoffMatch;
-    const isGood = (find: Match): boolean =>
-      worst === undefined || this.#runs.compare(find, worst) < 0;
+    const isGood = (match: Match): boolean =>
+      worst === undefined || this.#runs.compare(match, worst) < 0;
     this.#runs.add(worst === undefined ? matches : matches.filter(isGood));
   }
 
-  /** The results if these are all finds. Takes ownership of the array. */
+  /** Selects the results from a complete list of matches. Takes ownership of the array. */
   firstOf(matches: Match[]): readonly Match[] {
     const runs = this.#runs;
     // etcd's clients ask for the first or last key of a lock's queue.
@@ -61,26 +60,28 @@ export class TopResults {
     return matches.sort((a, b) => runs.compare(a, b)).slice(0, this.#limit);
   }
 
-  /** One step of reducing the finds to the limit. */
+  /** Does one step of pruning the matches to the limit. */
   pick(max: number): void {
     this.#retainedRuns ??= new SortedRuns(this.#isDescending);
     const best: Match[] = [];
     const wanted = Math.min(max, this.#limit - this.#retainedRuns.count);
     while (best.length < wanted) {
-      const find = this.#runs.take();
-      if (find === undefined) break;
-      best.push(find);
+      const match = this.#runs.take();
+      if (match === undefined) break;
+      best.push(match);
     }
+
     const last = best.at(-1);
     this.#retainedRuns.add(best);
     if (this.#retainedRuns.count < this.#limit) return;
+
     this.#cutoffMatch = last;
     this.#runs = this.#retainedRuns;
     this.#retainedBytes = this.#runs.bytes;
     this.#retainedRuns = undefined;
   }
 
-  /** The next find in order, after all were added; undefined at the end. */
+  /** Returns the next match in order, or undefined at the end. All must have been added. */
   take(): Match | undefined {
     return this.#runs.take();
   }

@@ -5,8 +5,7 @@
 // sizes in that order (rowBatch.ts). It keeps one open prefix per level and the top entries of each
 // list, and is exact for any number of prefixes.
 //
-// Counters per prefix would add work to every write, and would fix the separator and depth in
-// advance.
+// Counters per prefix would add work to every write, and need a fixed separator and depth.
 import { copyOf } from "../../../base/bytes.ts";
 import { fullMemoryLimits } from "../../../base/memory/memoryLimits.ts";
 import type { Task } from "../../../base/task.ts";
@@ -20,7 +19,7 @@ import type { StoreState } from "../state.ts";
 export interface UsageBounds extends StepBounds {
   /** The sizes of about this many rows are read together. */
   readonly batchRows?: number;
-  /** Receives each counted row. `isLive`: it is the current value of its key. */
+  /** Receives each counted row. `isLive` says whether it is the current value of its key. */
   readonly onRow?: (keyBytes: number, valueBytes: number, isLive: boolean) => void;
 }
 
@@ -30,9 +29,10 @@ export class UsageScan {
   readonly #compacted: number;
   readonly #summary: UsageSummary;
   readonly #bounds: UsageBounds;
+
   /** Rows that are listed but not counted. They are held, so their keys keep their slots. */
   readonly #batch = new RowBatch();
-  /** If the changes of a key did not fit into a step: those up to this revision remain. */
+  /** If a key's changes did not fit into a step, those up to this revision remain. */
   #unlistedRevision: number | undefined;
   /** Keys and rows that the current step has listed. */
   #listed = 0;
@@ -62,6 +62,7 @@ export class UsageScan {
           if (this.#batch.count >= batchRows) yield* this.#countBatch();
         }
       }
+
       yield* this.#countBatch();
       if (this.#key !== undefined) this.#summary.add(this.#key.counts);
       return { revision: this.#revision, ...this.#summary.finish() };
@@ -86,11 +87,12 @@ export class UsageScan {
     return this.#listed >= this.#bounds.keys;
   }
 
-  /** Lists the newest row first. @returns false if the next step must continue with this key. */
+  /** Lists a key's rows, newest first. Returns false if the next step must continue with it. */
   #listRowsOf(slot: number): boolean {
     // An unfinished key has changes after the held revision, so it is still the first in the range.
     const revision = this.#unlistedRevision ?? this.#revision;
     this.#unlistedRevision = undefined;
+
     let previousMain = 0;
     this.#state.index.visitChanges(slot, revision, (main, sub, version) => {
       const isCompacted = main <= this.#compacted;
@@ -99,11 +101,13 @@ export class UsageScan {
         this.#unlistedRevision = main;
         return false;
       }
+
       this.#batch.add(slot, main, sub, version);
       previousMain = main;
       this.#listed++;
       return !isCompacted;
     });
+
     if (previousMain === 0) this.#listed++;
     return this.#unlistedRevision === undefined;
   }
@@ -124,8 +128,10 @@ export class UsageScan {
       const key = this.#state.index.key(slot);
       this.#key = { slot, bytes: key.to - key.from, counts: emptyKeyCounts(key) };
     }
+
     const { bytes, counts } = this.#key;
-    const isLive = counts.revisions++ === 0 && version > 0;
+    const isLive = counts.revisions === 0 && version > 0;
+    counts.revisions++;
     this.#bounds.onRow?.(bytes, valueBytes, isLive);
     if (isLive) {
       counts.liveBytes = bytes + valueBytes;

@@ -11,8 +11,7 @@ interface Page {
   /** Bits of main revisions whose sub revision 0 is dead. */
   readonly bits: Int32Array;
   /**
-   * Bits of the other rows, 32 sub revisions to a word. A word is named by its first row: offset of
-   * the main revision in the page × 2^32 + sub.
+   * Bits of the other rows, 32 sub revisions to a word. A word's key identifies its first row: the offset of the main revision in the page × 2^32 + sub.
    */
   readonly others: Map<number, number>;
 }
@@ -21,9 +20,9 @@ interface Page {
 interface OpenPage {
   readonly number: number;
   readonly page: Page;
-  /** Names of the words of its other rows, ascending. */
+  /** The keys of `page.others`, ascending. */
   readonly wordKeys: Float64Array;
-  /** Position in the bits, and in the names. */
+  /** The current positions in `page.bits` and in `wordKeys`. */
   position: number;
   next: number;
 }
@@ -37,7 +36,7 @@ export class DeadRows {
     return this.#count;
   }
 
-  /** Not allowed while rows are being taken. */
+  /** Do not call it while rows are being taken. */
   add(main: number, sub: number): void {
     const number = Math.floor(main / pageRevisions);
     const place = main - number * pageRevisions;
@@ -46,6 +45,7 @@ export class DeadRows {
       page = { bits: new Int32Array(pageRevisions / 32), others: new Map() };
       this.#pages.set(number, page);
     }
+
     if (sub === 0) {
       page.bits[place >>> 5] = (page.bits[place >>> 5] ?? 0) | (1 << (place & 31));
     } else {
@@ -73,6 +73,7 @@ export class DeadRows {
         this.#openPage = undefined;
         continue;
       }
+
       const word = page.bits[place >>> 5] ?? 0;
       const other = open.wordKeys[open.next];
       if ((word & (1 << (place & 31))) !== 0) {
@@ -83,9 +84,11 @@ export class DeadRows {
         give(open.number * pageRevisions + place, takeSub(open, other));
         count++;
       } else {
-        open.position = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
+        const canSkipWord = word === 0 && other === undefined;
+        open.position = canSkipWord ? (place | 31) + 1 : place + 1;
       }
     }
+
     this.#count -= count;
     if (this.#count === 0) this.#close();
     return count;
@@ -101,13 +104,14 @@ export class DeadRows {
     const number = minOf(this.#pages.keys());
     const page = this.#pages.get(number);
     if (page === undefined) return undefined;
-    const names = new Float64Array(page.others.keys()).sort();
-    this.#openPage = { number, page, wordKeys: names, position: 0, next: 0 };
+
+    const wordKeys = new Float64Array(page.others.keys()).sort();
+    this.#openPage = { number, page, wordKeys, position: 0, next: 0 };
     return this.#openPage;
   }
 }
 
-/** Removes the lowest row of the next word. @returns its sub revision. */
+/** Removes the lowest row of the next word, and returns its sub revision. */
 function takeSub(open: OpenPage, name: number): number {
   const word = open.page.others.get(name) ?? 0;
   const lowest = word & -word;

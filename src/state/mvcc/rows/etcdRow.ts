@@ -26,7 +26,7 @@ export function etcdValueOf(stored: Uint8Array): Uint8Array {
   return isTombstone(stored) ? rowKeyField(row) : row;
 }
 
-/** The length of `etcdValueOf`. */
+/** The length of the value as etcd stores it. */
 export function etcdValueBytes(stored: Uint8Array): number {
   return isTombstone(stored) ? etcdValueOf(stored).length : stored.length - 1;
 }

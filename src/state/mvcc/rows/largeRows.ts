@@ -3,7 +3,7 @@
 import { fullMemoryLimits } from "../../../base/memory/memoryLimits.ts";
 
 export class LargeRows {
-  /** By revision; the least recently used row is first. */
+  /** The rows by revision, with the least recently used one first. */
   readonly #rows = new Map<string, Uint8Array>();
   ownBytes: number;
   #bytesMax: number;
@@ -22,6 +22,7 @@ export class LargeRows {
 
   get(main: number, sub: number): Uint8Array | undefined {
     if (this.#bytes === 0) return undefined;
+
     const revision = `${main}.${sub}`;
     const row = this.#rows.get(revision);
     if (row !== undefined) {

@@ -10,7 +10,7 @@ const runsMax = 4;
 interface Runs {
   /** The key after each fetched run that the reader has not passed. */
   readonly ends: Uint8Array[];
-  /** No more can be fetched. */
+  /** Whether there is nothing more to fetch. */
   isComplete: boolean;
 }
 
@@ -19,7 +19,7 @@ export class ReadAhead {
   readonly #onWanted: (ahead: ReadAhead) => void;
   #position: Uint8Array | undefined;
   #runs: Runs = { ends: [], isComplete: false };
-  /** Set while a fetch is in progress. */
+  /** The list exists only while a fetch is in progress. */
   #listeners: (() => void)[] | undefined;
 
   /** @param onWanted called when the reader must wait. */
@@ -41,25 +41,30 @@ export class ReadAhead {
       this.#position = undefined;
       return false;
     }
+
     if (this.#position === undefined || precedes(key, this.#position)) {
       this.#runs = { ends: [], isComplete: false };
     }
     const position = copyBytes(key);
     this.#position = position;
+
     const { ends, isComplete } = this.#runs;
     if (isComplete) return false;
     while (ends[0] !== undefined && !precedes(key, ends[0])) ends.shift();
     if (this.#listeners === undefined && ends.length < runsMax) {
       this.#fetch(this.#cold, ends.at(-1) ?? position);
     }
+
     if (ends.length >= runsMin) return false;
     this.#onWanted(this);
     return true;
   }
 
-  /** Calls `done` after the fetch in progress. @returns false if there is none. */
+  /** Calls `done` after the fetch in progress. Returns false if there is none. */
   afterFetch(done: () => void): boolean {
-    return this.#listeners?.push(done) !== undefined;
+    if (this.#listeners === undefined) return false;
+    this.#listeners.push(done);
+    return true;
   }
 
   #fetch(cold: ColdReads, from: Uint8Array): void {

@@ -63,9 +63,7 @@ interface RowSpan {
   readonly end: number;
 }
 
-/**
- * The rows of a run are created for a batch, and `pendingBytes` omits them. Larger ones shorten it.
- */
+/** The expected size of a row of a run. Such rows are created for a batch, and `pendingBytes` omits them, so a batch takes fewer if they are larger. */
 const runRowBytes = 1_024;
 
 export class RecentRows {
@@ -74,18 +72,17 @@ export class RecentRows {
   #slabs = new Array<Slab | RowCopy>(slotsMin).fill(noSlab);
   #startOffsets = new Uint32Array(slotsMin);
   #lengths = new Uint32Array(slotsMin);
+
   #firstRevision: number;
   #writtenUpToRevision: number;
   #batchedUpToRevision: number;
   #nextRevision: number;
-  /**
-   * If `#writtenUpToRevision` or `#batchedUpToRevision` is reached only partially: the number of
-   * rows of that revision.
-   */
+  /** The number of rows of `#writtenUpToRevision` that are already written, and of `#batchedUpToRevision` that are already in a batch. */
   #writtenRowsOfPartialRevision = 0;
   #batchedRowsOfPartialRevision = 0;
   #isBatchInProgress = false;
-  /** Oldest first. */
+
+  /** The runs, oldest first. */
   readonly #runs: PlacedRun[] = [];
   readonly #copies = new Fifo<RowCopy>();
   #copiesInBatch: RowCopy[] = [];
@@ -94,10 +91,11 @@ export class RecentRows {
   /** Numbers of the oldest row and of the next one. */
   #firstRow = 0;
   #nextRow = 0;
+
   #retainedBytes = 0;
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
-  /** The part of it in runs, whose size the index limits, and in the values of copies. */
+  /** The part of `pendingBytes` in runs, whose size the index limits, and in copied values. */
   lazyBytes = 0;
   #bytesInBatch = 0;
   #lazyBytesInBatch = 0;
@@ -143,7 +141,8 @@ export class RecentRows {
   }
 
   #append(main: number, sub: number, slab: Slab | RowCopy, from: number, length: number): void {
-    const row = this.#nextRow++;
+    const row = this.#nextRow;
+    this.#nextRow++;
     if (sub === 0) {
       this.#open(main, row);
     } else {
@@ -152,11 +151,13 @@ export class RecentRows {
         "rows come in order",
       );
     }
+
     if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
     const slot = row & (this.#slabs.length - 1);
     this.#slabs[slot] = slab;
     this.#startOffsets[slot] = from;
     this.#lengths[slot] = length;
+
     this.#waitingRows++;
     this.pendingBytes += length + rowOverheadBytes;
   }
@@ -177,20 +178,19 @@ export class RecentRows {
       main === this.#nextRevision - 1 && this.#nextRow === this.#rowOf(main, sub),
       "rows come in order",
     );
+
     this.#runs.push({ main, sub, run });
     this.#waitingRows += run.count;
     this.pendingBytes += run.bytes;
     this.lazyBytes += run.bytes;
   }
 
-  /**
-   * Whether rows of a run are not written yet. The data for creating them must be kept until then.
-   */
+  /** Whether a run has unwritten rows. The data for creating them must be kept meanwhile. */
   get hasRuns(): boolean {
     return this.#runs.length > 0;
   }
 
-  /** Main revision of the oldest such run, or copy; Infinity if there is none. */
+  /** The main revision of the oldest run or copy, or Infinity if there is none. */
   get firstLazy(): number {
     return Math.min(this.#runs[0]?.main ?? Infinity, this.#copies.first?.main ?? Infinity);
   }
@@ -239,6 +239,7 @@ export class RecentRows {
         row = end;
         sub = placed.sub + placed.run.count;
       }
+
       const end = this.#endOf(main);
       if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
       row = end;
@@ -251,12 +252,11 @@ export class RecentRows {
    * @returns false if a batch contains it; the engine must then delete it.
    */
   drop(main: number, sub: number): boolean {
-    if (
+    const isBatched =
       main < this.#batchedUpToRevision ||
-      (main === this.#batchedUpToRevision && sub < this.#batchedRowsOfPartialRevision)
-    ) {
-      return false;
-    }
+      (main === this.#batchedUpToRevision && sub < this.#batchedRowsOfPartialRevision);
+    if (isBatched) return false;
+
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
     this.#waitingRows--;
@@ -277,6 +277,7 @@ export class RecentRows {
     this.#isBatchInProgress = true;
     this.#batchedUpToRevision = this.#nextRevision;
     this.#batchedRowsOfPartialRevision = 0;
+
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     const rowsLeft = this.#waitingRows - rowsMax;
     let runBytesLeft = rowsMax * runRowBytes;
@@ -288,6 +289,7 @@ export class RecentRows {
         this.#batchedRowsOfPartialRevision = sub;
         return false;
       }
+
       this.#waitingRows--;
       this.#bytesInBatch += bytes;
       if (isCopy) {
@@ -301,20 +303,23 @@ export class RecentRows {
       visit(packedAt(place, main, sub));
       return true;
     };
+
     this.#visit(from, add);
     return this.#batchedUpToRevision === this.#nextRevision;
   }
 
-  /** The batch was written to the engine. */
+  /** Call it when the engine has written the batch. */
   flushed(): void {
     this.#isBatchInProgress = false;
     this.#writtenUpToRevision = this.#batchedUpToRevision;
     this.#writtenRowsOfPartialRevision = this.#batchedRowsOfPartialRevision;
+
     this.pendingBytes -= this.#bytesInBatch;
     this.#retainedBytes += this.#bytesInBatch;
     this.lazyBytes -= this.#lazyBytesInBatch;
     this.#bytesInBatch = 0;
     this.#lazyBytesInBatch = 0;
+
     for (const copy of this.#copiesInBatch) copy.onWritten();
     this.#copiesInBatch = [];
     while (
@@ -359,6 +364,7 @@ export class RecentRows {
       const slot = at & (this.#slabs.length - 1);
       const length = this.#lengths[slot] ?? dropped;
       if (length === dropped) continue;
+
       const slab = this.#slabs[slot] ?? noSlab;
       const bytes = length + rowOverheadBytes;
       if (slab instanceof RowCopy) {
@@ -390,6 +396,7 @@ export class RecentRows {
       if (!(slab instanceof RowCopy)) slab?.evictUpTo((this.#startOffsets[slot] ?? 0) + length);
       this.#slabs[slot] = noSlab;
     }
+
     while (this.#runs[0]?.main === this.#firstRevision) {
       this.#retainedBytes -= this.#runs.shift()?.run.bytes ?? 0;
     }
@@ -411,12 +418,14 @@ export class RecentRows {
     const slabs = new Array<Slab | RowCopy>(slots).fill(noSlab);
     const startOffsets = new Uint32Array(slots);
     const lengths = new Uint32Array(slots);
+
     for (let row = this.#firstRow; row < this.#nextRow - 1; row++) {
       const to = row & (slots - 1);
       slabs[to] = this.#slabs[row & mask] ?? noSlab;
       startOffsets[to] = this.#startOffsets[row & mask] ?? 0;
       lengths[to] = this.#lengths[row & mask] ?? dropped;
     }
+
     this.#slabs = slabs;
     this.#startOffsets = startOffsets;
     this.#lengths = lengths;

@@ -21,9 +21,7 @@ import { noSlab, Slab, type SpareBuffers } from "./slab.ts";
 export const RowFlag = { put: 1, tombstone: 2 } as const;
 export type RowFlag = (typeof RowFlag)[keyof typeof RowFlag];
 
-/**
- * Before each row in a slab: space for the engine's head and for the revision, and then the flag.
- */
+/** Each row in a slab is preceded by space for the engine's head and revision, and its flag. */
 export const rowPrefixBytes = rowHeadBytes + revisionKeyBytes + 1;
 
 /** Position of a row: bytes [from, to) of `slab`. */
@@ -101,6 +99,7 @@ export class RowWriter implements RowPlace {
       this.slab = this.#currentSlab;
       this.from = this.#freeOffset + rowPrefixBytes;
     }
+
     this.slab.bytes[this.from - 1] = flag;
     return this.from;
   }
@@ -123,10 +122,7 @@ export class RowWriter implements RowPlace {
   }
 }
 
-/**
- * The fields of a stored row that the index needs, read in one pass. One object serves for many
- * rows.
- */
+/** The fields of a stored row that the index needs, read in one pass. The object is reused. */
 export class StoredHead implements RowHead {
   /** Position in the row that was read last. */
   readonly key = { bytes: emptyBytes, from: 0, to: 0 };
@@ -144,6 +140,7 @@ export class StoredHead implements RowHead {
     this.key.bytes = stored;
     this.key.from = 0;
     this.key.to = 0;
+
     for (let at = start + 1; at < end; ) {
       const tag = stored[at++] ?? 0;
       if (tag === RowTag.lease) {
@@ -151,6 +148,7 @@ export class StoredHead implements RowHead {
         at = afterVarint(stored, at);
         continue;
       }
+
       // Every other field starts with a number: its value or its length.
       let byte = stored[at++] ?? 0;
       let number = byte & 0x7f;
@@ -158,6 +156,7 @@ export class StoredHead implements RowHead {
         byte = stored[at++] ?? 0;
         number += (byte & 0x7f) * scale;
       }
+
       if (tag === RowTag.key) {
         this.key.from = at;
         this.key.to = at + number;

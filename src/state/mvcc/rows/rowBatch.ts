@@ -4,7 +4,7 @@ import type { Task } from "../../../base/task.ts";
 import type { ListRow, StepBounds } from "./rowCursor.ts";
 import type { Rows } from "./rows.ts";
 
-/** The places of one row. Its value's size replaces its sub revision. */
+/** The offsets of a row's numbers. Once read, the size of its value replaces its sub revision. */
 const Field = { slot: 0, version: 1, main: 2, sub: 3, valueBytes: 3 } as const;
 const fields = 4;
 /** If one stored row in so many is listed, reading all is faster than fetching each. */
@@ -23,12 +23,14 @@ export class RowBatch {
 
   /** @param version 0 for a deletion. */
   add(slot: number, main: number, sub: number, version: number): void {
-    const at = fields * this.count++;
+    const at = fields * this.count;
+    this.count++;
     if (at === this.#numbers.length) {
       const larger = new Float64Array(2 * at);
       larger.set(this.#numbers);
       this.#numbers = larger;
     }
+
     this.#numbers[at + Field.slot] = slot;
     this.#numbers[at + Field.version] = version;
     this.#numbers[at + Field.main] = main;
@@ -51,7 +53,7 @@ export class RowBatch {
     return this.#get(row, Field.version);
   }
 
-  /** Valid after `readSizes`. */
+  /** The result is valid only after `readSizes`. */
   valueBytes(row: number): number {
     return this.#get(row, Field.valueBytes);
   }
@@ -60,14 +62,19 @@ export class RowBatch {
     const buckets = yield* this.#buckets(bounds.keys);
     const { firsts, nexts } = buckets;
     const ahead = this.count * denseOneIn >= rows.storedCount ? rows.readAhead() : undefined;
+
     let bucket = 0;
     let link = 0;
     const cursor = rows.cursor((list) => {
       if (ahead === undefined) this.#listRows(buckets, bucket, link, list);
     });
+
     for (; bucket < firsts.length; bucket++) {
       for (link = firsts[bucket] ?? 0; link > 0; link = nexts[link - 1] ?? 0) {
-        for (; cursor.isStepOver; cursor.beginStep(bounds)) yield;
+        while (cursor.isStepOver) {
+          yield;
+          cursor.beginStep(bounds);
+        }
         if (ahead !== undefined && link === firsts[bucket]) {
           while (rows.wantFrom(ahead, this.#get(link - 1, Field.main), 0)) yield;
         }
@@ -79,11 +86,8 @@ export class RowBatch {
 
   /** Lists the rows from a link on. */
   #listRows({ firsts, nexts }: Buckets, fromBucket: number, from: number, list: ListRow): void {
-    for (
-      let [bucket, link] = [fromBucket, from];
-      bucket < firsts.length;
-      link = firsts[++bucket] ?? 0
-    ) {
+    for (let bucket = fromBucket; bucket < firsts.length; bucket++) {
+      let link = bucket === fromBucket ? from : (firsts[bucket] ?? 0);
       for (; link > 0; link = nexts[link - 1] ?? 0) {
         const row = {
           modified: this.#get(link - 1, Field.main),
@@ -94,15 +98,13 @@ export class RowBatch {
     }
   }
 
-  /**
-   * Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in
-   * steps.
-   */
+  /** Distributes the rows over equal ranges of revisions. Unlike a sort, this is easy to pause. */
   *#buckets(stepRows: number): Task<Buckets> {
     const { count } = this;
     const firsts = new Uint32Array(count);
     const nexts = new Uint32Array(count);
     const revisions = this.#mainMax - this.#mainMin + 1;
+
     for (let row = count - 1; row >= 0; row--) {
       const bucket = Math.floor(((this.#get(row, Field.main) - this.#mainMin) / revisions) * count);
       nexts[row] = firsts[bucket] ?? 0;

@@ -21,7 +21,7 @@ export interface ValueSource {
 interface RowCopyParts {
   readonly head: RowHead;
   readonly sub: number;
-  /** latin1, one character per byte. */
+  /** The key in latin1, one character per byte. */
   readonly key: string;
   readonly lease: LeaseId;
   readonly source: ValueSource;
@@ -46,7 +46,7 @@ export class RowCopy implements RowHead {
     this.#key = key;
   }
 
-  /** Its memory, and the value that is still to be written. */
+  /** The copy's memory, plus the size of the value that is still to be written. */
   get bytes(): number {
     return copyOverheadBytes + this.#key.length + this.source.valueBytes;
   }

@@ -36,11 +36,12 @@ const noBounds: StepBounds = { keys: noLimit, rows: noLimit, bytes: noLimit };
 export class RowCursor {
   readonly #rows: CursorRows;
   readonly #listNext: ((list: ListRow) => void) | undefined;
-  /** Positions from the current one on whose rows were asked for. */
+  /** The number of upcoming positions whose rows have been requested. */
   #listedLeft = 0;
   #bounds = noBounds;
   #keysMax = 0;
-  /** Counted within a step. */
+
+  /** These three counters restart with each step. */
   #keys = 0;
   #rowsRead = 0;
   #bytesRead = 0;
@@ -72,9 +73,10 @@ export class RowCursor {
   beginStep(bounds = noBounds): boolean {
     const mustFetch = this.wantRows();
     this.#bounds = bounds;
-    this.#keysMax = mustFetch
-      ? 0
-      : Math.min(bounds.keys, this.#rows.isCold ? this.#listedLeft : noLimit);
+    if (mustFetch) this.#keysMax = 0;
+    else if (this.#rows.isCold) this.#keysMax = Math.min(bounds.keys, this.#listedLeft);
+    else this.#keysMax = bounds.keys;
+
     this.#keys = 0;
     this.#rowsRead = 0;
     this.#bytesRead = 0;
@@ -88,11 +90,13 @@ export class RowCursor {
    */
   wantRows(): boolean {
     if (!this.#rows.isCold || this.#listedLeft > 0) return false;
+
     let listed = 0;
     let mustFetch = false;
     this.#listNext?.((row) => {
       if (row !== undefined && this.#rows.want(row.modified, row.sub)) mustFetch = true;
-      return ++listed < listedMax;
+      listed++;
+      return listed < listedMax;
     });
     this.#listedLeft = listed > 0 ? listed : noLimit;
     return mustFetch;

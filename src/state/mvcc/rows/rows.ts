@@ -13,7 +13,7 @@ import { rowOfStored } from "./row.ts";
 import type { ValueSource } from "./rowCopy.ts";
 import { type ListRow, RowCursor } from "./rowCursor.ts";
 
-/** One slot per hash of a revision. */
+/** The number of slots in the cache. The hash of a revision selects one. */
 const cachedRows = 4096;
 const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
@@ -47,14 +47,16 @@ export class Rows {
   readonly largeRows: LargeRows;
   /** The read that runs in one step. It is told when it waits for the disk. */
   attempt: ResponseBytes | undefined;
+
   readonly #engine: Engine;
   readonly #cold: ColdReads | undefined;
   /** Main and sub revisions of the rows that the current read has asked for. */
   #wanted: number[] = [];
   #wantedRuns: ReadAhead[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
+
   #cacheBytesMax: number;
-  /** Created by the first read of an older row, since many stores have none. */
+  /** The first read of an older row creates the cache, since many stores have no such rows. */
   #cache: RowCache | undefined;
   /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
   #slab = new Uint8Array(0);
@@ -92,10 +94,10 @@ export class Rows {
     return this.#cold?.waitCount ?? 0;
   }
 
-  /** For the metrics. */
+  /** The values for the metrics of cold reads. */
   get coldNumbers(): Readonly<Record<"cold" | "waits" | "preloadedBytes", number>> {
     const preloadedBytes = this.#cold?.preloadedBytes ?? 0;
-    return { cold: Number(this.isCold), waits: this.waitCount, preloadedBytes };
+    return { cold: this.isCold ? 1 : 0, waits: this.waitCount, preloadedBytes };
   }
 
   /** Whether reading the row now may wait for the disk. */
@@ -108,15 +110,17 @@ export class Rows {
    * @returns false if that is not needed.
    */
   want(main: number, sub: number): boolean {
-    return this.mayWait(main, sub) && this.#wanted.push(main, sub) > 0;
+    if (!this.mayWait(main, sub)) return false;
+    this.#wanted.push(main, sub);
+    return true;
   }
 
-  /** For one reader that takes several steps. */
+  /** Creates a cursor for one reader that takes several steps. */
   cursor(listNext?: (list: ListRow) => void): RowCursor {
     return new RowCursor(this, listNext);
   }
 
-  /** For one reader of consecutive rows. */
+  /** Creates the read-ahead for one reader of consecutive rows. */
   readAhead(): ReadAhead {
     return new ReadAhead(this.#cold, (ahead) => this.#wantedRuns.push(ahead));
   }
@@ -135,6 +139,7 @@ export class Rows {
     if (wanted.length === 0 && runs.length === 0) return undefined;
     this.#wanted = [];
     this.#wantedRuns = [];
+
     const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
     for (let i = 0; i < wanted.length; i += 2) {
       writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
@@ -144,11 +149,8 @@ export class Rows {
 
   /** @param keys parts of results of `takeWanted`. */
   fetch(keys: Uint8Array, done: () => void): void {
-    (this.#cold ?? unreachable("only a cold store asks for rows")).fetch(
-      keys,
-      revisionKeyBytes,
-      done,
-    );
+    const cold = this.#cold ?? unreachable("only a cold store asks for rows");
+    cold.fetch(keys, revisionKeyBytes, done);
   }
 
   /** The row of a revision in the index. The bytes may be shared and must not be changed. */
@@ -156,22 +158,25 @@ export class Rows {
     return this.recent.get(main, sub) ?? this.#readWritten(main, sub);
   }
 
-  /** The same for a read of very many rows, which would only flush the cache. */
+  /** Like `read`, but bypasses the cache, which a read of very many rows would only flush. */
   readInBulk(main: number, sub: number): Uint8Array {
     const recent = this.recent.get(main, sub);
     if (recent !== undefined) return recent;
+
     writeKeyOf(this.#key, 0, main, sub);
     const stored = this.#engine.peekKeyRow?.(this.#key);
     if (stored === undefined) return this.#readWritten(main, sub);
+
     if (this.#slabEnd + stored.length > this.#slab.length) {
       this.#slab = new Uint8Array(Math.max(slabBytes, stored.length));
       this.#slabMemory = this.#slab.buffer;
       this.#slabEnd = 0;
     }
+
     const from = this.#slabEnd;
     this.#slab.set(stored, from);
     this.#slabEnd += stored.length;
-    // Without the flag, as `rowOfStored`.
+    // The row starts after the flag, as in `rowOfStored`.
     return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
   }
 
@@ -181,7 +186,7 @@ export class Rows {
     return copy?.source.valueBytes ?? rowValue(this.#peek(main, sub)).length;
   }
 
-  /** The same for its lease. */
+  /** The lease of a row, which is read as cheaply as in `valueBytes`. */
   lease(main: number, sub: number): LeaseId {
     return this.recent.copyAt(main, sub)?.lease ?? rowLease(this.#peek(main, sub));
   }
@@ -226,6 +231,7 @@ export class Rows {
   #readWritten(main: number, sub: number): Uint8Array {
     const cached = this.#cached(main, sub);
     if (cached !== undefined) return cached;
+
     const row = rowOfStored(this.#get(main, sub));
     if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
       const slot = slotOf(main, sub);

@@ -30,7 +30,7 @@ export class Slab implements RowMemory {
     this.buffer = this.bytes.buffer;
   }
 
-  /** Bytes that stay valid. The slab is then left to the garbage collector. */
+  /** Returns a view that stays valid. The slab is then left to the garbage collector. */
   view(from: number, length: number): Uint8Array {
     this.#hasViews = true;
     return new Uint8Array(this.buffer, from, length);
