@@ -1,55 +1,21 @@
 // The state machine: committed entries go in, outcomes come out. All state follows from the log
 // alone, so members that applied the same entries have the same state. A snapshot of the whole
 // state may replace it.
+//
+// This file loads the state, tracks the applied entries and collects the changes for the engine.
+// commandExecutor.ts executes the commands within an entry.
 
 import { assert } from "../../base/assert.ts";
 import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
-import { latin1Of } from "../../base/bytes.ts";
-import {
-  EtcdError,
-  errCompacted,
-  errCorrupt,
-  errLeaseNotFound,
-  errMalformed,
-  errMemberNotFound,
-  errUnknownAlarm,
-} from "../../base/errors.ts";
-import {
-  decodeCompactionRequest,
-  decodeDeleteRangeRequest,
-  decodePutRequest,
-  decodeTxnRequest,
-} from "../../protocol/proto/decodeRequests.ts";
-import type {
-  CompactionRequest,
-  DeleteRangeRequest,
-  PutRequest,
-  RangeRequest,
-  TxnRequest,
-} from "../../protocol/proto/kv.ts";
-import type { LeaseGrantRequest, LeaseIdRequest } from "../../protocol/proto/lease.ts";
-import { decodeLeaseGrantRequest, decodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
-import {
-  AlarmAction,
-  type AlarmRequest,
-  type DowngradeRequest,
-  decodeAlarmRequest,
-  decodeDowngradeRequest,
-  isKnownAlarm,
-} from "../../protocol/proto/maintenanceCodec.ts";
-import { PlainPut } from "../../protocol/proto/plainPut.ts";
-import { Malformed, viewOf } from "../../protocol/proto/reader.ts";
+import type { RangeRequest, TxnRequest } from "../../protocol/proto/kv.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { timestampOf } from "../../raft/timestamp.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { AuthState } from "../auth/authState.ts";
-import { decodeAuthChange } from "../auth/changes.ts";
 import { ClusterConfig } from "../config/clusterConfig.ts";
-import { plainPutRejection, quotaRejection } from "../config/quotaChecks.ts";
 import { Lessor } from "../lease/lessor.ts";
 import type { RangeQuery } from "../mvcc/queries/rangeQuery.ts";
-import { ReadBudget } from "../mvcc/queries/readBudget.ts";
 import type { RangesToRead } from "../mvcc/queries/readView.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { hasLongCompares } from "../read/longCompares.ts";
@@ -60,15 +26,11 @@ import { defaultReadBounds, type ReadBounds } from "../read/readBounds.ts";
 import type { IncrementalRead } from "../read/readTask.ts";
 import { Alarms } from "./alarms.ts";
 import { AppliedTerms } from "./appliedTerms.ts";
-import { ApplyCounters } from "./applyCounters.ts";
-import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { ClientWrites } from "./clientWrites.ts";
-import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
+import { type BatchOrigin, batchOrigin } from "./command.ts";
+import { CommandExecutor, type ExecutorOptions } from "./commandExecutor.ts";
 import { Downgrade } from "./downgrade.ts";
-import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
-import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
-import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
-import { type ChangeContext, decodeAttributes } from "./memberRecord.ts";
+import type { ChangeContext } from "./memberRecord.ts";
 import { Members, type StageRow } from "./members.ts";
 import {
   historyIdsAmong,
@@ -78,37 +40,12 @@ import {
 } from "./originRecords/historyId.ts";
 import { Origins } from "./origins.ts";
 import type { Outcome, RangeOutcome, TxnOutcome } from "./outcome.ts";
-import { PermissionGate } from "./permissionGate.ts";
-import {
-  checkRestore,
-  decodeRestoreCompletion,
-  isConverted,
-  loadRestoredState,
-  type RestoreCompletion,
-  type RestoredState,
-} from "./restoredState.ts";
+import { isConverted, loadRestoredState, type RestoredState } from "./restoredState.ts";
 import { RevisionTimes } from "./revisionTimes.ts";
-import type { ApplyTimes } from "./slowCommand.ts";
-import { txn } from "./txn.ts";
-import {
-  deleteRange,
-  keyRejection,
-  leaseRejection,
-  put,
-  putPlain,
-  putWithPrevious,
-} from "./writes.ts";
 
-export interface ApplierOptions extends StoreOptions {
+export interface ApplierOptions extends StoreOptions, ExecutorOptions {
   /** A lessor that has already loaded all leases of the engine. */
   readonly lessor?: Lessor;
-  readonly gates?: Gates;
-  readonly counters?: ApplyCounters;
-  /** Measures commands, except plain puts, which cannot be slow individually. */
-  readonly times?: ApplyTimes;
-  readonly readBounds?: ReadBounds | undefined;
-  /** The observers are called after each txn that has changed keys. */
-  readonly txnObservers?: Iterable<{ onTxn(request: TxnRequest, revision: number): void }>;
 }
 
 export class Applier {
@@ -130,22 +67,9 @@ export class Applier {
 
   #historyIds: readonly string[];
   readonly #clientWrites: ClientWrites;
-  readonly #permission: PermissionGate;
-  readonly #downgrade: Downgrade;
   readonly #origins: Origins;
-  readonly #txnObservers: NonNullable<ApplierOptions["txnObservers"]>;
-  readonly #ownGates: Gates;
-  /** The gates that commands must pass now. Usually there are none. */
-  #gates: readonly Gate[] = [];
-  /**
-   * Which check applies to a plain put. A permission check needs only its key, whereas the other gates need the whole request.
-   */
-  #plainPutCheck: "none" | "permission" | "all" = "none";
-  readonly #counters: ApplyCounters;
-  readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
-  readonly #readBudget: ReadBudget;
-  readonly #plainPut = new PlainPut();
+  readonly #executor: CommandExecutor;
   #applied: LogIndex;
   #appliedTerm: Term;
 
@@ -163,20 +87,13 @@ export class Applier {
     this.terms = new AppliedTerms(engine, this.store.savedApplied);
     this.restored = loadRestoredState(engine);
     this.#clientWrites = new ClientWrites(engine, this.restored, this.#stageRow);
-
-    this.#downgrade = Downgrade.load(engine);
+    const downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
     this.#historyIds = historyIdsAmong(this.#origins.all());
-    this.#permission = new PermissionGate(this.auth, this.lessor);
 
-    this.#counters = options.counters ?? new ApplyCounters();
-    this.#times = options.times;
     this.#readBounds = options.readBounds ?? defaultReadBounds;
-    this.#readBudget = new ReadBudget(this.#readBounds);
-    this.#txnObservers = options.txnObservers ?? [];
-    this.#ownGates = options.gates ?? {};
-    this.#renewGates();
-
+    const internal = { clientWrites: this.#clientWrites, downgrade, stageRow: this.#stageRow };
+    this.#executor = new CommandExecutor(this, internal, options);
     this.#applied = this.store.savedApplied.index;
     this.#appliedTerm = this.store.savedApplied.term;
   }
@@ -290,19 +207,9 @@ export class Applier {
     const origin = batchOrigin(entry.data);
     if (!this.#origins.advance(origin)) return undefined;
 
-    const outcomes: Outcome[] = [];
-    const { data } = entry;
-    if (needsOutcome) this.#readBudget.beginBatch();
-    forEachCommand(data, (kind, from, to) => {
-      const outcome =
-        kind === CommandKind.authenticated
-          ? this.#runAuthenticated(data, from, to, needsOutcome)
-          : this.#run(kind, data, from, to, needsOutcome);
-      if (outcome !== undefined && needsOutcome) outcomes.push(outcome);
-    });
-
+    const outcomes = this.#executor.runBatch(entry.data, needsOutcome);
     if (isHistoryId(origin)) this.#onHistoryId();
-    return needsOutcome ? outcomes : undefined;
+    return outcomes;
   }
 
   #onHistoryId(): void {
@@ -310,54 +217,6 @@ export class Applier {
       this.#clientWrites.onOpened(this.revision);
     }
     this.#historyIds = historyIdsAmong(this.#origins.all());
-  }
-
-  #runAuthenticated(
-    data: Uint8Array,
-    from: number,
-    to: number,
-    needsOutcome: boolean,
-  ): Outcome | undefined {
-    const bodyFrom = bodyOfAuthenticated(data, from);
-    this.#permission.enter(data, from, bodyFrom);
-    const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, needsOutcome);
-    this.#permission.leave();
-    return outcome;
-  }
-
-  #run(
-    kind: CommandKind,
-    data: Uint8Array,
-    from: number,
-    to: number,
-    needsOutcome: boolean,
-  ): Outcome | undefined {
-    if (
-      kind === CommandKind.put &&
-      this.#plainPutCheck !== "all" &&
-      this.#plainPut.read(data, from, to)
-    ) {
-      const outcome = this.#putPlain(needsOutcome);
-      this.#counters.note(kind, outcome, 0);
-      return outcome;
-    }
-
-    const leaseCount = this.lessor.count;
-    const outcome = this.#timed(kind, viewOf(data, from, to - from), needsOutcome);
-    this.#counters.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
-    return outcome;
-  }
-
-  #putPlain(needsOutcome: boolean): Outcome | undefined {
-    if (this.#plainPutCheck === "permission") {
-      const { bytes, from, to } = this.#plainPut.key;
-      const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
-      if (rejection !== undefined) return rejected(rejection);
-    }
-
-    const { store } = this;
-    const error = store.quotas.isEmpty ? undefined : plainPutRejection(store, this.#plainPut);
-    return error === undefined ? putPlain(store, this.#plainPut, needsOutcome) : rejected(error);
   }
 
   /** Applies the entry that changed raft's membership to `membership`. */
@@ -403,245 +262,4 @@ export class Applier {
     this.#appliedTerm = entry.term;
     return true;
   }
-
-  #timed(kind: CommandKind, body: Uint8Array, needsOutcome: boolean): Outcome | undefined {
-    const times = this.#times;
-    if (times === undefined) return this.#execute(kind, body, needsOutcome);
-
-    const startMs = times.clock.nowMs();
-    const outcome = this.#execute(kind, body, needsOutcome);
-    const tookMs = times.clock.nowMs() - startMs;
-    if (tookMs > times.slowMsMin) times.onSlow({ kind, body, outcome, tookMs });
-    return outcome;
-  }
-
-  #execute(kind: CommandKind, body: Uint8Array, needsOutcome: boolean): Outcome | undefined {
-    switch (kind) {
-      case CommandKind.put:
-        return this.#put(decodePutRequest(body), needsOutcome);
-      case CommandKind.deleteRange:
-        return this.#deleteRange(decodeDeleteRangeRequest(body), needsOutcome);
-      case CommandKind.txn:
-        return this.#txn(decodeTxnRequest(body), needsOutcome);
-      case CommandKind.compact:
-        return this.#compact(decodeCompactionRequest(body));
-      case CommandKind.leaseGrant:
-        return this.#grant(decodeLeaseGrantRequest(body));
-      case CommandKind.leaseRevoke:
-        return this.#revoke(decodeLeaseIdRequest(body));
-      case CommandKind.leaseCheckpoint:
-        return this.#checkpoint(decodeCheckpoints(body));
-      case CommandKind.leaseExpire:
-        return this.#expire(decodeExpiry(body));
-      case CommandKind.memberPublish:
-        return this.#publish(body);
-      case CommandKind.alarm:
-        return this.#alarm(decodeAlarmRequest(body));
-      case CommandKind.downgrade:
-        return this.#changeDowngrade(decodeDowngradeRequest(body));
-      case CommandKind.auth:
-        return this.#changeAuth(body);
-      case CommandKind.verifyRestore:
-      case CommandKind.raiseRevision:
-        return this.#completeRestore(decodeRestoreCompletion(body));
-      case CommandKind.raiseLevel:
-        this.store.raiseFeatureLevel(body[0] ?? 0);
-        return this.#done(undefined);
-      case CommandKind.setting:
-        return this.#configured(this.#permission.access.root() ?? this.config.changeSetting(body));
-      case CommandKind.quota:
-        return this.#configured(this.#permission.access.root() ?? this.config.changeQuota(body));
-      case CommandKind.quotaCounts:
-        return this.#done(this.config.applyCounts(body));
-      default:
-        return rejected(errMalformed(`unknown command ${kind}`));
-    }
-  }
-
-  #done(error: EtcdError | undefined): Outcome {
-    return error === undefined ? { kind: "done", revision: this.revision } : rejected(error);
-  }
-
-  #configured(error: EtcdError | undefined): Outcome {
-    if (error === undefined) this.#clientWrites.onChangeWithoutRevision();
-    return this.#done(error);
-  }
-
-  #rejection(command: Command): EtcdError | undefined {
-    return this.#gates.length === 0 ? undefined : firstRejection(this.#gates, command);
-  }
-
-  #put(request: PutRequest | Malformed, needsOutcome: boolean): Outcome | undefined {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const { store } = this;
-    const error =
-      this.#rejection({ kind: "put", request }) ??
-      leaseRejection(store, request) ??
-      keyRejection(store, request) ??
-      (store.quotas.isEmpty ? undefined : quotaRejection(store, [request]));
-    if (error !== undefined) return rejected(error);
-
-    store.write.begin();
-    const result =
-      needsOutcome && request.prevKv
-        ? putWithPrevious(store, request, this.#readBudget.beginWrite())
-        : put(store, request, needsOutcome);
-    store.write.end();
-    return result;
-  }
-
-  #deleteRange(
-    request: DeleteRangeRequest | Malformed,
-    needsOutcome: boolean,
-  ): Outcome | undefined {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#rejection({ kind: "deleteRange", request });
-    if (error !== undefined) return rejected(error);
-
-    this.store.write.begin();
-    const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
-    const result = deleteRange(this.store, request, budget);
-    this.store.write.end();
-    return result;
-  }
-
-  #txn(request: TxnRequest | Malformed, needsOutcome: boolean): Outcome | undefined {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#rejection({ kind: "txn", request });
-    if (error !== undefined) return rejected(error);
-
-    const before = this.store.revision;
-    const budget = needsOutcome ? this.#readBudget.beginWrite() : undefined;
-    const outcome = txn(this.store, request, budget, this.#readBounds);
-
-    const { revision } = this.store;
-    if (revision > before) {
-      for (const each of this.#txnObservers) each.onTxn(request, revision);
-    }
-    return outcome;
-  }
-
-  #grant(request: LeaseGrantRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#rejection({ kind: "leaseGrant", request }) ?? grantRejection(this, request);
-    if (error !== undefined) return rejected(error);
-
-    const outcome = grant(this, request);
-    this.#clientWrites.onChangeWithoutRevision();
-    this.lessor.setOwner(request.id, this.#permission.access.userName);
-    return outcome;
-  }
-
-  #revoke(request: LeaseIdRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const { id } = request;
-    const exists = this.lessor.exists(id);
-    const error = this.#rejection({ kind: "leaseRevoke", id });
-    if (error !== undefined) return rejected(error);
-    return exists ? revoke(this, id) : rejected(errLeaseNotFound);
-  }
-
-  #checkpoint(checkpoints: Checkpoints | undefined): Outcome {
-    if (checkpoints === undefined) return rejected(errMalformed("not a checkpoint of leases"));
-    return checkpoint(this, checkpoints);
-  }
-
-  #expire(expiry: Expiry | undefined): Outcome {
-    if (expiry === undefined) return rejected(errMalformed("not an expiry of leases"));
-    // The leader repeats the command, so these leases expire once the alarm is removed.
-    if (this.alarms.isCorrupt) return rejected(errCorrupt);
-
-    const before = this.revision;
-    const outcome = expire(this, expiry);
-    this.#clientWrites.onLeasesExpired({ before, after: this.revision });
-    return outcome;
-  }
-
-  #publish(body: Uint8Array): Outcome {
-    const member = decodeAttributes(body);
-    if (member === undefined) return rejected(errMalformed("not a member's attributes"));
-
-    const known = this.members.publish(member, this.#stageRow);
-    const { revision } = this;
-    return known ? { kind: "memberPublished", revision } : rejected(errMemberNotFound);
-  }
-
-  #alarm(request: AlarmRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    if (!isKnownAlarm(request)) return rejected(errUnknownAlarm);
-
-    const isReadOnly = request.action === AlarmAction.get;
-    // Skip the other gates: a corrupt cluster must be able to raise the alarm, and a full one to
-    // remove it.
-    const error = this.auth.isEnabled
-      ? this.#permission.rejection({ kind: "alarm", isReadOnly })
-      : undefined;
-    if (error !== undefined) return rejected(error);
-
-    const alarms = this.alarms.apply(request, this.#stageRow);
-    if (alarms instanceof EtcdError) return rejected(alarms);
-    this.#renewGates();
-    return { kind: "alarm", revision: this.revision, alarms };
-  }
-
-  #changeDowngrade(request: DowngradeRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#downgrade.apply(request, this.#stageRow);
-    return error === undefined ? { kind: "downgrade", revision: this.revision } : rejected(error);
-  }
-
-  #changeAuth(body: Uint8Array): Outcome {
-    const change = decodeAuthChange(body);
-    if (change instanceof Malformed) return rejected(errMalformed(change.reason));
-
-    // A caller that logs in is not authenticated yet.
-    const isTokenChange = change.kind === "logIn" || change.kind === "renew";
-    const permissionError = isTokenChange ? undefined : this.#permission.access.root();
-    const error = permissionError ?? this.auth.apply(change, this.#stageRow);
-    if (error !== undefined) return rejected(error);
-
-    if (!isTokenChange) this.#clientWrites.onChangeWithoutRevision();
-
-    this.#renewGates();
-    return { kind: "auth", revision: this.revision, index: this.#applied };
-  }
-
-  /** @throws {RestoreMismatchError} */
-  #completeRestore(completion: RestoreCompletion | undefined): Outcome | undefined {
-    if (completion === undefined) return rejected(errMalformed("not the completion of a restore"));
-    const { from, to } = completion;
-    if (this.restored !== undefined) checkRestore(this.restored, completion);
-    if (this.revision !== from || to <= from) return undefined;
-
-    this.store.raiseRevision(to);
-    this.#clientWrites.onOpened(to);
-    this.revisionTimes.onCompacted();
-    return undefined;
-  }
-
-  #renewGates(): void {
-    const permission = this.auth.isEnabled ? { permission: this.#permission } : {};
-    const gates = orderedGates({ ...this.#ownGates, ...this.alarms.gates, ...permission });
-    this.#gates = gates;
-
-    if (gates.length === 0) this.#plainPutCheck = "none";
-    else if (gates.length === 1 && gates[0] === this.#permission)
-      this.#plainPutCheck = "permission";
-    else this.#plainPutCheck = "all";
-  }
-
-  #compact(request: CompactionRequest | Malformed): Outcome {
-    if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error =
-      this.#rejection({ kind: "compact", request }) ?? this.store.compact(request.revision);
-    if (request.physical && (error === undefined || error === errCompacted)) {
-      this.store.physicalRevision = Math.max(this.store.physicalRevision, request.revision);
-    }
-    if (error !== undefined) return rejected(error);
-
-    this.revisionTimes.onCompacted();
-    return { kind: "compact", revision: this.store.revision };
-  }
 }
-
-const rejected = (error: EtcdError): Outcome => ({ kind: "rejected", error });
