@@ -41,7 +41,10 @@ export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, s
   return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0);
 }
 
-/** Like `crc32c`, for bytes at the start of `memory`. This saves asking the runtime for `bytes.buffer` with each row. */
+/**
+ * Like `crc32c`, for bytes at the start of `memory`. This saves asking the runtime for
+ * `bytes.buffer` with each row.
+ */
 export function crc32cWithin(
   bytes: Uint8Array,
   memory: ArrayBufferLike,
@@ -68,7 +71,8 @@ export function joinedCrc32c(first: number, second: number, secondBytes: number)
   return (shifted ^ second) >>> 0;
 }
 
-// Element n is x^(8 * 2^n) modulo the polynomial: the effect on a checksum of appending 2^n zero bytes.
+// Element n is x^(8 * 2^n) modulo the polynomial: the effect on a checksum of appending 2^n zero
+// bytes.
 const bytePowers = powersOf(0x0080_0000, 48);
 
 function powersOf(first: number, count: number): readonly number[] {

@@ -159,7 +159,10 @@ export const errDefragmentFailed = (reason: string): EtcdError =>
   statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
 
 // Availability.
-/** The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. Since 3.6, etcd uses FAILED_PRECONDITION. */
+/**
+ * The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. Since 3.6, etcd
+ * uses FAILED_PRECONDITION.
+ */
 export const errLearnerRejects = statusError(
   unavailable,
   "etcdserver: rpc not supported for learner",

@@ -3,7 +3,10 @@
 // call `MemberService.useFeature` before proposing anything that an earlier release would misread.
 
 interface Feature {
-  /** Levels are stored and sent, so never change or reuse one. A member supports all levels up to its highest. */
+  /**
+   * Levels are stored and sent, so never change or reuse one. A member supports all levels up to
+   * its highest.
+   */
   readonly level: number;
   /** The first release with this feature. */
   readonly release: string;

@@ -1,7 +1,10 @@
 // Limits of client requests, and how far a member's configuration may raise them.
 
 export interface RequestLimits {
-  /** The maximum number of compares, or of operations in one branch of a txn. Nested txns share what the outer one leaves. */
+  /**
+   * The maximum number of compares, or of operations in one branch of a txn. Nested txns share what
+   * the outer one leaves.
+   */
   readonly txnOpsMax: number;
   /** Size of a request as etcd would write it to its log. */
   readonly requestBytesMax: number;

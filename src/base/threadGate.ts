@@ -17,7 +17,8 @@ export class ThreadGate {
   }
 
   /**
-   * The thread calls this before work that must not be interrupted. If the gate is closed, it blocks until the thread is terminated.
+   * The thread calls this before work that must not be interrupted. If the gate is closed, it
+   * blocks until the thread is terminated.
    */
   enter(): void {
     for (;;) {

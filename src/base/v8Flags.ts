@@ -46,7 +46,8 @@ export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
 }
 
 /**
- * The gateway calls this, because V8 would grow the young generation whenever many new connections survive a collection. That costs 15 MiB with 1,000 tunnels.
+ * The gateway calls this, because V8 would grow the young generation whenever many new connections
+ * survive a collection. That costs 15 MiB with 1,000 tunnels.
  */
 export function keepYoungGenerationSmall(): void {
   setFlagsFromString("--semi-space-growth-factor=1");

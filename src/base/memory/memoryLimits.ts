@@ -10,7 +10,7 @@ const none = Number.POSITIVE_INFINITY;
 export const supportedMemoryBytes = 256 * mib;
 /** The memory for Node, the compiled code, garbage, and what a load leaves free in malloc. */
 const runtimeBytes = 112 * mib;
-/** In a large member, the index leaves a quarter of the budget free, and at least this much. */
+/** A large member's index leaves a quarter of the budget for other uses, and at least this. */
 const besideIndexBytesMin = 896 * mib;
 /** More memory would only let one account hide a problem for longer. */
 const accountBytesMax = 2048 * mib;
@@ -33,7 +33,10 @@ interface FixedLimit {
 
 /** Sizes of caches, windows and queues. They depend only on the budget. */
 const fixedLimits = {
-  /** The rows whose sizes a usage scan reads together. Each takes 40 bytes, and 16 scans can run at the same time. */
+  /**
+   * The rows whose sizes a usage scan reads together. Each takes 40 bytes, and 16 scans can run at
+   * the same time.
+   */
   scanRows: { divisor: 13 * kib, max: 500_000 },
   /** Users, roles and their permissions. A change of a role copies all of it several times. */
   authBytes: { divisor: 48, max: none, isInHeap: true },
@@ -179,7 +182,8 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
 
   const responseCostBytes = limitOf(responsesBytes, costPerResponseByte * accountBytesMax);
   const responseBytes = Math.floor(responseCostBytes / costPerResponseByte);
-  // Clients do not recreate a cancelled watcher, so only the index or a lower budget can reclaim the memory of watchers.
+  // Clients do not recreate a cancelled watcher, so only the index or a lower budget can reclaim
+  // the memory of watchers.
   const keptWatcherBytes = Math.min(
     use.watcherBytes,
     Math.floor(Math.min(objectBytes, guaranteedBytes + (limits.spareBytes - use.indexBytes) / 2)),

@@ -4,7 +4,8 @@
 //   | kind | by u8  | auth revision   | length of | name | body of the command |
 //   | u8   |        | u48             | name u16  |                           little endian
 //
-// `by` is 0 for a user and 1 for the member itself. Commands without this head have an anonymous caller.
+// `by` is 0 for a user and 1 for the member itself. Commands without this head have an anonymous
+// caller.
 
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { anonymous, internalCaller } from "../auth/access.ts";

@@ -128,7 +128,8 @@ export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
 }
 
 /**
- * Lists the compares of a txn, then those nested in its branches. Compare results in the log have this order.
+ * Lists the compares of a txn, then those nested in its branches. Compare results in the log have
+ * this order.
  */
 export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
   for (const guard of request.compare) guards.push(guard);

@@ -26,7 +26,8 @@ export interface LeaseState {
 }
 
 /**
- * Returns the reason why a lease cannot be granted. The ID 0 is checked first, then the TTL, then whether the ID is in use.
+ * Returns the reason why a lease cannot be granted. The ID 0 is checked first, then the TTL, then
+ * whether the ID is in use.
  */
 export function grantRejection(
   { lessor }: LeaseState,
@@ -65,7 +66,8 @@ export function revoke({ store, lessor }: LeaseState, id: LeaseId): LeaseRevokeR
 }
 
 /**
- * Revokes leases that the leader found expired, each at its own revision. Does nothing if the term has changed since the proposal.
+ * Revokes leases that the leader found expired, each at its own revision. Does nothing if the term
+ * has changed since the proposal.
  */
 export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
   const inTerm = expiry.term === state.appliedTerm;

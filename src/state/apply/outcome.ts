@@ -1,4 +1,5 @@
-// Outcomes of commands and reads. Key-values are rows: mvccpb.KeyValue messages that were encoded at the put and are copied into every response.
+// Outcomes of commands and reads. Key-values are rows: mvccpb.KeyValue messages that were encoded
+// at the put and are copied into every response.
 
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";

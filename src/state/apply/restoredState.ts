@@ -84,7 +84,8 @@ export const provisionalRevision = (fileRevision: number): number =>
   fileRevision + (fileRevision < clockRevisionMin ? fixedBump : 1);
 
 /**
- * Returns the microseconds since 2020. This exceeds every revision of a cluster that was restored earlier, unless that has averaged a million writes per second since.
+ * Returns the microseconds since 2020. This exceeds every revision of a cluster that was restored
+ * earlier, unless that has averaged a million writes per second since.
  */
 export const clockRevision = (timeMs: number): number =>
   Math.floor(timeMs - earliestPlausibleMs) * 1_000;

@@ -12,7 +12,10 @@ import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import type { Store } from "../mvcc/store.ts";
 
-/** A timestamp up to this much before the newest span gets that span's time. An earlier one does not fit into the series. */
+/**
+ * A timestamp up to this much before the newest span gets that span's time. An earlier one does not
+ * fit into the series.
+ */
 export const clockSkewMsMax = 1_000;
 /** The maximum number of rows of compacted spans that one batch deletes. */
 export const deletedRowsMax = 2_000;

@@ -145,7 +145,8 @@ export class Access {
   }
 
   /**
-   * Returns the permission check for a running watch. It ignores the age of the caller's token, and fails only when the permission is revoked or the password changes.
+   * Returns the permission check for a running watch. It ignores the age of the caller's token, and
+   * fails only when the permission is revoked or the password changes.
    */
   guard(): (interval: Interval) => EtcdError | undefined {
     return (interval) =>

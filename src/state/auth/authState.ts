@@ -148,7 +148,8 @@ export class AuthState implements AuthTables {
   }
 
   /**
-   * The digest omits tokens. It also omits password hashes, because the members of an etcd cluster may have used different salts.
+   * The digest omits tokens. It also omits password hashes, because the members of an etcd cluster
+   * may have used different salts.
    */
   get digest(): number {
     return recordDigest(this.#digest, this.#revision, this.#isEnabled);

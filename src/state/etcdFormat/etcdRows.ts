@@ -51,7 +51,9 @@ export interface NewCluster {
   readonly members: readonly MemberAttributes[];
   readonly continuation?: Continuation | undefined;
   /**
-   * This number is added to the revision, and everything before then counts as compacted. With 0, the revision and the history stay. With "auto", the first leader chooses the revision (restoredState.ts).
+   * This number is added to the revision, and everything before then counts as compacted. With 0,
+   * the revision and the history stay. With "auto", the first leader chooses the revision
+   * (restoredState.ts).
    */
   readonly bumpRevision: number | "auto";
   /** A revision that a bump of "auto" must exceed, whatever the leader's clock shows. */
@@ -97,7 +99,8 @@ export class EtcdRows {
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
 
-    // etcd's bump adds an empty row and schedules a compaction at it, but leaves the record of the last finished compaction unchanged.
+    // etcd's bump adds an empty row and schedules a compaction at it, but leaves the record of the
+    // last finished compaction unchanged.
     const { compacted, sweptRevision } = database.meta;
     const last = cluster.isRestoredByEtcd ? database.lastChange() : undefined;
     const isBumped = last?.value.length === 0 && last.revision === compacted;
@@ -127,7 +130,8 @@ export class EtcdRows {
   }
 
   /**
-   * Yields all rows, each with its own memory. The last ones describe the whole state, so the store must not be used without them.
+   * Yields all rows, each with its own memory. The last ones describe the whole state, so the store
+   * must not be used without them.
    *
    * @throws {BoltFileError} for a damaged file.
    */
@@ -308,7 +312,8 @@ function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmR
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
 
   if (kind !== AlarmKind.noSpace || continuation) return { memberId, kind };
-  // A member clears only its own alarm, so a member of the new cluster takes it over. All members must choose the same one, in whatever order they were listed.
+  // A member clears only its own alarm, so a member of the new cluster takes it over. All members
+  // must choose the same one, in whatever order they were listed.
   const [owner = memberId] = members.map(({ id }) => id).sort((a, b) => Number(a - b));
   return { memberId: owner, kind };
 }

@@ -18,7 +18,8 @@ export interface Checkpoint {
 }
 
 /**
- * Returns the long leases whose remaining time has fallen by at least one period since the last checkpoint. Leases that are renewed more often than that never qualify.
+ * Returns the long leases whose remaining time has fallen by at least one period since the last
+ * checkpoint. Leases that are renewed more often than that never qualify.
  *
  * @param leftMs remaining time by the leader's clock; undefined if unknown.
  */

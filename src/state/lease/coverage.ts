@@ -1,4 +1,5 @@
-// Remembers which sets of keys contain all keys of a large lease. While authentication is enabled, each put with a lease and each renewal asks this about the caller's permissions.
+// Remembers which sets of keys contain all keys of a large lease. While authentication is enabled,
+// each put with a lease and each renewal asks this about the caller's permissions.
 
 /** A set of keys in latin1 that never changes. */
 export interface KeyFilter {

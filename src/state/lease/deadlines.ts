@@ -26,7 +26,10 @@ export class Deadlines {
     return this.#slots.get(id)?.endMs;
   }
 
-  /** Sets the end of a known or new lease. A lease that `takeDue` has returned stays out of the heap until `reinsert`. */
+  /**
+   * Sets the end of a known or new lease. A lease that `takeDue` has returned stays out of the heap
+   * until `reinsert`.
+   */
   set(id: LeaseId, endMs: number): void {
     const slot = this.#slots.get(id);
     if (slot === undefined) {

@@ -111,7 +111,10 @@ export class Lessor {
     return this.#leases.size;
   }
 
-  /** The digest covers only IDs and TTLs, because members that were imported from etcd may differ in the remaining times. */
+  /**
+   * The digest covers only IDs and TTLs, because members that were imported from etcd may differ in
+   * the remaining times.
+   */
   get digest(): number {
     return this.#digest >>> 0;
   }

@@ -1,5 +1,6 @@
 // The keys of one long deletion, in ascending order. At first the deletion only knows how many keys
-// it deletes in each chunk of sorted keys. It lists and marks the keys of a chunk when a reader needs them, so deleting millions of keys only costs a visit to a few thousand chunks.
+// it deletes in each chunk of sorted keys. It lists and marks the keys of a chunk when a reader
+// needs them, so deleting millions of keys only costs a visit to a few thousand chunks.
 
 /** Slots by their position. */
 export interface SlotList {
@@ -10,7 +11,10 @@ export interface SlotList {
 export interface DeletedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
-  /** The deletion that has yet to mark the keys of this chunk. Until it has, only keys that were already deleted may leave the chunk. */
+  /**
+   * The deletion that has yet to mark the keys of this chunk. Until it has, only keys that were
+   * already deleted may leave the chunk.
+   */
   pendingDeletion: DeletedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
   offsetInDeletion: number;

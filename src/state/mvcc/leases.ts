@@ -1,4 +1,5 @@
-// The store's interface to the leases: which ones exist, and which keys are attached to them. The store reports every change.
+// The store's interface to the leases: which ones exist, and which keys are attached to them. The
+// store reports every change.
 import type { LeaseId } from "../../base/brand.ts";
 
 /** Finds the keys of slots. */

@@ -51,7 +51,9 @@ export class PrefixQuota {
   countedEpoch = 0;
   /** The charge of the last write that lacked space, until the next count. It is not replicated. */
   rejectedBytes = 0;
-  /** True until the first count, while the use omits rows older than the quota. It is not stored. */
+  /**
+   * True until the first count, while the use omits rows older than the quota. It is not stored.
+   */
   isNew = false;
 
   constructor(prefix: string) {
@@ -140,6 +142,7 @@ export class PrefixQuotas {
       const from: Uint8Array = next;
       let keysLeft = keysPerStep;
       next = undefined;
+
       index.visit({ from, to: range.to }, (slot) => {
         if (keysLeft === 0) {
           next = fromLatin1(index.text(slot));

@@ -1,4 +1,5 @@
-// The store's record in Table.meta. Every batch contains it, so that the rows and the applied index always agree:
+// The store's record in Table.meta. Every batch contains it, so that the rows and the applied index
+// always agree:
 //
 //   0        1          9       17         25          33      41
 //   | u8     | applied  | term  | revision | compacted | swept | digest |    safe integers as f64 BE

@@ -8,7 +8,8 @@ export class SortedPrefixes {
   readonly #offsets = [0];
 
   /**
-   * @returns 0 if the key has the prefix at `position`, a negative number if it sorts before the keys with that prefix, and a positive one if it sorts after them.
+   * @returns 0 if the key has the prefix at `position`, a negative number if it sorts before the
+   *   keys with that prefix, and a positive one if it sorts after them.
    */
   compare({ bytes, from, to }: ByteSpan, position: number): number {
     if (position + 1 >= this.#offsets.length) return -1;

@@ -46,7 +46,10 @@ export interface LongDeleteBounds {
   readonly keysMin: number;
   /** The number of keys whose tombstones are recorded in the histories in one step. */
   readonly keysPerStep: number;
-  /** The maximum number of rows in a batch while the deletion is written, since passing on a large batch blocks the thread. */
+  /**
+   * The maximum number of rows in a batch while the deletion is written, since passing on a large
+   * batch blocks the thread.
+   */
   readonly batchRowsMax: number;
 }
 

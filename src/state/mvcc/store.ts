@@ -89,7 +89,10 @@ export class Store {
    * then not be used as a state.
    */
   isPartlyWritten: boolean;
-  /** The row limit of a batch while a change is partly written, and the number of rows that were waiting at the previous batch. */
+  /**
+   * The row limit of a batch while a change is partly written, and the number of rows that were
+   * waiting at the previous batch.
+   */
   #partialBatchRowsMax: number;
   #partialChangeRowsLeft = 0;
   /** Whether the partly written change includes a long deletion. */
@@ -109,7 +112,10 @@ export class Store {
   #sweptRevisionInEngine: number;
   #sweptRevisionInBatch: number;
 
-  /** The staged rows by table and key. Only the last change of a row is kept, since the changes of a batch have no order. */
+  /**
+   * The staged rows by table and key. Only the last change of a row is kept, since the changes of a
+   * batch have no order.
+   */
   #staged = new Map<string, Staged>();
   #stagedBytes = 0;
   /** The count of puts at the last `settle`, if that left work. */
@@ -319,7 +325,8 @@ export class Store {
   }
 
   /**
-   * Records more tombstones of long deletions in the index: `keysPerStep`, plus one for each put since the last call, so that writers cannot outrun it.
+   * Records more tombstones of long deletions in the index: `keysPerStep`, plus one for each put
+   * since the last call, so that writers cannot outrun it.
    *
    * @returns whether there are more.
    */

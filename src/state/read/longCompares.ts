@@ -18,7 +18,10 @@ import type { ReadBounds } from "./readBounds.ts";
 /** This many rows are compared at once, whatever their size. */
 const rowsPerStep = 8;
 
-/** A compare result lists at most this many failed keys. One is enough, unless it changes before the txn is applied. */
+/**
+ * A compare result lists at most this many failed keys. One is enough, unless it changes before the
+ * txn is applied.
+ */
 const failedKeysMax = 8;
 
 /** False for the usual txn, which compares single keys. Needs no state and allocates nothing. */

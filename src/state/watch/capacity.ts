@@ -21,7 +21,10 @@ export const defaultWatchLimits: WatchLimits = {
 /** The memory of a watcher, and that of a shared range without its keys. */
 const watcherBytes = 200;
 const rangeBytes = 400;
-/** At least this share of a client's watchers is cancelled at once, because finding the newest ones visits all watchers of a stream. */
+/**
+ * At least this share of a client's watchers is cancelled at once, because finding the newest ones
+ * visits all watchers of a stream.
+ */
 const evictedShareMin = 1 / 64;
 
 /** The streams of one connection. */

@@ -73,7 +73,8 @@ export class Backlog {
     revision: number | undefined,
   ): readonly EventMessage[] {
     const [oldest] = this.events;
-    // Watchers with the same options and position share their messages. The position is relative, since a multiple of a restored revision may not be a safe integer.
+    // Watchers with the same options and position share their messages. The position is relative,
+    // since a multiple of a restored revision may not be a safe integer.
     const skipped = oldest === undefined ? 0 : Math.max(0, wishes.next - oldest.revision);
     const name = skipped * (sharedWants + 1) + (wishes.wants & sharedWants);
 

@@ -36,7 +36,10 @@ export class RevisionRows {
   /** The cursor's positions are the rows of the revision, at which previous key-values are read. */
   readonly #cursor: RowCursor;
   #sub: number;
-  /** This limit adapts to the size of the last rows, since that of a previous key-value is not known in advance. */
+  /**
+   * This limit adapts to the size of the last rows, since that of a previous key-value is not known
+   * in advance.
+   */
   #listedRowsMax = firstListedRowsMax;
 
   /** The caller must keep the revision from being compacted. */

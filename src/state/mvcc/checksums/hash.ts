@@ -36,7 +36,8 @@ export class HashRun {
   #nextSubRevision = 0;
 
   /**
-   * @param revision is 0 for the current one. As in etcd, a negative revision precedes all changes, so no rows are hashed.
+   * @param revision is 0 for the current one. As in etcd, a negative revision precedes all changes,
+   *   so no rows are hashed.
    * @throws {EtcdError} for a compacted or future revision.
    */
   constructor(state: StoreState, revision: number, kind: HashKind = "etcd") {

@@ -11,7 +11,8 @@ export interface RowSum {
 }
 
 /**
- * The checksum that members compare with each other. It is part of the peer protocol: after any change to it, members of two releases would consider each other's data corrupt.
+ * The checksum that members compare with each other. It is part of the peer protocol: after any
+ * change to it, members of two releases would consider each other's data corrupt.
  */
 export class PeerSum implements RowSum {
   #digest = 0;
@@ -32,7 +33,8 @@ type IsPresent = (main: number, sub: number, stored: Uint8Array) => boolean;
 const bucketNameChecksum = crc32c(utf8Bytes("key"));
 
 /**
- * The checksum that etcd returns for HashKV. A row at or below the compacted revision only counts if it is present, unless no row is. So there are two sums until the first present row.
+ * The checksum that etcd returns for HashKV. A row at or below the compacted revision only counts
+ * if it is present, unless no row is. So there are two sums until the first present row.
  */
 export class EtcdSum implements RowSum {
   readonly #compacted: number;

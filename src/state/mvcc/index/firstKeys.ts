@@ -11,7 +11,10 @@ export class FirstKeys {
   readonly #bytes = new KeyBytes();
   /** The address and the length of each key. */
   readonly #places: number[] = [];
-  /** After `find`, these are the lengths of the prefixes that its argument shares with the key that was found, and with the key after that. */
+  /**
+   * After `find`, these are the lengths of the prefixes that its argument shares with the key that
+   * was found, and with the key after that.
+   */
   sharedWithLower = 0;
   sharedWithUpper = 0;
 

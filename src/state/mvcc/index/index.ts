@@ -46,7 +46,8 @@ export class Index {
   readonly #histories: KeyHistories;
   readonly #runs = new NumberRuns((slot, address) => this.#table.setHistory(slot, address));
   /**
-   * Long deletions that are not settled, that is, whose tombstones are not all recorded. The table still contains the previous state of their slots.
+   * Long deletions that are not settled, that is, whose tombstones are not all recorded. The table
+   * still contains the previous state of their slots.
    */
   readonly #pendingDeletes: LongDeletes;
 

@@ -68,7 +68,10 @@ export class KeyTable {
 
   /** First record of each bucket. */
   readonly #bucketHeads: Int32Array[] = [];
-  /** The number of buckets when this round of splits began (a power of two), and how many of them have been split. */
+  /**
+   * The number of buckets when this round of splits began (a power of two), and how many of them
+   * have been split.
+   */
   #bucketsAtRoundStart = 1;
   #splitBucketCount = 0;
   #size = 0;

@@ -41,7 +41,10 @@ export function sortByKey(table: KeyTable, slots: Uint32Array, onProgress?: OnPr
   }
 }
 
-/** Like `sortByKey`, but pauses after about `stepItems` keys were read. The table must not change meanwhile. */
+/**
+ * Like `sortByKey`, but pauses after about `stepItems` keys were read. The table must not change
+ * meanwhile.
+ */
 export function sortInSteps(table: KeyTable, slots: Uint32Array): Generator<void, void> {
   return new KeySort(table, slots.length).run(slots);
 }
@@ -50,7 +53,10 @@ class KeySort {
   readonly #table: KeyTable;
   readonly #items: Int32Array;
   readonly #scratchItems: Int32Array;
-  /** For each value of a byte, `#split` stores the number of items here, and then their offset. All elements are 0 between two splits. */
+  /**
+   * For each value of a byte, `#split` stores the number of items here, and then their offset. All
+   * elements are 0 between two splits.
+   */
   readonly #bucketOffsets = new Int32Array(256);
   readonly #unsorted: Group[] = [];
 

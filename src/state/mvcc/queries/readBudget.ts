@@ -1,4 +1,6 @@
-// Limits how much a write reads immediately for its response, over all its operations. The member that responds reads the rest in steps after the write. The writes of a batch share the bytes, since all their responses are in memory together.
+// Limits how much a write reads immediately for its response, over all its operations. The member
+// that responds reads the rest in steps after the write. The writes of a batch share the bytes,
+// since all their responses are in memory together.
 
 /** Each write adds this share of the bytes, so any number of small responses is read at once. */
 const sharePerWrite = 1 / 256;

@@ -1,4 +1,5 @@
-// Queries of the store. `RangeSteps` evaluates ranges, except for the two fast paths here: a single key, and a plain list of current keys.
+// Queries of the store. `RangeSteps` evaluates ranges, except for the two fast paths here: a single
+// key, and a plain list of current keys.
 
 import type { LeaseId, Revision } from "../../../base/brand.ts";
 import { copyOf, spanOf } from "../../../base/bytes.ts";

@@ -33,7 +33,10 @@ export class ResponseBytes {
 /** Whoever creates a `ReadAttempt` catches this, and starts the read again in steps. */
 export const errNeedsSteps = new Error("the read is too long for one step");
 
-/** Aborts a single-step read that has read too many bytes, whether it returns them or not, or that has waited for the disk. */
+/**
+ * Aborts a single-step read that has read too many bytes, whether it returns them or not, or that
+ * has waited for the disk.
+ */
 export class ReadAttempt extends ResponseBytes {
   #hasWaited = false;
 

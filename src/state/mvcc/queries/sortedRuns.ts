@@ -1,9 +1,14 @@
-// Sorts matches that arrive in steps: those of one step form a sorted run, and the runs are merged while matches are taken. Runs consist of plain numbers and bytes, so the garbage collector sees a million matches as a few hundred objects.
+// Sorts matches that arrive in steps: those of one step form a sorted run, and the runs are merged
+// while matches are taken. Runs consist of plain numbers and bytes, so the garbage collector sees a
+// million matches as a few hundred objects.
 import { compareBytes, emptyBytes, totalBytes } from "../../../base/bytes.ts";
 import { MergedRuns, type Run } from "../../../base/collections/mergedRuns.ts";
 import { rowValue } from "../../../protocol/proto/row.ts";
 
-/** This is a class because V8 allocates literals slowly once a field has held both small integers and doubles. */
+/**
+ * This is a class because V8 allocates literals slowly once a field has held both small integers
+ * and doubles.
+ */
 export class Match {
   /** Sort key; for values, a number made from their first bytes. */
   readonly rank: number;

@@ -1,4 +1,5 @@
-// Keeps the first matches in sort order, up to a limit, while further ones arrive. It uses little memory for those that will not be returned.
+// Keeps the first matches in sort order, up to a limit, while further ones arrive. It uses little
+// memory for those that will not be returned.
 import { type Match, SortedRuns } from "./sortedRuns.ts";
 
 /** Pruning pays off once there are this many matches or bytes beyond twice the needed amount. */

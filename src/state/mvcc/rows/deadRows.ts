@@ -11,7 +11,8 @@ interface Page {
   /** Bits of main revisions whose sub revision 0 is dead. */
   readonly bits: Int32Array;
   /**
-   * Bits of the other rows, 32 sub revisions to a word. A word's key identifies its first row: the offset of the main revision in the page × 2^32 + sub.
+   * Bits of the other rows, 32 sub revisions to a word. A word's key identifies its first row: the
+   * offset of the main revision in the page × 2^32 + sub.
    */
   readonly others: Map<number, number>;
 }

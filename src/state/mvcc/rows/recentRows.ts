@@ -63,7 +63,10 @@ interface RowSpan {
   readonly end: number;
 }
 
-/** The expected size of a row of a run. Such rows are created for a batch, and `pendingBytes` omits them, so a batch takes fewer if they are larger. */
+/**
+ * The expected size of a row of a run. Such rows are created for a batch, and `pendingBytes` omits
+ * them, so a batch takes fewer if they are larger.
+ */
 const runRowBytes = 1_024;
 
 export class RecentRows {
@@ -77,7 +80,10 @@ export class RecentRows {
   #writtenUpToRevision: number;
   #batchedUpToRevision: number;
   #nextRevision: number;
-  /** The number of rows of `#writtenUpToRevision` that are already written, and of `#batchedUpToRevision` that are already in a batch. */
+  /**
+   * The number of rows of `#writtenUpToRevision` that are already written, and of
+   * `#batchedUpToRevision` that are already in a batch.
+   */
   #writtenRowsOfPartialRevision = 0;
   #batchedRowsOfPartialRevision = 0;
   #isBatchInProgress = false;
