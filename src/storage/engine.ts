@@ -1,5 +1,4 @@
-// The Engine port: ordered tables of bytes, written in atomic batches. LMDB and memory implement
-// it.
+// The Engine port: ordered tables of bytes, written in atomic batches to LMDB or to memory.
 
 /** The tables of one member. The numbers are fixed: they name databases on disk. */
 export const Table = {
@@ -50,7 +49,7 @@ export interface ScanRange {
   readonly isBulk?: boolean;
 }
 
-/** Most calls of `ColdReads.fetch` that make progress at the same time. */
+/** The maximum number of `ColdReads.fetch` calls that make progress at the same time. */
 export const parallelFetchesMax = 4;
 /** Size of the rows that `ColdReads.fetchRun` fetches. */
 export const runBytes = 1 << 20;
@@ -59,35 +58,35 @@ export const runBytes = 1 << 20;
 export const coldStoreModes = ["auto", "always", "never"] as const;
 export type ColdStoreMode = (typeof coldStoreModes)[number];
 
-/** For rows of the key table that are not in memory. No result may depend on any of this. */
+/** Prefetches rows of the key table that are not in memory. No result may depend on it. */
 export interface ColdReads {
   /** Whether reads have recently waited for the disk. */
   readonly isCold: boolean;
-  /** Grows with each such read on this thread. */
+  /** The number of reads on this thread that have waited for the disk. */
   readonly waitCount: number;
   /** Bytes that were read to bring the whole store into memory. */
   readonly preloadedBytes?: number;
   /**
-   * Brings rows into memory without blocking. `done` is called in a later turn, also after a
-   * failure.
+   * Brings rows into memory without blocking. Calls `done` in a later turn, even on failure.
    * @param keys consecutive keys of `keyBytes` each.
    */
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void;
   /**
-   * The same for consecutive rows of `runBytes`, from a key on.
+   * Like `fetch`, but for `runBytes` of consecutive rows, starting at a key.
    * @param done receives a higher key, at which the run ends; undefined if no more can be fetched.
    */
   fetchRun(from: Uint8Array, done: (end: Uint8Array | undefined) => void): void;
 }
 
 export interface Engine {
-  /** Missing if all rows are always in memory. */
+  /** An engine whose rows are always in memory omits this. */
   readonly cold?: ColdReads | undefined;
   /** Value of `key` after the last completed batch; the bytes belong to the caller. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
   /**
    * A faster way to an existing row of the key table, for reads of many rows.
-   * @param isScattered also for rows that are far apart, which pays off if they are not copied.
+   * @param isScattered also peeks at rows that are far apart, which pays off if they are not
+   *   copied.
    * @returns bytes that are valid until the next call; undefined if `get` must be used.
    */
   peekKeyRow?(key: Uint8Array, isScattered?: boolean): Uint8Array | undefined;

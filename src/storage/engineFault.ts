@@ -19,7 +19,7 @@ export interface MissingSpace {
 export type EngineFailure =
   /** The row fails its checksum, or is stored under another row's key. */
   | { readonly kind: "damaged"; readonly table: Table; readonly key: Uint8Array }
-  /** Found by the check before the store is opened. */
+  /** The check before the store is opened has found a damaged page. */
   | ({
       readonly kind: "damagedFile";
       readonly page: number;
@@ -30,7 +30,7 @@ export type EngineFailure =
   | ({ readonly kind: "missing" } & LostStore)
   | { readonly kind: "foreignCluster"; readonly found: bigint; readonly expected: bigint }
   | { readonly kind: "foreignMember"; readonly found: bigint; readonly expected: bigint }
-  /** No LMDB package can be loaded; `why` has the reason for each one. */
+  /** No LMDB package can be loaded; `reason` says why for each one. */
   | { readonly kind: "noEngine"; readonly reason: string }
   | { readonly kind: "noSpace"; readonly space?: MissingSpace }
   | { readonly kind: "io"; readonly reason: string };

@@ -1,12 +1,12 @@
 // The packages that bind LMDB.
 
-/** In the order in which they are tried. */
+/** The packages, in the order in which they are tried. */
 export const engineNames = ["node-lmdb", "lmdb"] as const;
 export type EngineName = (typeof engineNames)[number];
 
 /**
- * Values of the option. `auto`: the package that wrote the data if it loads, else the first one
- * that does.
+ * The values of the option. `auto` selects the package that wrote the data if it loads, and
+ * otherwise the first one that does.
  */
 export const storeEngines = ["auto", ...engineNames] as const;
 export type StoreEngine = (typeof storeEngines)[number];

@@ -4,8 +4,8 @@ import path from "node:path";
 import { errorCode } from "../base/builtins.ts";
 
 /**
- * Gives a file, or a directory with its content, to the owner of `like`. Only root can and need do
- * so.
+ * Gives a file, or a directory with its content, to the owner of `reference`. It does nothing
+ * unless the process runs as root.
  */
 export function inheritOwner({
   file,
@@ -17,11 +17,13 @@ export function inheritOwner({
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = fs.statSync(reference);
   if (uid === 0) return;
+
   if (fs.lstatSync(file).isDirectory()) {
     for (const name of fs.readdirSync(file)) {
       inheritOwner({ file: path.join(file, name), reference });
     }
   }
+
   try {
     fs.lchownSync(file, uid, gid);
   } catch (error) {

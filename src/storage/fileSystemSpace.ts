@@ -8,7 +8,7 @@ type Counts = Pick<StatsFs, "type" | "bsize" | "blocks" | "bavail"> & { readonly
 const usualBlockBytes = 4_096;
 const statMsMax = 1_000;
 
-/** By the type and transfer size of a file system, so that `stat` runs once. */
+/** Caches fragment sizes by a file system's type and transfer size, so that `stat` runs once. */
 const fragmentSizes = new Map<string, number>();
 
 export function spaceOf(
@@ -22,12 +22,13 @@ export function spaceOf(
 /** Node 20 omits `frsize`. A large `bsize` can also be the real unit, as with NFS and ZFS. */
 function fragmentBytesOf(directory: string, { type, bsize }: Counts): number {
   if (process.platform !== "linux" || bsize <= usualBlockBytes) return bsize;
+
   const id = `${type} ${bsize}`;
   let bytes = fragmentSizes.get(id);
   if (bytes === undefined) {
     const args = ["-f", "-c", "%S", "--", directory];
-    bytes =
-      Number(spawnSync("stat", args, { encoding: "utf8", timeout: statMsMax }).stdout) || bsize;
+    const { stdout } = spawnSync("stat", args, { encoding: "utf8", timeout: statMsMax });
+    bytes = Number(stdout) || bsize;
     fragmentSizes.set(id, bytes);
   }
   return bytes;

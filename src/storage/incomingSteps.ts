@@ -4,10 +4,7 @@ import type { EngineBatch, TableRow } from "./engine.ts";
 import type { IncomingStore, StorePosition } from "./storeBackend.ts";
 
 type Done = (error: Error | undefined) => void;
-/**
- * Why the new store replaces the present one: "commit" brings another state, "replace" the same
- * rows.
- */
+/** Why the store is swapped: "commit" brings another state, and "replace" the same rows. */
 export type SwapKind = "commit" | "replace";
 
 /** The actions behind the steps; each calls `done` in a later turn. */
@@ -27,7 +24,7 @@ export class IncomingSteps implements IncomingStore {
     this.#actions = actions;
   }
 
-  /** The moment that the rows represent; set once the store is complete. */
+  /** The log position that the rows represent. It is set once the store is complete. */
   get finished(): StorePosition | undefined {
     return this.#finished;
   }
@@ -72,7 +69,7 @@ export class IncomingSteps implements IncomingStore {
     this.#actions.abandon();
   }
 
-  /** The home closes or failed: no further `done` is called. */
+  /** Call it when the backend closes or has failed. No further `done` is called. */
   end(): void {
     this.#step = "gone";
   }

@@ -21,6 +21,7 @@ export async function readJson(
     if (errorCode(error) === "ENOENT") return undefined;
     throw error;
   }
+
   try {
     const json: unknown = JSON.parse(text);
     return typeof json === "object" && json !== null ? { ...json } : {};
@@ -57,6 +58,7 @@ async function replaceFile(file: string, text: Text, prepare?: Prepare): Promise
     await fs.unlink(temporary);
     return create();
   });
+
   try {
     await prepare?.(handle);
     await fs.writeFile(handle, text);
@@ -64,6 +66,7 @@ async function replaceFile(file: string, text: Text, prepare?: Prepare): Promise
   } finally {
     await handle.close();
   }
+
   await fs.rename(temporary, file);
   await syncDirectoryAsync(path.dirname(file));
 }

@@ -11,7 +11,7 @@ import { rowHeadBytes } from "./tables.ts";
 export interface RowMemory {
   /** All bytes of `buffer`. */
   readonly bytes: Uint8Array;
-  /** Asking `bytes` for it would call the runtime. */
+  /** The buffer is kept, since asking `bytes` for it would call the runtime. */
   readonly buffer: ArrayBufferLike;
 }
 

@@ -11,9 +11,9 @@ export interface StorePosition {
 
 /** Holds the rows of a state machine, and builds a new store beside the one in use. */
 export interface StoreBackend {
-  /** The engine in use; another object after a commit. */
+  /** The engine in use. A commit replaces it with another object. */
   readonly engine: Engine;
-  /** The free space of the disk; Infinity if it is unknown. Missing if the rows are in memory. */
+  /** The free space of the disk, or Infinity if it is unknown. A backend in memory omits this. */
   freeBytes?(): number;
   /**
    * Starts an empty store beside the one in use, and removes an unfinished earlier one.
@@ -23,8 +23,8 @@ export interface StoreBackend {
    */
   begin(): IncomingStore;
   /**
-   * Waits for work in progress, then releases everything. An incoming store stays for the next
-   * start.
+   * Waits for work in progress, then releases everything. An incoming store is kept for the next
+   * start to examine.
    */
   close(): Promise<void>;
 }
@@ -43,14 +43,14 @@ export interface IncomingStore {
   /** Changes rows that were added before. The batch must stay unchanged until `done`. */
   change(batch: EngineBatch, done: (error: Error | undefined) => void): void;
   /**
-   * All rows are written: makes them durable and marks the store with its moment. It is not used
-   * yet.
+   * Call it after the last row. It makes the rows durable and marks the store with its position,
+   * but does not put it in use.
    */
   finish(at: StorePosition, done: (error: Error | undefined) => void): void;
   /**
-   * Replaces the engine in use, atomically even in a crash, as soon as that one has no batch under
-   * way. No turn runs between the swap and `done`, so no caller finds a closed engine. The log must
-   * already begin after this moment, durably; see `incomingOutcome`.
+   * Replaces the engine in use, atomically even in a crash, as soon as that one has no batch in
+   * progress. No turn runs between the swap and `done`, so no caller finds a closed engine. The log
+   * must already begin after the store's position, durably; see `incomingOutcome`.
    */
   commit(done: (error: Error | undefined) => void): void;
   /**
@@ -66,11 +66,12 @@ export interface IncomingStore {
 export type IncomingOutcome = "take" | "remove";
 
 /**
- * The log decides. It begins after the moment of a snapshot only once the member has accepted that
- * snapshot: the old store then no longer leads to the log, so the incoming one must replace it. If
- * the log was merely compacted up to the same moment, it continues the incoming store just as well.
+ * The log decides. It begins after the position of a snapshot only once the member has accepted
+ * that snapshot: the old store then no longer leads to the log, so the incoming one must replace
+ * it. If the log was merely compacted up to the same position, it continues the incoming store just
+ * as well.
  *
- * @param finished the moment in the store's mark; undefined if it was never finished.
+ * @param finished the position with which the store is marked; undefined if it is unfinished.
  * @param logBase the entry after which the log begins.
  */
 export function incomingOutcome(

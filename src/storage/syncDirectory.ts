@@ -49,6 +49,7 @@ export async function makeDirectoryDurably(directory: string): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 }).catch(async (error: unknown) => {
     throw await mkdirCause(directory, error);
   });
+
   // Some Windows volumes, such as RAM disks, cannot resolve paths.
   if (!canSyncDirectories(process)) return;
   let child = await realpath(directory);
@@ -77,6 +78,7 @@ async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
   const parent = dirname(directory);
   const isMissing = errorCode(error) === "ENOENT";
   if (!isMissing || parent === directory) return error;
+
   return mkdir(directory, { mode: 0o700 }).then(
     () => error,
     (plain: unknown) => mkdirCause(parent, plain),

@@ -31,7 +31,7 @@ interface Level {
 export class BucketWriter {
   readonly #sink: PageSink;
   readonly #levels: Level[];
-  /** Reused while keys have the same length. */
+  /** The key of the last row. Its buffer is reused while keys have the same length. */
   #lastKey: Uint8Array = emptyBytes;
 
   constructor(sink: PageSink) {
@@ -48,6 +48,7 @@ export class BucketWriter {
   add(key: Uint8Array, value: Uint8Array, flag: LeafFlag = LeafFlag.row): void {
     if (key.length === 0 || key.length > keyBytesMax) unreachable(`a key of ${key.length} bytes`);
     assert(precedes(this.#lastKey, key), "the keys of a bucket ascend");
+
     if (this.#lastKey.length !== key.length) this.#lastKey = new Uint8Array(key.length);
     this.#lastKey.set(key);
     this.#leafFor(key, value.length).addRow(flag, key, value);
@@ -58,10 +59,7 @@ export class BucketWriter {
     this.#leafFor(key, valueBytes).countRow(key.length + valueBytes);
   }
 
-  /**
-   * @returns the value of this bucket's entry: a small bucket itself, or the root page of a larger
-   * one.
-   */
+  /** @returns the value of this bucket's entry: the bucket itself if small, else its root page. */
   endNested(): Uint8Array {
     const { draft } = this.#level(0);
     if (this.#levels.length > 1 || draft.bytes > inlineBytesMax) return bucketHead(this.end());
@@ -110,12 +108,13 @@ export class BucketWriter {
       level.firstKey = held.key;
       draft.addChild(held);
     }
+
     if (draft.count === 0) level.firstKey = child.key;
     draft.addChild(child);
   }
 }
 
-/** | root page u64, 0: the page follows here | sequence u64, unused | */
+/** Layout: | root page u64, or 0 if the page follows inline | sequence u64, unused | */
 function bucketHead(rootPage: number): Buffer {
   const head = Buffer.alloc(bucketHeadBytes);
   writeU64(head, 0, rootPage);

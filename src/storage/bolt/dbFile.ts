@@ -13,7 +13,7 @@ const firstPage = 3;
 
 export interface FileShape {
   readonly rootPage: number;
-  /** Pages of the whole file. */
+  /** The number of pages in the whole file. */
   readonly pageCount: number;
 }
 
@@ -37,17 +37,13 @@ export class DbFileWriter implements PageSink {
   #open: { readonly name: Uint8Array; readonly writer: BucketWriter } | undefined;
   #nextPage = firstPage;
 
-  /**
-   * @param put receives the pages in the order of the file. Without it, the file is only measured.
-   */
+  /** @param put receives the pages in file order. Without it, the file is only measured. */
   constructor(put?: PutPages) {
     this.isMeasuring = put === undefined;
     this.#put = put;
   }
 
-  /**
-   * Starts the next bucket and ends the last one. Buckets may come in any order, each of them once.
-   */
+  /** Ends the current bucket and starts the next. Buckets may come in any order, each once. */
   bucket(name: string): BucketWriter {
     this.#endBucket();
     const writer = new BucketWriter(this);

@@ -15,11 +15,11 @@ const metaBytes = 64;
 /** Smallest and largest page size of all systems. */
 const pageBytesMin = 1_024;
 const pageBytesMax = 65_536;
-/** Most levels of a tree, far more than a file can contain. */
+/** The limit on the levels of a tree. No valid file comes close to it. */
 const depthMax = 64;
 /**
- * Largest page including its overflow pages, far more than the two largest rows that clients can
- * write.
+ * The limit on a page with its overflow pages. It is far more than two of the largest rows that
+ * clients can write.
  */
 const runBytesMax = 1 << 30;
 /** An entry with a bucket has the root page and the sequence number before the page. */
@@ -58,6 +58,7 @@ export class BoltFile {
       .filter((meta) => meta !== undefined);
     const [first, second] = metas;
     if (first === undefined) throw new BoltFileError("invalid database");
+
     const meta = second !== undefined && second.transaction > first.transaction ? second : first;
     this.#pageBytes = meta.pageBytes;
     this.#root = meta.root;
@@ -101,6 +102,7 @@ export class BoltFile {
     const kind = page.readUInt16LE(8);
     const end = pageHeadBytes + page.readUInt16LE(10) * entryBytes;
     if (end > page.length) throw new BoltFileError("the entry count exceeds the page size");
+
     for (let offset = 0; offset < end - pageHeadBytes; offset += entryBytes) {
       const at = descending ? end - entryBytes - offset : pageHeadBytes + offset;
       if (kind === BoltPageFlag.branch) {
@@ -125,18 +127,22 @@ export class BoltFile {
   #page(id: number): Buffer {
     if (id < 2 || id >= this.#pages) throw new BoltFileError(`page ${id} is outside of the file`);
     this.#reach(id);
+
     const at = id * this.#pageBytes;
     const page = this.#source.read(at, this.#pageBytes);
     if (page.length < this.#pageBytes) throw new BoltFileError(`page ${id} is truncated`);
     if (Number(page.readBigUInt64LE(0)) !== id) {
       throw new BoltFileError(`page ${id} has a different page number in its header`);
     }
+
     const more = page.readUInt32LE(12);
     if (more === 0) return page;
+
     const length = (1 + more) * this.#pageBytes;
     if (at + length > this.bytes || length > runBytesMax) {
       throw new BoltFileError(`page ${id} has an invalid size of ${length} bytes`);
     }
+
     const run = this.#source.read(at, length);
     if (run.length < length) throw new BoltFileError(`page ${id} is truncated`);
     return run;
@@ -158,7 +164,9 @@ interface Meta {
   readonly transaction: bigint;
 }
 
-/** The second meta page follows the first one, whose page size may be damaged. */
+/**
+ * Lists the possible offsets of the second meta page, as the first one's page size may be damaged.
+ */
 function pageSizes(): readonly number[] {
   const sizes: number[] = [];
   for (let size = pageBytesMin; size <= pageBytesMax; size *= 2) sizes.push(size);
@@ -172,6 +180,7 @@ function readMeta(meta: Buffer, at: number): Meta | undefined {
   const isIntact = fnv1a(meta.subarray(0, 56)) === meta.readBigUInt64LE(56);
   if (meta.readUInt32LE(4) !== metaVersion || !isIntact) return undefined;
   if (at !== 0 && at !== pageBytes) return undefined;
+
   return {
     pageBytes,
     root: Number(meta.readBigUInt64LE(16)),

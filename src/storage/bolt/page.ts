@@ -51,7 +51,7 @@ export class PageDraft {
   #dataBytes = 0;
   #pageBuffer: Buffer = Buffer.allocUnsafeSlow(pageBytes);
 
-  /** @param isMeasuring for a leaf: its pages have the right length, but no content. */
+  /** @param isMeasuring makes a leaf build pages of the right length, but without content. */
   constructor(flag: BoltPageFlag, isMeasuring = false) {
     this.#flag = flag;
     this.#isMeasuring = isMeasuring;
@@ -77,6 +77,7 @@ export class PageDraft {
       this.countRow(key.length + value.length);
       return;
     }
+
     const at = this.#addEntry(key.length + value.length);
     const entries = this.#entries;
     writeU32(entries, at, flag);
@@ -105,7 +106,8 @@ export class PageDraft {
   /** Removes the last child of a branch. */
   takeLastChild(): Child {
     assert(this.#count > 0 && this.#flag === BoltPageFlag.branch, "a branch with a child");
-    const at = --this.#count * entryBytes;
+    this.#count--;
+    const at = this.#count * entryBytes;
     this.#dataBytes = this.#entries.readUInt32LE(at);
     const to = this.#dataBytes + this.#entries.readUInt32LE(at + 4);
     const key = copyBytes(this.#data.subarray(this.#dataBytes, to));
@@ -120,24 +122,27 @@ export class PageDraft {
   take(id: number): Buffer {
     const length = this.bytes;
     if (length > this.#pageBuffer.length) this.#pageBuffer = Buffer.allocUnsafeSlow(length);
-    const made = this.#pageBuffer.subarray(0, length);
-    if (!this.#isMeasuring) this.#build(made, id);
+    const page = this.#pageBuffer.subarray(0, length);
+    if (!this.#isMeasuring) this.#build(page, id);
+
     this.#count = 0;
     this.#dataBytes = 0;
     if (Math.max(this.#data.length, length) > keptBytesMax) {
       this.#data = Buffer.allocUnsafeSlow(pageBytes);
       this.#pageBuffer = Buffer.allocUnsafeSlow(pageBytes);
     }
-    return made;
+    return page;
   }
 
   #build(page: Buffer, id: number): void {
     const overflow = Math.ceil(page.length / pageBytes) - 1;
     writePageHead(page, { id, flag: this.#flag, count: this.#count, overflow });
+
     const dataAt = pageHeadBytes + this.#count * entryBytes;
     const entries = this.#entries;
     for (let at = pageHeadBytes; at < dataAt; at++) page[at] = entries[at - pageHeadBytes] ?? 0;
     this.#data.copy(page, dataAt, 0, this.#dataBytes);
+
     // The entry of a leaf begins with its flags.
     const fromAt = this.#flag === BoltPageFlag.leaf ? 4 : 0;
     for (let at = pageHeadBytes; at < dataAt; at += entryBytes) {
@@ -150,7 +155,9 @@ export class PageDraft {
    * @returns the position of the entry.
    */
   #addEntry(dataBytes: number): number {
-    const at = this.#count++ * entryBytes;
+    const at = this.#count * entryBytes;
+    this.#count++;
+
     if (at + entryBytes > this.#entries.length) this.#entries = grown(this.#entries, 0);
     if (this.#dataBytes + dataBytes > this.#data.length) {
       this.#data = grown(this.#data, this.#dataBytes + dataBytes);
@@ -199,6 +206,7 @@ export interface FileMeta {
 export function metaPage(id: number, { rootPage, freelistPage, pageCount }: FileMeta): Buffer {
   const page = Buffer.alloc(pageBytes);
   writePageHead(page, { id, flag: BoltPageFlag.meta, count: 0, overflow: 0 });
+
   const meta = page.subarray(pageHeadBytes);
   meta.writeUInt32LE(boltMetaMagic, 0);
   meta.writeUInt32LE(metaVersion, 4);

@@ -25,11 +25,11 @@ import { createMemberDirectory, initialIdentity, readIdentity } from "./identity
 import { type DataMarker, type DataMember, formatId, writeMarker } from "./markerFile.ts";
 
 export interface ClaimOptions {
-  /** Applies only to a new directory. Default: flat. */
+  /** The layout of a new directory. Default: flat. */
   readonly layout?: "flat" | "nested";
   /** The wall clock. */
   readonly epochMs?: () => number;
-  /** How long to wait for another process to release the directory. Missing: fail at once. */
+  /** How long to wait for another process to release the directory. Default: no wait. */
   readonly lockTimeout?: LockTimeout;
   readonly log?: Log;
 }
@@ -52,27 +52,34 @@ export async function claimDataDir(
   if (before.kind === "empty" && layout === "flat" && found !== undefined) {
     throw new DataDirError({ kind: "foreign", directory: absolute, found });
   }
+
   await makeDirectoryDurably(absolute).catch((error: unknown) => {
     throw DataDirError.from(absolute, error);
   });
+
   const names = marker.members.map(({ name }) => name).join(", ");
   const holder = `${names}, process ${process.pid} on ${os.hostname()}`;
   const acquire = (at: string): Promise<DataDirLock> =>
     lockWithRetry(at, { holder, isOpen: (taken) => hasOpenStore(at, taken), lockTimeout, log });
   let lock = await acquire(absolute);
+
   try {
     const isNewNested = layout === "nested" && !isInUse(absolute);
     const root = isNewNested ? path.join(absolute, nestedName) : stateDirectory(absolute);
     if (isNewNested) await fs.mkdir(root, { recursive: true, mode: 0o700 });
-    if (root !== absolute) await syncDirectoryAsync(absolute);
-    // After a rollback, a release before 0.3.0 uses the inner directory as its data directory.
-    if (root !== absolute) lock = bothLocks(lock, await acquire(root));
+    if (root !== absolute) {
+      await syncDirectoryAsync(absolute);
+      // After a rollback, a release before 0.3.0 uses the inner directory as its data directory.
+      lock = bothLocks(lock, await acquire(root));
+    }
+
     // Another process may have claimed it between the check and the lock.
     const state = await inspectDataDir(absolute);
     checkMarker(absolute, state, marker);
     await makePrivate(root);
     // A directory with other files keeps its permissions.
     if (found === undefined) await makePrivate(absolute);
+
     const parts = { rootPath: absolute, lock, epochMs };
     if (state.kind === "ours" && state.complete) {
       return new ClaimedDataDir(root, { ...parts, marker: state.marker, isNew: false });
@@ -97,6 +104,7 @@ const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
 async function hasOpenStore(directory: string, { isVisibleToAll }: DataDirLock): Promise<boolean> {
   const state = await inspectDataDir(directory);
   if (state.kind === "empty" || !state.complete) return false;
+
   for (const { id } of state.marker.members) {
     const member = memberDirectory(stateDirectory(directory), id);
     // A member without its identity is rejected later, in `boot`.
@@ -119,6 +127,7 @@ function checkMarker(directory: string, state: DataDirState, want: DataMarker): 
       want: formatId(want.clusterId),
     });
   }
+
   // Compare ids only: a member may have a new name.
   if (idsOf(members) !== idsOf(want.members)) {
     const found = describeMembers(members);

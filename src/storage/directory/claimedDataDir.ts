@@ -22,19 +22,19 @@ import {
 } from "./markerFile.ts";
 
 export interface BootOptions {
-  /** Folder for the member's log from now on; missing: it stays where it is. */
+  /** The directory for the member's log from now on. By default, the log stays where it is. */
   readonly logDirectory?: string | undefined;
 }
 
 /** One start of a member. */
 export interface MemberBoot {
   /**
-   * Unsigned 48 bits, above that of all earlier starts. It follows the clock, in milliseconds: a
-   * member whose directory was lost must not mistake its old batches, which other logs still hold,
-   * for new ones.
+   * An unsigned 48-bit number, above that of all earlier starts. It follows the clock, in
+   * milliseconds: a member whose directory was lost must not mistake its old batches, which other
+   * logs still hold, for new ones.
    */
   readonly incarnation: number;
-  /** Random; a new directory of the same member has another one. */
+  /** A random ID, which changes if the member gets a new directory. */
   readonly logId: number;
   readonly logDirectory: string;
   readonly storeDirectory: string;
@@ -52,11 +52,13 @@ export class ClaimedDataDir {
   readonly path: string;
   /** Whether this claim created it. */
   readonly isNew: boolean;
+
   #marker: DataMarker;
   /** The directory that the user named: `path` or its parent. */
   readonly #rootPath: string;
   readonly #lock: DataDirLock;
   readonly #epochMs: () => number;
+
   /** Locks of logs outside the data directory, by directory. */
   readonly #logLocks = new Map<string, DataDirLock>();
   /** The last change of each member's identity; the next one waits for it. */
@@ -95,6 +97,7 @@ export class ClaimedDataDir {
       const birth = before.birth || randomInt(1, 2 ** 48);
       return { ...before, incarnation: next, birth, locked };
     });
+
     const { incarnation, birth, started } = identity;
     return {
       incarnation,
@@ -118,19 +121,22 @@ export class ClaimedDataDir {
     id: MemberId,
     { identity, lastIncarnation, wanted }: LogPlacement,
   ): Promise<string> {
-    const backend = path.join(memberDirectory(this.path, id), "log");
-    const from = identity.log === undefined ? backend : path.resolve(this.path, identity.log);
+    const defaultDirectory = path.join(memberDirectory(this.path, id), "log");
+    const from =
+      identity.log === undefined ? defaultDirectory : path.resolve(this.path, identity.log);
     const to =
       wanted === undefined || (await isSameDirectory(from, wanted)) ? from : path.resolve(wanted);
+
     const { incarnation, birth, started: isStarted } = identity;
     const name = this.#marker.members.find((member) => member.id === id)?.name ?? formatId(id);
     const owner = { name, id, birth, incarnation };
     const lock = (directory: string): Promise<void> => this.#lockLog(directory);
+
     try {
-      const move = { from, to, backend, owner, lastIncarnation, isStarted, lock };
+      const move = { from, to, defaultDirectory, owner, lastIncarnation, isStarted, lock };
       const removeOldCopies = await placeLog(move);
       if (from !== to) {
-        const log = to === backend ? undefined : this.#storedPath(to);
+        const log = to === defaultDirectory ? undefined : this.#storedPath(to);
         await this.#change(id, (before) => ({ ...before, log }));
       }
       await removeOldCopies();
@@ -215,6 +221,7 @@ export class ClaimedDataDir {
         throw DataDirError.from(directory, error);
       }
     };
+
     const changed = (this.#changes.get(id) ?? Promise.resolve()).then(change, change);
     this.#changes.set(id, changed);
     return changed;

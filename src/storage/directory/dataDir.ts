@@ -21,11 +21,13 @@ import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.
 
 /** The keys that `quorlet init` and `quorlet join` write before the member first starts. */
 export const pkiName = "quorlet-pki";
-/** Here a restore builds the files of a member. It is removed once they are complete. */
+/**
+ * The directory in which a restore builds a member's files. It is removed when they are complete.
+ */
 export const restoringName = ".restoring";
-/** Here etcd's data are converted in place. */
+/** The directory in which etcd's data are converted in place. */
 export const importingName = ".importing";
-/** Holds all state in the nested layout. */
+/** The directory that holds all state in the nested layout. */
 export const nestedName = "member";
 /**
  * Names that may exist where a marker is created: files of a volume's root, of shells and of git,
@@ -35,15 +37,12 @@ export const isIgnored = (name: string): boolean =>
   name.startsWith(".") || ["lost+found", "member_id", pkiName, `${markerName}.tmp`].includes(name);
 
 export type DataDirState =
-  /** Missing or empty: free to claim. */
+  /** The directory is missing or empty, and free to claim. */
   | { readonly kind: "empty" }
-  /**
-   * `complete` is false if the process that made the directory was interrupted; no member ran in
-   * it.
-   */
+  /** `complete` is false if the directory's creation was interrupted; no member ran in it then. */
   | { readonly kind: "ours"; readonly marker: DataMarker; readonly complete: boolean };
 
-/** Whether a process has claimed it for its members. */
+/** Whether a process has claimed the directory for its members. */
 export const isInUse = (directory: string): boolean => hasMarker(stateDirectory(directory));
 
 const hasMarker = (directory: string): boolean => existsSync(path.join(directory, markerName));
@@ -63,6 +62,7 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   const names = await namesIn(directory);
   const foreign = (found: string): DataDirError =>
     new DataDirError({ kind: "foreign", directory, found });
+
   const root = stateDirectory(directory);
   if (root !== directory && names.includes(markerName)) {
     const reason = `it holds two sets of data: remove either ${nestedName}, or ${markerName} and member-*`;
@@ -71,6 +71,7 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   if (root !== directory || names.includes(markerName)) {
     return { kind: "ours", ...(await readMarker(root)) };
   }
+
   // A member must not start empty where data was being restored, or where only the marker is lost.
   if (names.includes(restoringName)) throw foreign("an unfinished restore; run the restore again");
   if (names.includes(importingName)) {
@@ -82,6 +83,7 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
   }
   const orphan = names.find((name) => /^member-[0-9a-f]{16}$/.test(name));
   if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}`);
+
   const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
   if (inner === undefined) return { kind: "empty" };
   if (["snap", "wal"].includes(inner)) {

@@ -71,7 +71,8 @@ function describeFailure(failure: DataDirFailure): string {
       if (failure.isThisProcess) {
         return `${failure.directory} is in use by this process: close the cluster that uses it, or keep that cluster across module reloads`;
       }
-      return `${failure.directory} is in use by another process${failure.by ? `: ${failure.by}` : ""}`;
+      if (failure.by) return `${failure.directory} is in use by another process: ${failure.by}`;
+      return `${failure.directory} is in use by another process`;
     case "format":
       return `${failure.directory} has data format ${failure.found}; this version reads formats up to ${failure.want}`;
     case "otherCluster":

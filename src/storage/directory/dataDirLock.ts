@@ -25,7 +25,7 @@ export interface DataDirLock {
 export type LockKind = "kernel" | "file";
 
 export interface LockOptions {
-  /** Shown to other processes that want the directory. */
+  /** A description of this process, shown to others that want the directory. */
   readonly holder?: string;
   readonly kind?: LockKind;
 }
@@ -34,9 +34,7 @@ export interface LockOptions {
 export const lockName = ".quorlet.lock";
 const hasKernelLocks = process.platform === "linux" || process.platform === "win32";
 
-/**
- * @throws {DataDirError} inUse, or io.
- */
+/** @throws {DataDirError} inUse, or io. */
 export async function lockDirectory(
   directory: string,
   { holder = "", kind = hasKernelLocks ? "kernel" : "file" }: LockOptions = {},
@@ -54,11 +52,13 @@ export async function lockDirectory(
 export async function isLocked(directory: string): Promise<boolean> {
   const file = path.join(directory, lockName);
   if (!hasKernelLocks) return isHeld(file);
+
   if (process.platform === "linux" && existsSync(file)) {
     const shared = await lockForReading(file);
     if (shared === undefined) return true;
     await shared.release();
   }
+
   const socket = net.connect(await socketNameOf(directory));
   return once(socket, "connect")
     .then(
@@ -79,11 +79,13 @@ export async function lockForReading(
   file: string,
 ): Promise<Pick<DataDirLock, "release"> | undefined> {
   if (process.platform === "darwin") return openWithSharedLock(file);
+
   const fd = openSync(file, constants.O_RDONLY);
   const outcome = await flock(fd, "-s").catch((error: unknown) => {
     closeSync(fd);
     throw error;
   });
+
   if (outcome !== "taken") return { release: async () => closeSync(fd) };
   closeSync(fd);
   return undefined;
@@ -106,8 +108,7 @@ function openWithSharedLock(file: string): Pick<DataDirLock, "release"> | undefi
 
 async function lockByKernel(directory: string, holder: string): Promise<DataDirLock> {
   const file = path.join(directory, lockName);
-  // Keep the number, not a handle object: garbage collection would close that, and release the
-  // lock.
+  // Keep the number: garbage collection would close a handle object, and release the lock.
   const fd = openSync(file, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     const outcome = await flock(fd);
@@ -115,9 +116,10 @@ async function lockByKernel(directory: string, holder: string): Promise<DataDirL
       const by = await fs.readFile(file, "utf8").catch(() => "");
       throw new DataDirError({ kind: "inUse", directory, by });
     }
+
     const name = await lockByName(directory);
-    // Closed at once, since other machines can only then read it. This is information only, so
-    // errors are ignored.
+    // Other machines see the text only once the file is closed, so `fd` is not used. The text is
+    // only information, so errors are ignored.
     await fs.writeFile(file, holder).catch(() => {});
     return {
       isVisibleToAll: outcome === "locked",
@@ -139,12 +141,13 @@ async function isOpenInThisProcess(file: string): Promise<boolean> {
   const target = await fs.realpath(file).catch(() => file);
   const descriptors = "/proc/self/fd";
   for (const fd of await fs.readdir(descriptors).catch(() => [])) {
-    if ((await fs.readlink(path.join(descriptors, fd)).catch(() => "")) === target) return true;
+    const openFile = await fs.readlink(path.join(descriptors, fd)).catch(() => "");
+    if (openFile === target) return true;
   }
   return false;
 }
 
-/** A first name with the process ID shows whether this process already holds the lock. */
+/** Takes two pipes. The first has the process ID in its name, to detect a lock of this process. */
 async function lockByPipes(directory: string): Promise<DataDirLock> {
   const own = await lockByName(directory, true);
   const shared = await lockByName(directory).catch(async (error: unknown) => {
@@ -171,6 +174,7 @@ async function flock(
     child.stderr?.on("data", (text: Buffer) => {
       errorText += text.toString();
     });
+
     const [code, signal] = await once(child, "close");
     if (signal !== null) throw new Error(`flock was ended by ${signal}`);
     if (code === 0) return "locked";
@@ -195,6 +199,7 @@ async function lockByName(directory: string, isThisProcess = false): Promise<Dat
     });
     server.listen(isThisProcess ? `${name}-${process.pid}` : name, resolve);
   });
+
   // The lock must not keep the process alive.
   server.unref();
   return {
@@ -221,8 +226,10 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
   const own = path.join(directory, `${lockName}.${unique}.tmp`);
   const lock = path.join(directory, lockName);
   await fs.writeFile(own, `${unique}.${startTimeOf(process.pid)}`, { mode: 0o600 });
+
   try {
-    if (!(await link(own, lock)) && !(await takeStale(own, lock))) {
+    const isAcquired = (await link(own, lock)) || (await takeStale(own, lock));
+    if (!isAcquired) {
       const holder = await fs.readFile(lock, "utf8").catch(() => "");
       const isThisProcess = holder.startsWith(`${process.pid}.`);
       throw new DataDirError({ kind: "inUse", directory, isThisProcess });
@@ -230,6 +237,7 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
   } finally {
     await fs.rm(own, { force: true });
   }
+
   return {
     isVisibleToAll: true,
     release: () => fs.rm(lock, { force: true }),
@@ -244,6 +252,7 @@ async function takeStale(own: string, lock: string): Promise<boolean> {
     if (!(await isHeld(taking))) await fs.rm(taking, { force: true });
     return false;
   }
+
   try {
     // Check again: the lock may have changed hands before this process got the second name.
     if (await isHeld(lock)) return false;
@@ -270,10 +279,14 @@ async function isHeld(file: string): Promise<boolean> {
   const text = await fs.readFile(file, "utf8").catch(() => "");
   const pid = Number(text.split(".")[0]);
   if (!Number.isSafeInteger(pid) || pid <= 0) return false;
+
   // Another process may have been given the same ID.
-  const recorded = text.split(".")[2];
-  const actual = recorded && startTimeOf(pid);
-  if (actual && actual !== recorded) return false;
+  const recordedStart = text.split(".")[2];
+  if (recordedStart) {
+    const actualStart = startTimeOf(pid);
+    if (actualStart !== "" && actualStart !== recordedStart) return false;
+  }
+
   try {
     process.kill(pid, 0);
     return true;

@@ -12,7 +12,7 @@ export interface LockTimeout {
 }
 
 export interface WaitOptions {
-  /** Shown to other processes that want the directory. */
+  /** A description of this process, shown to others that want the directory. */
   readonly holder: string;
   /** Whether another process uses the directory although the lock was free. */
   readonly isOpen: (lock: DataDirLock) => Promise<boolean>;
@@ -33,6 +33,7 @@ export async function lockWithRetry(directory: string, options: WaitOptions): Pr
     } catch (error) {
       const isInUse = error instanceof DataDirError && error.failure.kind === "inUse";
       if (!isInUse || lockTimeout === undefined || systemClock.nowMs() >= endMs) throw error;
+
       if (tries === 0) {
         const secondsMax = lockTimeout.ms / 1000;
         log.warn("waiting for another process to release the data directory", {
@@ -54,6 +55,7 @@ async function lockExclusively(directory: string, options: WaitOptions): Promise
     await lock.release();
     throw error;
   }
+
   if (!lock.isVisibleToAll) {
     options.log.warn(
       "the lock on the data directory does not exclude processes in other containers",

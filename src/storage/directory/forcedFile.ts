@@ -9,7 +9,7 @@ const fileIn = (directory: string): string => path.join(directory, "forced");
 export const wasForced = (directory: string): boolean => fs.existsSync(fileIn(directory));
 
 /**
- * Durable on return.
+ * The change is durable on return.
  * @throws {DataDirError}
  */
 export function recordForced(directory: string, isForced: boolean): void {

@@ -8,16 +8,14 @@ import { DataDirError } from "./dataDirError.ts";
 export const identityName = "identity.json";
 
 export interface Identity {
-  /** Of the last start; 0 before the first. */
+  /** The incarnation of the last start, or 0 before the first. */
   readonly incarnation: number;
-  /** 0 before the first start. */
+  /** The log ID, or 0 before the first start. */
   readonly birth: number;
   readonly started: boolean;
   /** The last start held a lock that all processes see. Release 0.1.0 does not write this. */
   readonly locked: boolean;
-  /**
-   * Folder of the log, if it is not the default one; relative to the data directory if inside it.
-   */
+  /** The log's directory, unless it is the default. It is relative if inside the data directory. */
   readonly log?: string | undefined;
 }
 
@@ -32,11 +30,13 @@ export async function readIdentity(directory: string): Promise<Identity> {
   const file = path.join(directory, identityName);
   const json = await readJson(file);
   if (json === undefined) throw new DataDirError({ kind: "damaged", file, isMissing: true });
+
   // Release 0.1.0 does not write `locked`, and builds before it do not write `birth` (the log ID).
   const { incarnation, birth = 0, started, locked = false, log } = json;
   if (!isIncarnation(incarnation) || !isIncarnation(birth) || typeof started !== "boolean") {
     throw new DataDirError({ kind: "damaged", file });
   }
+
   return {
     incarnation,
     birth,

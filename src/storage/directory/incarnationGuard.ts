@@ -33,8 +33,7 @@ export class IncarnationGuard {
   }
 
   /**
-   * Blocks until the last check of an earlier incarnation has expired. Call it before reading the
-   * log.
+   * Blocks until an earlier incarnation's last check has expired. Call it before reading the log.
    */
   waitForPredecessor(): void {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, leaseMs);
@@ -53,6 +52,7 @@ export class IncarnationGuard {
     const file = this.#file;
     const { ino, mtimeMs } = fs.statSync(file);
     if (ino === this.#lastFileStat.ino && mtimeMs === this.#lastFileStat.mtimeMs) return;
+
     const identity: { readonly incarnation?: unknown } = JSON.parse(fs.readFileSync(file, "utf8"));
     if (identity.incarnation !== this.#incarnation) {
       throw new DataDirError({ kind: "inUse", directory: this.#directory });

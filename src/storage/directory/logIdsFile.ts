@@ -1,5 +1,6 @@
-// The log ID first seen for each peer: a few lines of JSON beside log and store. Written before a
-// frame of the peer is handled, so that a peer with another log is also recognized after a restart.
+// The log ID first seen for each peer: a few lines of JSON beside log and store. It is written
+// before a frame of the peer is handled, so that a peer with another log is recognized after a
+// restart.
 import fs from "node:fs";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
@@ -26,7 +27,7 @@ export class LogIdsFile {
   }
 
   /**
-   * Durable on return.
+   * The change is durable on return.
    * @throws {DataDirError} if it could not be written.
    */
   set(peer: MemberId, logId: number): void {
@@ -35,6 +36,7 @@ export class LogIdsFile {
       const [oldest] = peerLogIds.keys();
       if (oldest !== undefined) peerLogIds.delete(oldest);
     }
+
     this.#save(peerLogIds);
     this.#peerLogIds.set(peer, logId);
   }
@@ -57,6 +59,7 @@ function read(file: string): Map<MemberId, number> {
     if (errorCode(error) === "ENOENT") return new Map();
     throw DataDirError.from(path.dirname(file), error);
   }
+
   const peerLogIds = parse(text);
   if (peerLogIds === undefined) throw new DataDirError({ kind: "damaged", file });
   return peerLogIds;
@@ -70,6 +73,7 @@ function parse(text: string): Map<MemberId, number> | undefined {
     return undefined;
   }
   if (typeof json !== "object" || json === null) return undefined;
+
   const peerLogIds = new Map<MemberId, number>();
   for (const [id, logId] of Object.entries(json)) {
     if (!/^[0-9a-f]{1,16}$/.test(id) || !Number.isSafeInteger(logId)) return undefined;
@@ -78,8 +82,7 @@ function parse(text: string): Map<MemberId, number> | undefined {
   return peerLogIds;
 }
 
-// Write a temporary file and rename it: after a power cut the old or the new file is there,
-// complete.
+// Renames a temporary file, so that a power cut leaves either the old or the new file, complete.
 function write(file: string, text: string): void {
   const temporary = `${file}.tmp`;
   const handle = fs.openSync(temporary, "w", 0o600);
@@ -89,6 +92,7 @@ function write(file: string, text: string): void {
   } finally {
     fs.closeSync(handle);
   }
+
   fs.renameSync(temporary, file);
   syncDirectory(path.dirname(file));
 }

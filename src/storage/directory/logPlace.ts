@@ -1,5 +1,5 @@
-// A member's log on a separate disk. The data directory names its directory; a note in that
-// directory names the member and the last incarnation that used it. A directory that is not
+// A member's log on a separate disk. The data directory names the log's directory, where a note
+// (owner.json) names the member and the last incarnation that used it. A directory that is not
 // mounted, belongs to another member or holds an old copy is therefore rejected, and never replaced
 // by an empty log.
 //
@@ -26,14 +26,14 @@ export interface LogOwnership {
 }
 
 export interface LogMove {
-  /** Folder of the log according to the data directory. */
+  /** The log's directory according to the data directory. */
   readonly from: string;
   /** Wanted directory; equal to `from` if the log stays in place. */
   readonly to: string;
   /** Default directory within the data directory; it needs neither note nor lock. */
-  readonly backend: string;
+  readonly defaultDirectory: string;
   readonly owner: LogOwnership;
-  /** Of the previous start. */
+  /** The incarnation of the previous start. */
   readonly lastIncarnation: number;
   /** False if no log was ever used, so that none can be missing. */
   readonly isStarted: boolean;
@@ -52,64 +52,73 @@ export interface LogMove {
  * @throws {DataDirError} if the log is missing, or `to` contains something else.
  */
 export async function placeLog(move: LogMove): Promise<() => Promise<void>> {
-  const { from, to, backend, owner, isStarted } = move;
-  if (from === to && to === backend) return async () => {};
-  const isThere = isStarted && (await hasLog(from, move));
-  if (isStarted && !isThere) await adoptMoved(move);
-  else if (from !== to) await moveLogs(move, { isThere });
+  const { from, to, defaultDirectory, owner, isStarted } = move;
+  if (from === to && to === defaultDirectory) return async () => {};
+
+  const sourceHasLog = isStarted && (await hasLog(from, move));
+  if (isStarted && !sourceHasLog) await adoptMoved(move);
+  else if (from !== to) await moveLogs(move, { sourceHasLog });
   else if (!isStarted) await prepareTarget(move);
-  if (to !== backend) await writeOwnerFile(to, owner);
+  if (to !== defaultDirectory) await writeOwnerFile(to, owner);
+
   return async () => {
     // Also removes what an earlier move left behind when it was interrupted.
-    if (to !== backend) await removeLogs(backend);
-    if (from !== to && isThere) await removeLogs(from);
+    if (to !== defaultDirectory) await removeLogs(defaultDirectory);
+    if (from !== to && sourceHasLog) await removeLogs(from);
   };
 }
 
-async function hasLog(directory: string, { backend, owner, lock }: LogMove): Promise<boolean> {
+async function hasLog(
+  directory: string,
+  { defaultDirectory, owner, lock }: LogMove,
+): Promise<boolean> {
   if ((await logsIn(directory)).length === 0) return false;
-  if (directory === backend) return true;
+  if (directory === defaultDirectory) return true;
+
   await lock(directory);
   const note = await readOwnerFile(directory);
   if (!isOwn(note, owner)) throw foreignLogError(directory, note);
   return true;
 }
 
-/**
- * The directory was moved, or its disk is mounted elsewhere: accept it only if the last start used
- * it.
- */
+/** Accepts a directory that was moved or mounted elsewhere, but only if the last start used it. */
 async function adoptMoved({
   from,
   to,
-  backend,
+  defaultDirectory,
   owner,
   lastIncarnation,
   lock,
 }: LogMove): Promise<void> {
   const { name } = owner;
-  const note = to === backend || from === to ? undefined : await readOwnerFile(to);
+  const note = to === defaultDirectory || from === to ? undefined : await readOwnerFile(to);
   if (!isOwn(note, owner)) throw new DataDirError({ kind: "noLog", directory: from, member: name });
   if (note?.incarnation !== lastIncarnation) {
     throw new DataDirError({ kind: "oldLog", directory: to, member: name });
   }
+
   await lock(to);
 }
 
-async function moveLogs(move: LogMove, { isThere }: { readonly isThere: boolean }): Promise<void> {
-  const { from, to, backend, owner } = move;
+async function moveLogs(
+  move: LogMove,
+  { sourceHasLog }: { readonly sourceHasLog: boolean },
+): Promise<void> {
+  const { from, to, defaultDirectory, owner } = move;
   await prepareTarget(move);
   await removeLogs(to);
-  if (!isThere) return;
+  if (!sourceHasLog) return;
+
   // Incarnation 0 marks the copy as incomplete, so that no start accepts it.
-  if (to !== backend) await writeOwnerFile(to, { ...owner, incarnation: 0 });
+  if (to !== defaultDirectory) await writeOwnerFile(to, { ...owner, incarnation: 0 });
   await copyLogs(from, to);
 }
 
 /** Files of an earlier attempt by the same member, or a note without a log, may be overwritten. */
-async function prepareTarget({ to, backend, owner, lock }: LogMove): Promise<void> {
+async function prepareTarget({ to, defaultDirectory, owner, lock }: LogMove): Promise<void> {
   await makeDirectoryDurably(to);
-  if (to === backend) return;
+  if (to === defaultDirectory) return;
+
   await lock(to);
   const note = await readOwnerFile(to);
   const [found] = await logsIn(to);
@@ -144,7 +153,7 @@ async function copyLogs(from: string, to: string): Promise<void> {
   await syncDirectoryAsync(to);
 }
 
-/** Remove the note last: it names the owner of the other files. */
+/** The note is removed last, because it names the owner of the other files. */
 async function removeLogs(directory: string): Promise<void> {
   const names = await logsIn(directory);
   for (const name of names) await fs.rm(path.join(directory, name));
@@ -157,6 +166,7 @@ async function readOwnerFile(directory: string): Promise<LogOwnership | undefine
   const file = path.join(directory, ownerFileName);
   const json = await readJson(file);
   if (json === undefined) return undefined;
+
   const { name, id, birth, incarnation } = json;
   if (
     typeof name !== "string" ||

@@ -23,17 +23,17 @@ export const markerName = "quorlet.json";
 export interface DataMember {
   readonly name: string;
   readonly id: MemberId;
-  /** Added to a running cluster, with an empty log. */
+  /** Whether it was added to a running cluster, with an empty log. */
   readonly joined?: boolean;
-  /** Removed from the cluster; it is not started any more. */
+  /** Whether it was removed from the cluster, and is no longer started. */
   readonly removed?: boolean;
 }
 
 /** The owner of a data directory. */
 export interface DataMarker {
-  /** Missing: 1. */
+  /** Default: 1. */
   readonly format?: DataFormat;
-  /** The feature level of the cluster (base/features.ts). Missing: 0. */
+  /** The feature level of the cluster (base/features.ts). Default: 0. */
   readonly featureLevel?: number;
   readonly clusterId: bigint;
   /** The members that run on this directory, in any order. */
@@ -59,18 +59,23 @@ export async function readMarker(
   const file = path.join(directory, markerName);
   const json = await readJson(file);
   if (json === undefined) throw new DataDirError({ kind: "damaged", file, isMissing: true });
+
   const found = json?.format;
   if (typeof found !== "number") throw new DataDirError({ kind: "damaged", file });
   const want = levelFormatBase + supportedLevel;
   if (found < 1 || found > want) throw new DataDirError({ kind: "format", directory, found, want });
+
   const featureLevel = found - levelFormatBase;
-  const format = dataFormats.find((one) => one === (featureLevel > 0 ? json?.storeFormat : found));
+  const storeFormat = featureLevel > 0 ? json?.storeFormat : found;
+  const format = dataFormats.find((one) => one === storeFormat);
   if (format === undefined) throw new DataDirError({ kind: "damaged", file });
+
   const clusterId = parseId(json?.clusterId);
   const members = json?.members;
   if (clusterId === undefined || !Array.isArray(members)) {
     throw new DataDirError({ kind: "damaged", file });
   }
+
   const marker = {
     ...(format === 2 && { format }),
     ...(featureLevel > 0 && { featureLevel }),
@@ -116,10 +121,11 @@ export async function writeMarker(
     peerUrls,
   }));
   const { format = 1, featureLevel = 0 } = marker;
+  const formats =
+    featureLevel > 0 ? { format: levelFormatBase + featureLevel, storeFormat: format } : { format };
+
   await writeJsonFile(path.join(directory, markerName), {
-    ...(featureLevel > 0
-      ? { format: levelFormatBase + featureLevel, storeFormat: format }
-      : { format }),
+    ...formats,
     complete,
     clusterId: formatId(marker.clusterId),
     members,

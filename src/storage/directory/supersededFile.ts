@@ -23,12 +23,13 @@ export function supersededBy(directory: string): string | undefined {
 }
 
 /**
- * Durable on return.
+ * The change is durable on return.
  * @param peer undefined removes the record.
  * @throws {DataDirError}
  */
 export function recordSuperseded(directory: string, peer: string | undefined): void {
   if (supersededBy(directory) === peer) return;
+
   const file = supersededFileIn(directory);
   try {
     if (peer === undefined) {

@@ -29,10 +29,12 @@ const waitMsMin = 0.1;
 const untimedWeightMax = 15;
 /** A `get` is slower, and each of its page faults makes the kernel read hundreds of kilobytes. */
 export const ReadWeight = { get: 4, peek: 1 } as const;
-/** A scan is timed after so many bytes, which take about 50 microseconds from memory. */
+
+/** A scan is timed after this many bytes, which take about 50 microseconds from memory. */
 const scanBytesPerSample = 65_536;
 const scanBytesPerRow = 2_048;
 const scanWaitMsMin = 0.5;
+
 /**
  * A slow read may be a pause of the thread, and the process also reads its code and the file
  * system's metadata. So a second wait must follow, with a disk read during that very read. It must
@@ -43,20 +45,19 @@ const readsPerBlock = 32;
 const blocksMin = 8;
 const checkedReadsMax = 8_192;
 const secondWaitMsMax = 5_000;
-/**
- * The store counts as in memory again after so many fetched rows, or so long without a disk read.
- */
+
+/** A store is warm again after this many fetched rows, or this long, without a disk read. */
 export const warmRowsMin = 4_096;
 const warmMsMin = 20_000;
 /**
- * A disk read cancels so many fetched rows. Occasional reads of other files do not keep a store
- * cold.
+ * Each disk read subtracts only this many fetched rows, so that occasional reads of other files do
+ * not keep a store cold.
  */
 const rowsPerDiskRead = warmRowsMin / 2;
-/** A run counts as so many rows. */
+/** The number of rows for which a run counts. */
 const rowsPerRun = 128;
 
-/** For the stores of tools, which read most rows once. */
+/** The options for the stores of tools, which read most rows once. */
 const defaults: ColdReadsOptions = { mode: "auto", memoryBytes: 0 };
 
 const thisSystem: System = {
@@ -76,6 +77,7 @@ export class LmdbColdReads implements ColdReads {
   #untimedWeight = 0;
   /** While it is set, the disk reads are counted before each read too. */
   #firstWait: FirstWait | undefined;
+
   readonly #mode: ColdStoreMode;
   readonly #system: System;
   readonly #preload: Preload;
@@ -117,9 +119,7 @@ export class LmdbColdReads implements ColdReads {
     return result;
   }
 
-  /**
-   * The same for consecutive rows. `waitCount` grows during the scan, so that its visitor can stop.
-   */
+  /** Like `timed`, but for a scan. `waitCount` grows meanwhile, so that its visitor can stop. */
   timedScan<T>(scan: (onRow: (value: Uint8Array) => true) => T): T {
     let startMs = this.#start();
     let bytes = 0;
@@ -170,14 +170,19 @@ export class LmdbColdReads implements ColdReads {
   #check(startMs: number, msMin: number): void {
     const nowMs = this.#system.nowMs();
     const first = this.#firstWait;
-    if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax)) {
-      this.#firstWait = undefined;
+    if (first) {
+      first.readsSince++;
+      const isExpired = first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax;
+      if (isExpired) this.#firstWait = undefined;
     }
+
     if (nowMs - startMs < msMin) return;
     const blocks = this.#countDiskReads();
     if (blocks === 0) return;
+
     const readsMax = Math.min(checkedReadsMax, readsPerBlock * Math.max(blocksMin, blocks));
-    if (this.isCold || (this.#firstWait !== undefined && this.#firstWait.readsSince <= readsMax)) {
+    const isSecondWait = this.#firstWait !== undefined && this.#firstWait.readsSince <= readsMax;
+    if (this.isCold || isSecondWait) {
       this.isCold = this.#mode !== "never";
       this.waitCount++;
       this.#firstWait = undefined;
@@ -198,7 +203,7 @@ export class LmdbColdReads implements ColdReads {
     if (!this.isCold) return;
     void this.#preload.run().then((isLoaded) => {
       if (!isLoaded) return;
-      // Its own reads must not count as a wait.
+      // The preload's own reads must not count as a wait.
       this.#countDiskReads();
       this.#onWarm();
     });

@@ -13,7 +13,7 @@ interface RowsTask {
   /** Keys, one after the other. */
   readonly keys: Uint8Array;
   readonly keyBytes: number;
-  /** Changes with each commit. */
+  /** A number that changes with each commit. */
   readonly version: number;
 }
 
@@ -61,6 +61,7 @@ export class PageFetcher {
     if (version !== this.#version) this.#lookup?.refresh();
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key, { cachesPages: false });
     this.#version = version;
+
     for (let at = 0; at < keys.length; at += keyBytes) {
       this.#lookup?.load(keys.subarray(at, at + keyBytes), this.#values);
     }
@@ -70,6 +71,7 @@ export class PageFetcher {
   #fetchRun({ from }: RunTask, onKey: (key: Uint8Array) => void): boolean {
     this.#reader ??= new PageReader(fs.openSync(this.#file, "r"));
     this.#reader.reset();
+
     const options = { isChecked: true, valueBuffer: this.#values };
     let bytes = 0;
     return new LmdbTrees(this.#reader).rowsFrom(Table.key, from, options).next((key, value) => {

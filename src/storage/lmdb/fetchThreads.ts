@@ -8,11 +8,11 @@ import { workerFile } from "../../base/workerFile.ts";
 import { parallelFetchesMax } from "../engine.ts";
 import type { FetchResult, FetchTask } from "./fetchPages.ts";
 
-/** Also the time without new threads after one has failed. */
+/** The idle time after which threads end. After a failure, no thread starts for as long. */
 const idleMs = 30_000;
 /**
- * A thread takes 9 MiB. Beyond the first ones, one starts per interval, since a preload may soon
- * end the need.
+ * A thread takes 9 MiB. Beyond this number, only one starts per interval, since a preload may soon
+ * make them unnecessary.
  */
 const threadsMin = 2;
 const startIntervalMs = 2_000;
@@ -23,9 +23,8 @@ type Done = (result: FetchResult) => void;
 export class FetchThreads {
   readonly #storeFile: string;
   readonly #script: URL;
-  /**
-   * Its length is limited by the callers: `parallelFetchesMax`, and one for each sequential reader.
-   */
+
+  /** The callers limit its length: `parallelFetchesMax`, plus one for each sequential reader. */
   readonly #waiting: { readonly task: FetchTask; readonly done: Done }[] = [];
   /** Each thread, and the callback of its task. */
   readonly #threads = new Map<Worker, Done | undefined>();
@@ -77,6 +76,7 @@ export class FetchThreads {
         thread.postMessage(next.task);
       }
     }
+
     if (this.#waiting.length === 0 || this.#starting !== undefined) return;
     const { size } = this.#threads;
     const mayStart =
@@ -96,6 +96,7 @@ export class FetchThreads {
         resourceLimits,
         workerData: this.#storeFile,
       });
+
       this.#starting = thread;
       this.#threads.set(thread, undefined);
       thread.on("message", (result: FetchResult) => this.#onMessage(thread, result));

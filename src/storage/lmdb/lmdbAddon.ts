@@ -2,9 +2,7 @@
 // (lmdbJs.ts). Tables have numbers, in the order in which they were opened.
 import type { EngineName } from "../engineNames.ts";
 
-/**
- * Format of the file: 1 is LMDB 0.9's, 2 that of the future 1.0. Neither version reads the other's.
- */
+/** The file format: 1 for LMDB 0.9, and 2 for the future 1.0. Neither reads the other's files. */
 export type DataVersion = 1 | 2;
 
 export interface LmdbAddon {
@@ -22,9 +20,7 @@ export interface LmdbAddon {
 export interface EnvOptions {
   readonly directory: string;
   readonly mapBytes: number;
-  /**
-   * Transactions do not sync. A power failure can damage the file until the caller has synced it.
-   */
+  /** Skips all syncs. A power failure can damage the file until the caller has synced it. */
   readonly noSync?: boolean;
 }
 
@@ -45,13 +41,13 @@ export interface LmdbEnv {
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void;
   /** Writes at once, on this thread; nothing is written if `fill` throws. */
   writeNow(fill: (put: LmdbWriter["put"]) => void): void;
-  /** Only without readers and transactions, and only if `growsAutomatically` is false. */
+  /** Call it only without readers and transactions, and only if `growsAutomatically` is false. */
   resize(mapBytes: number): void;
-  /** Pages of the file, including free ones. */
+  /** The number of pages in the file, including free ones. */
   pageCount(): number;
   /** Size of a page; a file keeps the page size of the system that created it. */
   pageBytes(): number;
-  /** Only without a transaction in progress; it ends all readers. */
+  /** Ends all readers. No transaction may be in progress. */
   close(): void;
 }
 
@@ -64,12 +60,12 @@ export interface LmdbWriter {
 
 /** One state of the file, kept until the reader is closed or renewed. */
 export interface LmdbReader {
-  /** A copy. */
+  /** Returns a copy of the value. */
   get(table: number, key: Uint8Array): Buffer | undefined;
   stat(table: number): TableStat;
   /** Starts at the first row at or above `from`, or at the first row of the table. */
   cursor(table: number, from?: Uint8Array): LmdbCursor;
-  /** Moves to the newest state. Only without open cursors. */
+  /** Moves to the newest state. No cursor may be open. */
   renew(): void;
   close(): void;
 }
@@ -81,7 +77,7 @@ export interface LmdbCursor {
 }
 
 export interface TableStat {
-  /** Branches, leaves and overflow pages. */
+  /** The number of branches, leaves and overflow pages. */
   readonly pages: number;
   readonly rows: number;
 }

@@ -27,7 +27,7 @@ import type { LastLeaf } from "./lmdbTree.ts";
 const offsetBytes = 2;
 
 export interface BatchTarget {
-  /** Shows the newest state. */
+  /** A reader of the newest state. */
   readonly reader: LmdbReader;
   readonly appendsPerRow: boolean;
   /** The last leaf of the key table, if it can be read. A wrong result only wastes space. */
@@ -44,15 +44,18 @@ export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbW
   const puts = packer.packAll(batch.puts);
   const atEnd = tablesAtEnd(puts, reader);
   const mayAppend = target.appendsPerRow || !atEnd.includes(false);
+
   const needsLeaf = atEnd[Table.key] === true && (target.appendsPerRow || !mayAppend);
   const leaf = needsLeaf ? target.lastLeaf() : undefined;
   const pageStarts = leaf && mayAppend ? findPageStarts(puts, leaf) : undefined;
   const usesSpacers = leaf && !mayAppend && mayAddSpacer(reader, leaf);
   const spacers = usesSpacers ? placeSpacers(puts, leaf) : new Map<PackedRow, Uint8Array>();
+
   const appends = (row: PackedRow): boolean =>
     pageStarts !== undefined && row.table === Table.key
       ? pageStarts.has(row)
       : mayAppend && atEnd[row.table] === true;
+
   return (rows) => {
     for (const row of puts) {
       const spacer = spacers.get(row);
@@ -64,7 +67,7 @@ export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbW
   };
 }
 
-/** By table: whether its new rows ascend and follow all stored rows; undefined if it has none. */
+/** Says for each table with new rows whether they ascend and follow all stored rows. */
 function tablesAtEnd(puts: readonly PackedRow[], reader: LmdbReader): (boolean | undefined)[] {
   const atEnd: (boolean | undefined)[] = [];
   const lastRows: (PackedRow | undefined)[] = [];
@@ -93,6 +96,7 @@ function findPageStarts(puts: readonly PackedRow[], leaf: LastLeaf): Set<PackedR
   let { freeBytes } = leaf;
   for (const row of puts) {
     if (row.table !== Table.key) continue;
+
     const bytes = rowBytes(leaf, row);
     if (bytes > freeBytes) {
       starts.add(row);
@@ -113,6 +117,7 @@ function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow
   let { lastKey, freeBytes } = leaf;
   for (const row of puts) {
     if (row.table !== Table.key) continue;
+
     const { key } = row;
     const bytes = rowBytes(leaf, row);
     const spacerBytes = leafBytes(leaf, lastKey.length + 1, 0);
@@ -130,18 +135,18 @@ function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow
 const rowBytes = (leaf: LastLeaf, { from, keyBytes, to }: PackedRow): number =>
   leafBytes(leaf, keyBytes, to - from);
 
-/**
- * The space that a row takes in a leaf. Data that would take over half of it get their own pages.
- */
+/** The space that a row takes in a leaf. Data that would fill over half get their own pages. */
 function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number {
   const headBytes = offsetBytes + nodeHeadBytes + keyBytes;
   const isInline = 2 * (headBytes + dataBytes) <= leaf.capacityBytes;
-  return (headBytes + (isInline ? dataBytes : leaf.overflowReferenceBytes) + 1) & ~1;
+  const bytes = headBytes + (isInline ? dataBytes : leaf.overflowReferenceBytes);
+  // Nodes start at even offsets.
+  return (bytes + 1) & ~1;
 }
 
 /** The lowest key above `key`. */
 function successorOf(key: Uint8Array): Uint8Array {
-  // From Node's pool: the addon would have to move a small array out of the heap.
+  // Allocate from Node's pool: the addon would have to move a small array out of the heap.
   const successor = Buffer.allocUnsafe(key.length + 1);
   successor.set(key);
   successor[key.length] = 0;

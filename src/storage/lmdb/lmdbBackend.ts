@@ -3,7 +3,7 @@
 //   <member>/store/data.mdb, lock.mdb            in use
 //   <member>/store.converted/                    while it is converted for another engine (lmdbConvert.ts)
 //   <member>/store.incoming-N/data.mdb, lock.mdb
-//   <member>/store.incoming-N/complete.json      index and term of the moment; written when all rows are
+//   <member>/store.incoming-N/complete.json      its index and term, written after all rows
 //
 // A commit or a replacement is one rename of data.mdb. After a crash, `incomingOutcome` decides
 // what happens to an incoming store.
@@ -46,7 +46,7 @@ export type BackendStep =
   | ("closed" | "renamed" | "opened" | "removed");
 
 export interface LmdbBackendOptions extends StoreBootOptions, ConvertOptions {
-  /** Package that binds LMDB. Missing: as with `auto`. */
+  /** The package that binds LMDB. Default: `auto`. */
   readonly engine?: StoreEngine;
   readonly mapBytes: number;
   readonly owner: StoreOwner;
@@ -59,26 +59,26 @@ type ChosenOptions = LmdbBackendOptions & { readonly engine: EngineName };
 type Done = (error: Error | undefined) => void;
 
 /**
- * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
- * good.
+ * @throws {EngineFault} if the store is another member's, cannot be opened, or is lost for good.
  */
 export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
   const { directory } = options;
   try {
     let isChecked = prepareStore(options);
     clearConverted(directory);
+
     const found = dataVersionOf(path.join(directory, dataName));
     const addon = chooseAddon(options.engine ?? "auto", found);
     if (found !== undefined && found !== addon.dataVersion) {
       convertStore(addon, options);
       isChecked = false;
     }
+
     // Stores that are built beside it use the same package.
     const chosen = { ...options, engine: addon.name };
     const engine = new LmdbEngine({ ...chosen, isChecked });
     try {
-      // LMDB does not sync the name of its file, and the log is compacted once the store has its
-      // rows.
+      // LMDB does not sync its file's name, and the log is compacted once the store has its rows.
       syncDirectory(directory);
       syncDirectory(path.dirname(directory));
     } catch (error) {
@@ -122,6 +122,7 @@ export class LmdbBackend implements StoreBackend {
 
   begin(): IncomingStore {
     assert(this.#incoming === undefined, "one incoming store at a time");
+
     const { directory, engine, mapBytes, owner, gate, onStep } = this.#options;
     const number = this.#nextNumber++;
     const place = `${directory}.incoming-${number}`;
@@ -136,6 +137,7 @@ export class LmdbBackend implements StoreBackend {
         },
       },
     );
+
     this.#incoming = incoming;
     return incoming.steps;
   }
@@ -151,15 +153,17 @@ export class LmdbBackend implements StoreBackend {
     setImmediate(() => this.#engine.whenIdle(() => this.#swapNow(incoming, kind, done)));
   }
 
-  // In one turn, so that no caller finds the old engine closed and the new one missing.
+  // Runs in one turn, so that no caller finds the old engine closed and the new one missing.
   #swapNow(incoming: LmdbIncoming, kind: SwapKind, done: Done): void {
     if (this.#dead) return;
+
     const { directory, onStep } = this.#options;
     const rename = (): void => {
       onStep?.("closed");
       replaceStoreFile(incoming.directory, directory);
       onStep?.("renamed");
     };
+
     try {
       incoming.engine.closeNow();
       if (kind === "replace") {
@@ -170,6 +174,7 @@ export class LmdbBackend implements StoreBackend {
         this.#engine = new LmdbEngine(this.#options);
       }
       onStep?.("opened");
+
       this.#incoming = undefined;
       removeQuietly(incoming.directory);
       onStep?.("removed");
@@ -183,13 +188,15 @@ export class LmdbBackend implements StoreBackend {
 
   // The next start removes what cannot be removed now.
   #await(ending: Promise<void>): void {
-    const forget = (): void => void this.#pendingRemovals.delete(ended);
+    const forget = (): void => {
+      this.#pendingRemovals.delete(ended);
+    };
     const ended: Promise<void> = ending.then(forget, forget);
     this.#pendingRemovals.add(ended);
   }
 }
 
-/** What the incoming store needs from its home. */
+/** What the incoming store needs from its backend. */
 interface Owner {
   swap(kind: SwapKind, done: Done): void;
   onAbandon(): void;
@@ -201,7 +208,7 @@ class LmdbIncoming {
   readonly steps: IncomingSteps;
   readonly #oldPath: string;
   readonly #sync: BackgroundSync;
-  /** Open from when all rows are written until the old file has been replaced. */
+  /** The old store's file, kept open from when all rows are written until it has been replaced. */
   #oldFile: fs.promises.FileHandle | undefined;
   readonly #onStep: ((step: BackendStep) => void) | undefined;
   #finishing: Promise<void> = Promise.resolve();
@@ -223,6 +230,7 @@ class LmdbIncoming {
     this.#onStep = options.onStep;
     this.engine = new LmdbEngine({ ...options, noSync: true });
     this.#sync = new BackgroundSync(path.join(this.directory, dataName));
+
     this.steps = new IncomingSteps({
       submit: (batch, done) => this.#submit(batch, done),
       finish: (at, done) => this.#finish(at, done),
@@ -258,8 +266,7 @@ class LmdbIncoming {
   }
 
   #report(operation: Promise<void>, done: Done): Promise<void> {
-    // Leave the promise first: an error thrown by `done` must reach the thread like any other
-    // mistake.
+    // Call `done` outside the promise, so that an error that it throws is an uncaught exception.
     const notify = (error?: Error): void => process.nextTick(done, error);
     return operation.then(
       () => notify(),
@@ -272,9 +279,11 @@ class LmdbIncoming {
     // only rejects the new store, while an error during the swap ends the member.
     this.#oldFile = await fs.promises.open(this.#oldPath, "r");
     if (!canReplaceOpenFile()) await this.#oldFile.close();
+
     await this.#sync.settled();
     await syncFileAsync(path.join(this.directory, dataName));
     this.#onStep?.("synced");
+
     await writeJsonFile(path.join(this.directory, markerName), { index, term });
     await syncDirectoryAsync(path.dirname(this.directory));
     this.#onStep?.("finished");

@@ -35,7 +35,7 @@ export interface StoreBootOptions {
 
 interface StoreFile {
   readonly file: string;
-  /** 0 if it is missing. */
+  /** The size of the file, or 0 if it is missing. */
   readonly bytes: number;
 }
 
@@ -66,6 +66,7 @@ export function storeFileIn(directory: string): StoreFile {
 export function prepareStore(options: StoreBootOptions): boolean {
   const { directory, logBase, log } = options;
   if (options.isIntact === true) return true;
+
   const { file, bytes } = recoverStoreFiles(options);
   const saved = { from: logBase.index + 1, to: options.lastIndex };
   if (bytes === 0) {
@@ -76,8 +77,10 @@ export function prepareStore(options: StoreBootOptions): boolean {
     log.warn("the store is missing: starting with an empty one", { why: failure.message });
     return false;
   }
+
   const damage = checkLmdbFile(file, options.onPagesChecked);
   if (damage === undefined) return true;
+
   const failure = new EngineFault({ kind: "damagedFile", file, ...damage, saved });
   if (!options.mayRebuild) throw failure;
   const aside = setAside(directory);
@@ -94,6 +97,7 @@ function setAside(directory: string): string {
   const aside = `${directory}.damaged-${number}`;
   fs.renameSync(directory, aside);
   syncDirectory(path.dirname(directory));
+
   for (const old of [...earlier, aside].slice(0, -damagedStoresMax)) {
     fs.rmSync(old, { recursive: true, force: true });
   }
@@ -119,7 +123,7 @@ export function currentStoreFile({ directory, logBase }: StoreLocation): StoreFi
   return storeFileIn(accepted ?? directory);
 }
 
-/** Atomic, so a crash leaves the old store or the new one. */
+/** The replacement is atomic, so a crash leaves the old store or the new one. */
 export function replaceStoreFile(incoming: string, directory: string): void {
   const created = fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (created !== undefined) syncDirectory(path.dirname(directory));
@@ -147,6 +151,7 @@ function readMarker(incoming: string): StorePosition | undefined {
   try {
     const json: unknown = JSON.parse(fs.readFileSync(path.join(incoming, markerName), "utf8"));
     if (typeof json !== "object" || json === null) return undefined;
+
     const { index, term } = { index: undefined, term: undefined, ...json };
     const isMoment = Number.isSafeInteger(index) && Number.isSafeInteger(term);
     return isMoment ? { index: LogIndex(Number(index)), term: Term(Number(term)) } : undefined;

@@ -103,17 +103,20 @@ class Check {
   readonly #layout: PageLayout;
   readonly #pageBytes: number;
   readonly #filePages: number;
+
   /** One bit for each page that is referenced. */
   readonly #referencedPages: Uint8Array;
   /** One bit for each page in the list of free pages. */
   readonly #freePages: Uint8Array;
   #freePagesPastEnd = 0;
+
   readonly #onProgress: OnProgress | undefined;
   #pagesRead = 0;
   #nextReport = 0;
   /** Pages of the file, less the free ones that were found so far. */
   #usedPages: number;
-  /** The pages of the last row that has its own. */
+
+  /** A reused buffer for the overflow pages of a row. */
   #overflow = Buffer.alloc(0);
   /** Page buffers by level of the tree, leaves first. */
   readonly #levels: NodePage[] = [];
@@ -124,10 +127,12 @@ class Check {
     this.#onProgress = onProgress;
     this.#reader = new PageReader(fd);
     this.#pageBytes = 4096;
+
     this.#meta = this.#newestMeta();
     this.#layout = this.#meta.layout;
     this.#pageBytes = this.#meta.pageBytes;
     this.#checksums = new PageChecksums(this.#pageBytes);
+
     this.#filePages = Math.floor(fs.fstatSync(fd).size / this.#pageBytes);
     this.#usedPages = this.#filePages;
     this.#referencedPages = new Uint8Array((this.#filePages >>> 3) + 1);
@@ -143,6 +148,7 @@ class Check {
     if (this.#meta.lastPage + 1 > this.#filePages + this.#freePagesPastEnd) {
       this.#fail(this.#filePages, "the file ends before its last page");
     }
+
     const tables: NamedTable[] = [];
     this.#walk(names, "names", (page) => {
       for (const node of page.nodes()) {
@@ -155,6 +161,7 @@ class Check {
       }
     });
     this.#checkNames(tables);
+
     for (const { name, record } of tables) {
       const sink = name === tableNames[Table.key] ? keyRows : undefined;
       this.#walk(record, `table ${name}`, (page) => this.#checkRows(page, sink));
@@ -172,6 +179,7 @@ class Check {
     if (unknownTable !== undefined) {
       this.#fail(page, `unknown table ${JSON.stringify(unknownTable.name)}`);
     }
+
     const missing = known.find((name) => tables.every((table) => table.name !== name));
     const isMade = tables.some(({ name, record }) => name === ownerTableName || record.rows > 0);
     if (missing !== undefined && isMade) this.#fail(page, `table ${missing} is missing`);
@@ -180,11 +188,13 @@ class Check {
   #newestMeta(): Meta {
     const first = readMeta(this.#reader.read(0, this.#pageBytes));
     if (first === undefined) return this.#fail(0, "invalid meta page");
+
     const { layout, pageBytes } = first;
     const second = readMeta(this.#reader.read(pageBytes, pageBytes));
     if (second?.pageBytes !== pageBytes || second.layout !== layout) {
       return this.#fail(1, "invalid meta page");
     }
+
     // The two meta pages alternate; in a new file both have transaction 0.
     for (const [page, { transaction }] of [first, second].entries()) {
       const isTurn = transaction === 0 || transaction % 2 === page;
@@ -192,6 +202,7 @@ class Check {
         this.#fail(page, "invalid transaction number");
       }
     }
+
     return second.transaction > first.transaction ? second : first;
   }
 
@@ -200,9 +211,9 @@ class Check {
     const { root, depth, flags } = database;
     const isIndexed = name === freePages;
     if (flags !== (isIndexed ? integerKeys : 0)) this.#fail(0, `${name}: invalid flags`);
-    if (root === noRoot ? depth !== 0 : depth === 0 || depth > depthMax) {
-      this.#fail(0, `${name}: invalid depth`);
-    }
+    const isDepthValid = root === noRoot ? depth === 0 : depth > 0 && depth <= depthMax;
+    if (!isDepthValid) this.#fail(0, `${name}: invalid depth`);
+
     if (root !== noRoot) {
       this.#page(
         root,
@@ -210,6 +221,7 @@ class Check {
         onLeaf,
       );
     }
+
     const { branchPages, leafPages, overflowPages, rows } = this.#counts;
     const isRight =
       branchPages === database.branchPages &&
@@ -230,17 +242,20 @@ class Check {
     this.#levels[level] ??= new NodePage(this.#layout, this.#pageBytes);
     const page = this.#levels[level];
     const isLeaf = level === 1;
+
     this.#take(number, 1, page.bytes);
     const damage = page.load(number, isLeaf);
     if (damage !== undefined) this.#fail(number, damage);
     // The first key of a branch is ignored: that child holds everything below the second key.
     this.#checkOrder(page, isLeaf ? 0 : 1, at);
+
     if (isLeaf) {
       this.#counts.leafPages++;
       this.#counts.rows += page.count;
       onLeaf(page);
       return;
     }
+
     this.#counts.branchPages++;
     let { from } = at.bounds;
     for (let i = 0; i < page.count; i++) {
@@ -254,7 +269,9 @@ class Check {
     const { from, to } = at.bounds;
     const compare = at.isIndexed ? compareIndexes : compareKeys;
     // If the keys ascend, only the first and the last one can be out of bounds.
-    const step = !at.isIndexed && page.ascendsFrom(first) ? Math.max(1, page.count - 1 - first) : 1;
+    const isAscending = !at.isIndexed && page.ascendsFrom(first);
+    const step = isAscending ? Math.max(1, page.count - 1 - first) : 1;
+
     let previous = from;
     for (let i = first; i < page.count; i += step) {
       const key = page.key(i);
@@ -263,6 +280,7 @@ class Check {
       if (order < 0 || (order === 0 && i > 0)) this.#fail(page.number, "keys out of order");
       previous = key;
     }
+
     if (to !== undefined && previous !== undefined && previous !== from) {
       if (compare(previous, to) >= 0) this.#fail(page.number, "keys out of order");
     }
@@ -275,11 +293,13 @@ class Check {
   #takeFree(node: Node, page: NodePage): void {
     // The keys are the transactions that freed the pages.
     if (readNumber(node.key, 0) > this.#meta.transaction) this.#fail(page.number, "invalid key");
+
     const list = this.#dataOf(node, page);
     const count = list.length >= 8 ? readNumber(list, 0) : -1;
     if (count < 0 || 8 * (count + 1) > list.length) {
       this.#fail(page.number, "invalid list of free pages");
     }
+
     const hasBlocks = this.#layout.version === 2;
     for (let i = 1; i <= count; i++) {
       let pages = 1;
@@ -291,6 +311,7 @@ class Check {
           i++;
         }
       }
+
       const first = i <= count ? readNumber(list, 8 * i) : 0;
       if (first < metaPages || first + pages - 1 > this.#meta.lastPage) {
         this.#fail(page.number, "invalid free page");
@@ -307,6 +328,7 @@ class Check {
       }
       return;
     }
+
     for (let i = 0; sink !== undefined && i < page.count; i++) {
       const dataOffset = page.dataOffset(i);
       const keyAt = dataOffset + rowHeadBytes;
@@ -343,11 +365,13 @@ class Check {
     if (this.#isInline(node, page.number)) {
       return page.bytes.subarray(dataOffset, dataOffset + length);
     }
+
     if (length > dataBytesMax) this.#fail(page.number, "invalid length of a row");
     const first = readNumber(page.bytes, dataOffset);
     const { headBytes, flagsOffset } = this.#layout;
     const count = Math.floor((headBytes - 1 + length) / this.#pageBytes) + 1;
     const head = this.#take(first, count);
+
     const isOverflow = head.readUInt16LE(flagsOffset) === PageFlag.overflow;
     const isAsLong = head.readUInt32LE(flagsOffset + 2) === count;
     if (!isOverflow || !isAsLong) this.#fail(first, "invalid overflow page");
@@ -357,6 +381,7 @@ class Check {
       const isOfState = readNumber(page.bytes, dataOffset + 8) === readNumber(head, 8);
       if (!isNamed || !isOfState) this.#fail(page.number, "wrong reference to an overflow page");
     }
+
     this.#counts.overflowPages += count;
     return head.subarray(headBytes, headBytes + length);
   }
@@ -373,11 +398,13 @@ class Check {
       this.#fail(first, "the page lies beyond the end of the file");
     }
     for (let i = 0; i < count; i++) this.#markSeen(first + i, first);
+
     if (this.#pagesRead >= this.#nextReport) {
       this.#onProgress?.(this.#pagesRead, this.#usedPages);
       this.#nextReport = this.#pagesRead + reportedPages;
     }
     this.#pagesRead += count;
+
     const length = count * this.#pageBytes;
     if (target === undefined && this.#overflow.length < length) {
       this.#overflow = Buffer.allocUnsafeSlow(length);
@@ -386,6 +413,7 @@ class Check {
     if (this.#reader.readInto(bytes, first * this.#pageBytes, length) < length) {
       this.#fail(first, "the page lies beyond the end of the file");
     }
+
     if (readNumber(bytes, 0) !== first) this.#fail(first, "page number mismatch");
     // LMDB would take the page for a new one of its next transaction, and overwrite it in place.
     const isLater = this.#layout.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
@@ -408,6 +436,7 @@ class Check {
       this.#freePagesPastEnd++;
       return;
     }
+
     const bit = 1 << (page & 7);
     const at = page >>> 3;
     const free = this.#freePages[at] ?? 0;

@@ -40,6 +40,7 @@ export class PageChecksums {
     const view = this.#view;
     this.#rows[this.#length++] = to;
     this.#rows[this.#length++] = view.getInt32(from, true);
+
     for (let i = at; i < from; i += checksumBytes) view.setInt32(i, 0);
     view.setInt32(from, restart, true);
   }

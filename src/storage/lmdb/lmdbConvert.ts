@@ -22,9 +22,7 @@ import type { LmdbTrees } from "./lmdbTree.ts";
 /** Points at which tests kill the process, in this order. */
 export type ConvertStep = "copying" | "copied" | "synced" | "replaced" | "cleared";
 
-/**
- * Most rows and bytes of one transaction; the last row may exceed them. Each transaction is synced.
- */
+/** The limits of one transaction, which its last row may exceed. Each transaction is synced. */
 const stepRowsMax = 20_000;
 const stepBytesMax = 16 * 1024 * 1024;
 /** Address space for each byte of the old file, since rows do not always fill their pages. */
@@ -69,10 +67,12 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     checkOwnerRow(key, value, owner);
     return true;
   });
+
   const beside = convertedPathOf(directory);
   fs.mkdirSync(beside, { recursive: true, mode: 0o700 });
   // The member must be able to remove what a crash leaves here.
   inheritOwner({ file: beside, reference: directory });
+
   const usedBytes = trees.usedBytes();
   const space = {
     folder: path.dirname(directory),
@@ -80,6 +80,7 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     freeBytes: freeBytes(beside),
   };
   if (space.freeBytes < usedBytes) throw new EngineFault({ kind: "noSpace", space });
+
   options.log.info("converting the store for another engine", {
     engine: addon.name,
     MiB: mebibytes(usedBytes),
@@ -100,6 +101,7 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
       env.close();
     }
     onConvertStep?.("copied");
+
     inheritOwner({ file: path.join(beside, dataName), reference: directory });
     syncFile(path.join(beside, dataName));
     onConvertStep?.("synced");
@@ -128,7 +130,8 @@ function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => voi
           // The check has verified that the keys ascend.
           put(table, key, framed, true);
           bytes += framed.length;
-          return ++count < stepRowsMax && bytes < stepBytesMax;
+          count++;
+          return count < stepRowsMax && bytes < stepBytesMax;
         });
       });
       onStep(bytes);

@@ -44,7 +44,7 @@ import { openTables } from "./lmdbTables.ts";
 import type { LastLeaf, VisitRow } from "./lmdbTree.ts";
 
 export interface LmdbOptions {
-  /** Package that binds LMDB; it must be able to read an existing file. Missing: as with `auto`. */
+  /** The package that binds LMDB; it must be able to read an existing file. Default: `auto`. */
   readonly engine?: StoreEngine;
   readonly directory: string;
   /** Initial address space; doubled when needed. It costs neither memory nor disk space. */
@@ -56,7 +56,7 @@ export interface LmdbOptions {
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
   readonly isChecked?: boolean;
   /**
-   * Closed while a batch is in progress: the thread must not be terminated then
+   * The engine holds this gate during a batch, when the thread must not be terminated
    * (src/docs/internals/runtime.md).
    */
   readonly gate?: ThreadGate;
@@ -83,6 +83,7 @@ export class LmdbEngine implements Engine {
   readonly #addon: LmdbAddon;
   readonly #directory: string;
   readonly #gate: ThreadGate;
+
   #env: LmdbEnv;
   readonly #packer = new RowPacker();
   #reader: LmdbReader;
@@ -90,14 +91,16 @@ export class LmdbEngine implements Engine {
   #mapBytes: number;
   /** Page size of the file, which the system that created it determined. */
   #pageBytes: number;
+
   #busy = false;
   /** The last batch failed because the disk was full. */
   #wasFull = false;
   #closed = false;
-  /** Since the last `trim`. */
+  /** The number of rows deleted since the last `trim`. */
   #deletedRows = 0;
   readonly #waiting: (() => void)[] = [];
-  /** Opened by a large read, and closed after the next batch. */
+
+  /** A large read opens the lookup, and the next batch closes it. */
   #lookup: LmdbLookup | undefined;
   readonly #pages: LmdbFile;
   readonly #pins = new Set<LmdbPin>();
@@ -113,6 +116,7 @@ export class LmdbEngine implements Engine {
     this.#pages = new LmdbFile(this.#file);
     this.#gate = options.gate ?? new ThreadGate();
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
+
     makeDirectory(options.directory);
     this.#addon = chooseAddon(options.engine ?? "auto", dataVersionOf(this.#file));
     const { env, reader, mapBytes, pageBytes } = openStore(this.#addon, options);
@@ -145,7 +149,10 @@ export class LmdbEngine implements Engine {
       this.#scan(range, visit);
     } else {
       this.cold.timedScan((onRow) =>
-        this.#scan(range, (key, value) => onRow(value) && visit(key, value)),
+        this.#scan(range, (key, value) => {
+          onRow(value);
+          return visit(key, value);
+        }),
       );
     }
   }
@@ -153,16 +160,19 @@ export class LmdbEngine implements Engine {
   #scan(range: ScanRange, visit: VisitRow): void {
     const { table, from, to } = range;
     const isChecked = this.#checked.delete(table);
+
     if (to === undefined && this.#shouldScanPages(table) && this.#coversTable(table, from)) {
       scanLmdbFile(this.#file, { table, isChecked }, visit);
       return;
     }
+
     const trees = range.isBulk && this.#shouldScanPages(table) ? this.#pages.trees() : undefined;
     if (trees !== undefined) {
       const rows = trees.rowsFrom(table, from);
       rows.next((key, value) => (to === undefined || precedes(key, to)) && visit(key, value));
       return;
     }
+
     const cursor = this.#cursorAt(table, from);
     try {
       for (let row = cursor.next(); row !== undefined; row = cursor.next()) {
@@ -180,6 +190,7 @@ export class LmdbEngine implements Engine {
     this.#checked.clear();
     checkBatch(batch);
     this.#deletedRows += batch.deletes.length;
+
     const rows = batch.puts.length + batch.deletes.length;
     this.#attempt(done, () => {
       if (this.#wasFull) this.#recover(framedBytes(batch));
@@ -192,6 +203,7 @@ export class LmdbEngine implements Engine {
 
   size(): EngineSize {
     const allocatedBytes = this.#allocatedBytes();
+    // The two meta pages and the page with the tables' records belong to no table.
     let pages = 2 + 1;
     for (const table of Object.values(Table)) pages += this.#reader.stat(table).pages;
     return { allocatedBytes, inUseBytes: Math.min(allocatedBytes, pages * this.#pageBytes) };
@@ -200,6 +212,7 @@ export class LmdbEngine implements Engine {
   pin(): PinnedRows {
     // Growing the map ends all pins, so make space first.
     if (!this.#busy) this.#growFor(pinHeadroomBytes);
+
     const pin = new LmdbPin({
       reader: this.#env.read(),
       cold: this.cold,
@@ -213,14 +226,17 @@ export class LmdbEngine implements Engine {
   /** Free pages stay resident as long as the map that touched them. @throws as `reopen`. */
   trim(): boolean {
     if (!this.#busy) this.#packer.trim();
+
     const isInUse = this.#busy || this.#pins.size > 0;
     if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin) {
       return false;
     }
+
     const { allocatedBytes, inUseBytes } = this.size();
     if (2 * inUseBytes > allocatedBytes || freeBytes(this.#directory) < fullBelowBytes) {
       return false;
     }
+
     this.#deletedRows = 0;
     this.reopen(() => {});
     return true;
@@ -237,6 +253,7 @@ export class LmdbEngine implements Engine {
     assert(!this.#busy, "no batch is under way");
     if (this.#closed) return;
     this.#closed = true;
+
     this.#closeLookup();
     this.cold.close();
     this.#pages.close();
@@ -254,6 +271,7 @@ export class LmdbEngine implements Engine {
   reopen(between: () => void): void {
     this.closeNow();
     between();
+
     const { env, reader, mapBytes, pageBytes } = openStore(this.#addon, this.#options);
     this.#env = env;
     this.#reader = reader;
@@ -308,6 +326,7 @@ export class LmdbEngine implements Engine {
       lastLeaf: () => this.#lastLeaf(),
       packer: this.#packer,
     });
+
     this.#gate.enter();
     try {
       const onWritten = (error: Error | null): void => {
@@ -330,6 +349,7 @@ export class LmdbEngine implements Engine {
       });
       return;
     }
+
     // Renewing the reader lets LMDB reuse the pages of the old state.
     if (error === null) this.#reader.renew();
     this.#end(error, done);
@@ -341,6 +361,7 @@ export class LmdbEngine implements Engine {
     this.#pages.invalidate();
     this.cold.onCommit();
     this.#busy = false;
+
     try {
       if (error instanceof AssertionFailure) throw error;
       const fault = error === null ? undefined : faultOf(error, this.#directory);
@@ -410,7 +431,7 @@ export class LmdbEngine implements Engine {
     return first === undefined || compareBytes(unframeRow(table, first).key, from) >= 0;
   }
 
-  /** Not during a batch, which may overwrite pages that the newest state still uses. */
+  /** Pages are not scanned during a batch, which may overwrite some that the newest state uses. */
   #shouldScanPages(table: Table): boolean {
     return !this.#busy && this.rowCount(table) >= pagedRowsMin;
   }
@@ -431,6 +452,7 @@ interface OpenStore {
 function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptions): OpenStore {
   const used = storeFileIn(directory).bytes;
   const mapBytes = Math.max(options.mapBytes, 2 ** Math.ceil(Math.log2(2 * used + 1)));
+
   let env: LmdbEnv | undefined;
   try {
     env = addon.open({ directory, mapBytes, noSync: options.noSync === true });

@@ -10,6 +10,7 @@ export const fullBelowBytes = 1024 * 1024;
 // LMDB reports an incomplete write, the sign of a full disk, as EIO.
 export function faultOf(error: unknown, directory: string): EngineFault {
   if (error instanceof EngineFault) return error;
+
   const reason = errorMessage(error);
   const cutShort = reason.startsWith("Input/output error") && freeBytes(directory) < fullBelowBytes;
   const noSpace = cutShort || reason.startsWith("No space left") || reason.startsWith("ENOSPC");

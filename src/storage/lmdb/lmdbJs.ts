@@ -36,12 +36,10 @@ interface Row {
 }
 
 interface Database {
-  /** A copy. */
+  /** Returns a copy of the value. */
   getBinary(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   getRange(options: ReadOptions & { readonly start?: Uint8Array }): Iterable<Row>;
-  /**
-   * Only within `batch` or `transactionSync`; the value must stay unchanged until that has ended.
-   */
+  /** Call it within `batch` or `transactionSync`, and keep the value unchanged until that ends. */
   put(key: Uint8Array, value: Uint8Array): unknown;
   /** The package skips an appended row that is not last, and reports `false` for it. */
   put(key: Uint8Array, value: Uint8Array, options: typeof append): Promise<boolean>;
@@ -78,6 +76,7 @@ function loadLmdb(): LmdbJs {
   const document = Object.getOwnPropertyDescriptor(globalThis, "document");
   const value = { baseURI: pathToFileURL(resolvePackage("lmdb")).href };
   Reflect.defineProperty(globalThis, "document", { value, configurable: true });
+
   try {
     return loadPackage("lmdb");
   } finally {
@@ -98,7 +97,7 @@ export function lmdbJsAddon(): LmdbAddon {
   };
 }
 
-/** Tables in a file, including the owner's. */
+/** The limit on the tables in a file, including the owner's. */
 const tablesMax = 16;
 const binary: DatabaseOptions = { encoding: "binary", keyEncoding: "binary" };
 const append = { append: true } as const;
@@ -135,7 +134,8 @@ class LmdbJsEnv implements LmdbEnv {
 
   openTable(name: string): number {
     const database = this.#root.openDB({ ...binary, name });
-    return this.#tables.push({ database, recordKey: Buffer.from(`${name}\0`, "latin1") }) - 1;
+    this.#tables.push({ database, recordKey: Buffer.from(`${name}\0`, "latin1") });
+    return this.#tables.length - 1;
   }
 
   read(): LmdbReader {
@@ -145,14 +145,17 @@ class LmdbJsEnv implements LmdbEnv {
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void {
     // After some failures the package never calls back again.
     if (this.#failure !== undefined) throw this.#failure;
+
     const written = this.#root.batch(() =>
       fill({
         put: this.#put,
-        delete: (table, key) => void this.#table(table).remove(key),
+        delete: (table, key) => {
+          this.#table(table).remove(key);
+        },
       }),
     );
-    // Leave the promise first: an error thrown by `done` must reach the thread like any other
-    // mistake.
+
+    // Call `done` outside the promise, so that an error that it throws is an uncaught exception.
     written.then(
       () => setImmediate(() => done(this.#failure ?? null)),
       async (error: unknown) => {
@@ -237,7 +240,9 @@ class LmdbJsReader implements LmdbReader {
         const { done, value } = rows.next();
         return done === true ? undefined : asBuffer(value.value);
       },
-      close: () => void rows.return?.(),
+      close: () => {
+        rows.return?.();
+      },
     };
   }
 
@@ -259,6 +264,7 @@ class LmdbJsReader implements LmdbReader {
 async function causeOf(error: unknown): Promise<Error> {
   const reported = isError(error) ? error : new Error(String(error));
   if (!("commitError" in reported)) return reported;
+
   try {
     await reported.commitError;
     return reported;

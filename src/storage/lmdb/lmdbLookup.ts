@@ -23,7 +23,7 @@ const skippedLookups = 2_048;
 interface Page {
   number: number;
   readonly bytes: Buffer;
-  /** Kept, since asking a view for it calls the runtime. */
+  /** The buffer behind `bytes`. It is kept, since asking a view for it calls the runtime. */
   readonly memory: ArrayBuffer;
 }
 
@@ -33,6 +33,7 @@ export class LmdbLookup {
   readonly #cachesPages: boolean;
   #tree: TreeLayout;
   readonly #pages = new Map<number, Page>();
+
   /** The position after the last row that was found. */
   #leaf: Page | undefined;
   #next = 0;
@@ -76,7 +77,11 @@ export class LmdbLookup {
       this.#credit = credit;
       return found;
     }
-    if (this.#lookupsToSkip-- > 0) return undefined;
+
+    const isSkipped = this.#lookupsToSkip > 0;
+    this.#lookupsToSkip--;
+    if (isSkipped) return undefined;
+
     const value = this.#take(key) ?? this.#search(key);
     this.#credit = Math.min(creditMax, this.#credit + (value === undefined ? -1 : 1));
     this.#lookupsToSkip = this.#credit < 0 ? skippedLookups : 0;
@@ -87,9 +92,11 @@ export class LmdbLookup {
   /** Reads the pages of a row, including those of a long value, so that the system caches them. */
   load(key: Uint8Array, buffer: Buffer): void {
     if (this.#search(key) !== undefined || this.#leaf === undefined) return;
+
     const { bytes } = this.#leaf;
     const at = this.#nodeAt(bytes, this.#next);
     if (readU16(bytes, at + 4) !== NodeFlag.big || compareKey(bytes, at, key) !== 0) return;
+
     const { pageBytes, fileBytes, layout } = this.#tree;
     const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
     const to = Math.min(fileBytes, from + layout.headBytes + uint32LeAt(bytes, at));
@@ -119,6 +126,7 @@ export class LmdbLookup {
       const page = this.#read(level, number);
       if (page === undefined) return undefined;
       const { bytes } = page;
+
       // Find the last node at or below the key. The first node of a branch has no key.
       let low = 0;
       for (let high = this.#count(bytes); low + 1 < high; ) {
@@ -126,6 +134,7 @@ export class LmdbLookup {
         if (compareKey(bytes, this.#nodeAt(bytes, middle), key) <= 0) low = middle;
         else high = middle;
       }
+
       const at = this.#nodeAt(bytes, low);
       number = uint32LeAt(bytes, at) + readU16(bytes, at + 4) * 2 ** 32;
       this.#leaf = level === 1 ? page : undefined;
@@ -137,15 +146,18 @@ export class LmdbLookup {
   /** The value at the current position, if it belongs to the key and is stored in the leaf. */
   #take(key: Uint8Array): Uint8Array | undefined {
     if (this.#leaf === undefined || this.#next >= this.#count(this.#leaf.bytes)) return undefined;
+
     const { bytes, memory } = this.#leaf;
     const at = this.#nodeAt(bytes, this.#next);
     const from = at + nodeHeadBytes + key.length;
     const to = from + uint32LeAt(bytes, at);
     const valueFrom = from + rowHeadBytes + key.length;
+
     if (readU16(bytes, at + 4) !== 0 || valueFrom > to || to > bytes.length) return undefined;
     // The frame repeats length and key under its checksum, two bytes earlier than a node has them.
     if (compareKey(bytes, from + rowHeadBytes - nodeHeadBytes, key) !== 0) return undefined;
     if (uint32LeAt(bytes, from) !== crc32c(bytes, from + 4, to)) return undefined;
+
     this.#next++;
     return new Uint8Array(memory, valueFrom, to - valueFrom);
   }
@@ -156,6 +168,7 @@ export class LmdbLookup {
     const slot = level * branchSlots + (this.#cachesPages ? number % slots : 0);
     const page = this.#pages.get(slot) ?? newPage(pageBytes);
     if (page.number === number) return page;
+
     if (number < 0 || (number + 1) * pageBytes > fileBytes) return undefined;
     this.#credit -= pageCost;
     fs.readSync(this.#fd, page.bytes, 0, pageBytes, number * pageBytes);

@@ -29,8 +29,8 @@ export class NodePage {
   /** The nodes fill the page from here on. */
   nodesOffset = 0;
 
-  constructor(form: PageLayout, pageBytes: number) {
-    this.#layout = form;
+  constructor(layout: PageLayout, pageBytes: number) {
+    this.#layout = layout;
     this.bytes = Buffer.alloc(pageBytes);
     this.#view = new DataView(this.bytes.buffer);
     this.#offsets = new Int32Array(pageBytes / 2);
@@ -47,12 +47,14 @@ export class NodePage {
     if (this.#u16(flagsOffset) !== (isLeaf ? PageFlag.leaf : PageFlag.branch)) {
       return "wrong type of page";
     }
+
     const lower = this.#u16(flagsOffset + 2) + nodeOffsetBase;
     const upper = this.#u16(flagsOffset + 4) + nodeOffsetBase;
     const isSound = lower > headBytes && lower % 2 === 0 && lower <= upper;
     if (!isSound || upper > pageBytes) return "invalid node area";
     this.count = (lower - headBytes) >>> 1;
     this.nodesOffset = upper;
+
     let length = 0;
     for (let i = 0; i < this.count; i++) {
       const at = this.#u16(headBytes + 2 * i) + nodeOffsetBase;
@@ -60,6 +62,7 @@ export class NodePage {
         return "invalid position of a row";
       }
       this.#offsets[i] = at;
+
       let end = this.dataOffset(i);
       if (isLeaf) {
         end += (this.#flags(i) & NodeFlag.big) !== 0 ? overflowReferenceBytes : this.dataBytes(i);
@@ -67,6 +70,7 @@ export class NodePage {
       if (end > pageBytes) return "a row exceeds its page";
       length += (end - at + 1) & ~1;
     }
+
     // Nodes fill their area without gaps, so a wrong sum means that two overlap.
     return length === pageBytes - upper ? undefined : "rows overlap";
   }
@@ -92,7 +96,7 @@ export class NodePage {
     return this.#view.getUint32(this.nodeAt(i), true);
   }
 
-  /** In a branch: the page that the node leads to. */
+  /** The page to which a node of a branch leads. */
   child(i: number): number {
     return this.dataBytes(i) + this.#flags(i) * 2 ** 32;
   }
@@ -114,9 +118,8 @@ export class NodePage {
       const length = this.keyBytes(i);
       const a = this.nodeAt(i - 1) + nodeHeadBytes;
       const b = this.nodeAt(i) + nodeHeadBytes;
-      if ((compareAt(view, a, view, b, Math.min(before, length)) || before - length) >= 0) {
-        return false;
-      }
+      const order = compareAt(view, a, view, b, Math.min(before, length)) || before - length;
+      if (order >= 0) return false;
     }
     return true;
   }
@@ -140,8 +143,9 @@ export class NodePage {
 
 /** Compares in byte order: negative, 0 or positive. */
 export function compareKeys(a: NodeKey, b: NodeKey): number {
-  const length = Math.min(a.to - a.from, b.to - b.from);
-  return compareAt(a.view, a.from, b.view, b.from, length) || a.to - a.from - (b.to - b.from);
+  const aBytes = a.to - a.from;
+  const bBytes = b.to - b.from;
+  return compareAt(a.view, a.from, b.view, b.from, Math.min(aBytes, bBytes)) || aBytes - bBytes;
 }
 
 function compareAt(a: DataView, aFrom: number, b: DataView, bFrom: number, length: number): number {
@@ -151,6 +155,7 @@ function compareAt(a: DataView, aFrom: number, b: DataView, bFrom: number, lengt
     const right = b.getUint32(bFrom + i);
     if (left !== right) return left < right ? -1 : 1;
   }
+
   for (; i < length; i++) {
     const difference = a.getUint8(aFrom + i) - b.getUint8(bFrom + i);
     if (difference !== 0) return difference;

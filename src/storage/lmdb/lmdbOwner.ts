@@ -24,6 +24,7 @@ export function checkOwner(env: LmdbEnv, owner: StoreOwner): void {
   const reader = env.read();
   const signed = reader.get(table, key);
   reader.close();
+
   if (signed === undefined) env.writeNow((put) => put(table, key, frameOf(owner)));
   else checkOwnerRow(key, unframeValue(Table.meta, key, signed), owner);
 }
@@ -47,6 +48,7 @@ export function checkOwnerRow(
   if (!equalBytes(row, key) || signed.length !== ownerBytes) {
     throw new EngineFault({ kind: "damaged", table: Table.meta, key: copyBytes(row) });
   }
+
   const value = asBuffer(signed);
   const cluster = value.readBigUInt64LE();
   const member = value.readBigUInt64LE(8);

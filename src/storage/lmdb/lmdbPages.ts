@@ -24,8 +24,8 @@ import type { DataVersion } from "./lmdbAddon.ts";
 export const depthMax = 32;
 
 /**
- * Far above the largest row or list of free pages. A damaged length can exceed what Node reads at
- * once.
+ * This limit is far above the largest row or list of free pages. It rejects a damaged length, which
+ * can exceed what Node reads at once.
  */
 export const dataBytesMax = 1 << 30;
 
@@ -52,7 +52,7 @@ export interface PageLayout {
   readonly overflowReferenceBytes: number;
 }
 
-/** Of version 1 and 2. */
+/** The layouts of data versions 1 and 2. */
 export const pageLayouts: readonly [PageLayout, PageLayout] = [
   { version: 1, headBytes: 16, flagsOffset: 10, nodeOffsetBase: 0, overflowReferenceBytes: 8 },
   { version: 2, headBytes: 24, flagsOffset: 18, nodeOffsetBase: 24, overflowReferenceBytes: 24 },
@@ -109,9 +109,11 @@ export function readMeta(bytes: Buffer): Meta | undefined {
     }
     if (bytes.readUInt32LE(at) !== metaMagic) continue;
     if (bytes.readUInt32LE(at + 4) !== layout.version) continue;
+
     const pageBytes = bytes.readUInt32LE(at + 24);
     const isPower = (pageBytes & (pageBytes - 1)) === 0;
     if (!isPower || pageBytes < pageBytesMin || pageBytes > pageBytesMax) continue;
+
     return {
       layout,
       pageBytes,
@@ -127,6 +129,7 @@ export function readMeta(bytes: Buffer): Meta | undefined {
 /** Data version of a file; undefined if it is missing, empty, or not LMDB's. */
 export function dataVersionOf(file: string): DataVersion | undefined {
   if (!fs.existsSync(file)) return undefined;
+
   const fd = fs.openSync(file, "r");
   try {
     const bytes = Buffer.alloc(pageBytesMin);
@@ -142,7 +145,7 @@ export function tableNameOf(key: Buffer, { version }: PageLayout): string {
   return key.toString("latin1", 0, isEnded ? key.length - 1 : key.length);
 }
 
-/** Inexact from 2^53 on; only damaged files contain such numbers. */
+/** Reads a u64. It is inexact from 2^53 on, but only damaged files contain such numbers. */
 export function readNumber(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
 }

@@ -25,7 +25,7 @@ export class LmdbPin implements PinnedRows {
   #table = 0;
   /** Position after the last visited row; undefined at the start of a table. */
   #rows: TreeRows | undefined;
-  /** The same through LMDB, if the file cannot be used. */
+  /** Replaces `#rows` if the file cannot be read directly. */
   #cursor: LmdbCursor | undefined;
 
   constructor(parts: LmdbPinParts) {
@@ -46,16 +46,22 @@ export class LmdbPin implements PinnedRows {
   next(visit: (row: TableRow) => boolean): boolean {
     assert(this.#isOpen, "an open pin");
     return this.#parts.cold.timedScan((onRow) =>
-      this.#next((row) => onRow(row.value) && visit(row)),
+      this.#next((row) => {
+        onRow(row.value);
+        return visit(row);
+      }),
     );
   }
 
   #next(visit: (row: TableRow) => boolean): boolean {
-    for (; this.#table < tableCount; this.#table++, this.#closeTable()) {
+    while (this.#table < tableCount) {
       const table = this.#table as Table;
       const trees = this.#file?.trees;
       const more = trees ? this.#read(trees, table, visit) : this.#step(table, visit);
       if (more) return true;
+
+      this.#table++;
+      this.#closeTable();
     }
     return false;
   }
@@ -96,7 +102,10 @@ export class LmdbPin implements PinnedRows {
   }
 }
 
-/** Reads the root at once, since it is soon overwritten. Undefined: read through LMDB instead. */
+/**
+ * Reads the root at once, since it is soon overwritten.
+ * @returns undefined if the rows must be read through LMDB instead.
+ */
 function opened(file: string): { readonly fd: number; readonly trees: LmdbTrees } | undefined {
   let fd: number | undefined;
   try {

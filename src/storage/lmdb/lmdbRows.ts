@@ -20,9 +20,7 @@ export function framedBytes(batch: EngineBatch): number {
   return bytes;
 }
 
-/**
- * Copies the rows that are not packed yet into reused memory. Each call invalidates earlier copies.
- */
+/** Copies unpacked rows into reused memory. Each call invalidates earlier copies. */
 export class RowPacker {
   #arena = newArena(arenaBytesMin);
   #length = 0;
@@ -48,8 +46,10 @@ export class RowPacker {
 
   #start(bytes: number): void {
     this.#length = 0;
-    const have = this.#arena.bytes.length;
-    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax / 4)) return;
+    const capacity = this.#arena.bytes.length;
+    const isOversized = capacity > keptBytesMax && bytes <= keptBytesMax / 4;
+    if (bytes <= capacity && !isOversized) return;
+
     let want = arenaBytesMin;
     while (want < bytes) want *= 2;
     this.#arena = newArena(want);
@@ -75,7 +75,7 @@ export function frameRow({ memory, from, keyBytes, to }: PackedRow): Uint8Array 
   bytes[from + 4] = keyBytes;
   bytes[from + 5] = keyBytes >>> 8;
   setUint32Le(bytes, from, crc32cWithin(bytes, buffer, from + 4, to));
-  // Costs half as much as Buffer's subarray.
+  // This view costs half as much as Buffer's subarray.
   return new Uint8Array(buffer, from, to - from);
 }
 
@@ -111,10 +111,10 @@ function keyEnd(framed: Buffer): number | undefined {
   return passes ? keyTo : undefined;
 }
 
-// A loop over the 12 bytes of a revision costs less than a view and a call of the runtime.
 /** Whether the row passes its checksum and has this key. */
 export function isIntactRow(framed: Buffer, key: Uint8Array): boolean {
   if (keyEnd(framed) !== rowHeadBytes + key.length) return false;
+  // A loop over the 12 bytes of a revision costs less than a view and a call of the runtime.
   for (let i = 0; i < key.length; i++) {
     if (framed[rowHeadBytes + i] !== key[i]) return false;
   }

@@ -7,6 +7,7 @@ import type { LmdbEnv } from "./lmdbAddon.ts";
 /** Creates missing tables. LMDB's numbers of the tables equal those of `Table`. */
 export function openTables(env: LmdbEnv): void {
   for (const table of Object.values(Table)) {
-    assert(env.openTable(tableNames[table]) === table, "tables are opened in order");
+    const number = env.openTable(tableNames[table]);
+    assert(number === table, "tables are opened in order");
   }
 }

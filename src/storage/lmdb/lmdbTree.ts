@@ -1,7 +1,7 @@
 // Reads a table's rows from the pages of an LMDB file, without LMDB. That costs a fraction of the
 // two calls and the copy that LMDB needs for each row, and maps nothing into memory.
 //
-// Only valid while the table's pages stay unchanged: without writers, or under a read transaction.
+// The table's pages must stay unchanged, so use it without writers or under a read transaction.
 import fs from "node:fs";
 import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { crc32cWithin } from "../../base/crc.ts";
@@ -156,7 +156,7 @@ const emptyTree = {
 
 interface RowOptions {
   readonly isChecked: boolean;
-  /** Receives the long values that fit. It must start its memory. */
+  /** A buffer for the long values that fit. Its `byteOffset` must be 0. */
   readonly valueBuffer?: Buffer;
 }
 
@@ -201,6 +201,7 @@ class TreeNodes {
       const page = this.#pages[i] ?? this.fail();
       const end = this.#ends[i] ?? 0;
       let next = this.#next[i] ?? 0;
+
       if (next >= end) {
         this.#level--;
         continue;
@@ -209,6 +210,7 @@ class TreeNodes {
         this.#enterChild(next);
         continue;
       }
+
       while (next < end) {
         const at = readU16(page, next) + layout.nodeOffsetBase;
         if (at + nodeHeadBytes > pageBytes) this.fail();
@@ -227,6 +229,7 @@ class TreeNodes {
       const i = this.#level - 1;
       const page = this.#pages[i] ?? this.fail();
       const isLeaf = this.#level === record.depth;
+
       // The first key of a branch is ignored: that child holds everything below the second key.
       let next = layout.headBytes + (isLeaf ? 0 : 2);
       for (let end = this.#ends[i] ?? 0; next < end; ) {
@@ -235,6 +238,7 @@ class TreeNodes {
         if (order < 0 || (order === 0 && !isLeaf)) next = middle + 2;
         else end = middle;
       }
+
       if (isLeaf) {
         this.#next[i] = next;
         return;
@@ -247,8 +251,10 @@ class TreeNodes {
   lastLeaf(): LastLeaf | undefined {
     const { layout, pageBytes, record } = this.#parts;
     if (this.#level === 0) return undefined;
+
     const lastOffset = (): number => (this.#ends[this.#level - 1] ?? 0) - 2;
     while (this.#level < record.depth) this.#enterChild(lastOffset());
+
     const page = this.#pages[this.#level - 1] ?? this.fail();
     return {
       lastKey: this.#keyAt(page, lastOffset()),
@@ -285,15 +291,19 @@ class TreeNodes {
   #enter(number: number): void {
     const { reader, layout, pageBytes, fileBytes, record } = this.#parts;
     if ((number + 1) * pageBytes > fileBytes) this.fail();
-    const i = this.#level++;
+
+    const i = this.#level;
+    this.#level++;
     const page = this.#pages[i] ?? Buffer.alloc(pageBytes);
     this.#pages[i] = page;
     const read = reader.readInto(page, number * pageBytes, pageBytes);
     if (read < pageBytes || readNumber(page, 0) !== number) this.fail();
+
     const flags = readU16(page, layout.flagsOffset);
     if (flags !== (this.#level === record.depth ? PageFlag.leaf : PageFlag.branch)) this.fail();
     const end = readU16(page, layout.flagsOffset + 2) + layout.nodeOffsetBase;
     if (end > pageBytes) this.fail();
+
     this.#next[i] = layout.headBytes;
     this.#ends[i] = end;
   }
@@ -340,6 +350,7 @@ export class TreeRows {
         ? this.#row(page, dataOffset, dataOffset + length, visit)
         : this.#row(this.#overflow(page, dataOffset, length), 0, length, visit);
     });
+
     if (!more && this.#isFromFirst && this.#count !== this.#parts.record.rows) this.#nodes.fail();
     return more;
   }
@@ -349,6 +360,7 @@ export class TreeRows {
     if (dataOffset + layout.overflowReferenceBytes > pageBytes) this.#nodes.fail();
     const first = readNumber(page, dataOffset) * pageBytes + layout.headBytes;
     if (length > dataBytesMax || first + length > fileBytes) this.#nodes.fail();
+
     if (this.#data.length < length) this.#data = Buffer.allocUnsafeSlow(length);
     if (reader.readInto(this.#data, first, length) < length) this.#nodes.fail();
     return this.#data;
@@ -358,6 +370,7 @@ export class TreeRows {
     if (to > bytes.length || to - from < rowHeadBytes) this.#nodes.fail();
     const keyFrom = from + rowHeadBytes;
     const keyTo = keyFrom + readU16(bytes, from + 4);
+
     if (bytes !== this.#lastRowData) {
       this.#lastRowData = bytes;
       this.#memory = bytes.buffer;
@@ -368,7 +381,8 @@ export class TreeRows {
     if (keyTo > to || !passes) {
       this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
-    // Pages and long data start their memory. These views cost half as much as Buffer's subarray.
+
+    // `bytes` has a `byteOffset` of 0. These views cost half as much as Buffer's subarray.
     const key = new Uint8Array(this.#memory, keyFrom, keyTo - keyFrom);
     return visit(key, new Uint8Array(this.#memory, keyTo, to - keyTo));
   }
@@ -378,6 +392,6 @@ function fail(table: Table, key: Uint8Array = emptyBytes): never {
   throw new EngineFault({ kind: "damaged", table, key: copyBytes(key) });
 }
 
-// Costs a quarter of Buffer's own method, which checks its argument first.
+// This costs a quarter of Buffer's own method, which checks its argument first.
 export const readU16 = (bytes: Buffer, at: number): number =>
   (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);

@@ -32,7 +32,7 @@ interface PutOptions {
 }
 
 interface Txn {
-  /** A copy; null when absent. */
+  /** Returns a copy of the value, or null if the row is missing. */
   getBinary(dbi: Dbi, key: Uint8Array): Buffer | null;
   putBinary(dbi: Dbi, key: Buffer, value: Buffer, options: PutOptions): void;
   commit(): void;
@@ -56,15 +56,13 @@ interface Env {
     noSync?: boolean;
   }): void;
   openDbi(options: { name: string; create: boolean; keyIsBuffer: boolean }): Dbi;
-  /** Without options: a write transaction; it blocks until it is the only one. */
+  /** Without options, it begins a write transaction, and blocks until that is the only one. */
   beginTxn(options?: { readOnly: true }): Txn;
   /** Throws while any transaction object is alive. */
   resize(mapBytes: number): void;
   info(): { readonly lastPageNumber: number; readonly numReaders: number };
   stat(): { readonly pageSize: number };
-  /**
-   * Writes everything in one transaction on the pool. Keys of invalid length are silently skipped.
-   */
+  /** Writes one transaction on libuv's pool. Keys of invalid length are silently skipped. */
   batchWrite(
     operations: readonly BatchOperation[],
     options: PutOptions,
@@ -83,9 +81,7 @@ interface Cursor {
 
 interface NodeLmdb {
   readonly Env: new () => Env;
-  /**
-   * With `keyIsUint32` each step returns the first bytes of the key as a number, which is cheap.
-   */
+  /** With `keyIsUint32`, each step returns the key's first bytes as a number, which is cheap. */
   readonly Cursor: new (
     txn: Txn,
     dbi: Dbi,
@@ -130,7 +126,7 @@ export function countReaders(directory: string): number {
   }
 }
 
-/** Tables in a file, including the owner's. */
+/** The limit on the tables in a file, including the owner's. */
 const tablesMax = 16;
 const binaryKeys = { keyIsBuffer: true } as const;
 const appending = { ...binaryKeys, append: true } as const;
@@ -158,7 +154,8 @@ class NodeLmdbEnv implements LmdbEnv {
   }
 
   openTable(name: string): number {
-    return this.#tables.push(this.#env.openDbi({ name, create: true, keyIsBuffer: true })) - 1;
+    this.#tables.push(this.#env.openDbi({ name, create: true, keyIsBuffer: true }));
+    return this.#tables.length - 1;
   }
 
   read(): LmdbReader {
@@ -175,6 +172,7 @@ class NodeLmdbEnv implements LmdbEnv {
       },
       delete: (table, key) => operations.push([this.#table(table), key, null, undefined]),
     });
+
     this.#env.batchWrite(operations, appendsAll ? appending : binaryKeys, done);
   }
 

@@ -10,7 +10,7 @@ const blocksMax = 4;
 
 interface Block {
   number: number;
-  /** Shorter than the buffer at the end of the file. */
+  /** The number of valid bytes, which is less than the buffer's size at the end of the file. */
   length: number;
   readonly memory: ArrayBuffer;
 }
@@ -20,17 +20,14 @@ const newBlock = (): Block => ({ number: -1, length: 0, memory: new ArrayBuffer(
 export class PageReader {
   readonly fd: number;
   readonly #isScattered: boolean;
-  /** The most recently used first. */
+  /** The cached blocks, with the most recently used one first. */
   readonly #blocks: Block[] = [];
-  /** Blocks that were read before, 32 to an entry. */
+  /** A bit for each block that was read before, 32 to an entry. */
   readonly #seenBlocks = new Map<number, number>();
   /** The end of the last read that bypassed the cache. */
   #directEnd = -1;
 
-  /**
-   * @param options.isScattered reads only the requested bytes, since their neighbours may be on
-   *   disk.
-   */
+  /** @param options.isScattered reads only the requested bytes, as others may be on disk. */
   constructor(fd: number, { isScattered } = { isScattered: false }) {
     this.fd = fd;
     this.#isScattered = isScattered;
@@ -50,6 +47,7 @@ export class PageReader {
     if (this.#isScattered || 2 * count > blockBytes) {
       return this.#readFile(target, 0, offset, count);
     }
+
     for (let done = 0; done < count; ) {
       const at = offset + done;
       const from = at % blockBytes;
@@ -59,8 +57,9 @@ export class PageReader {
         return done + this.#readFile(target, done, at, count - done);
       }
       if (from >= block.length) return done;
+
       const length = Math.min(count - done, block.length - from);
-      // Costs less than Buffer's copy.
+      // `set` costs less than Buffer's copy.
       target.set(new Uint8Array(block.memory, from, length), done);
       done += length;
     }
@@ -72,7 +71,7 @@ export class PageReader {
     for (const block of this.#blocks) block.number = -1;
   }
 
-  /** The same, and forgets which blocks were read before. */
+  /** Like `invalidate`, but also forgets which blocks were read before. */
   reset(): void {
     this.invalidate();
     this.#seenBlocks.clear();
@@ -83,8 +82,13 @@ export class PageReader {
     const number = Math.floor(offset / blockBytes);
     const blocks = this.#blocks;
     if (blocks[0]?.number === number) return blocks[0];
+
     const cached = blocks.findIndex((each) => each.number === number);
-    if (cached < 0 && this.#markSeen(number) && offset !== this.#directEnd) return undefined;
+    if (cached < 0) {
+      const wasSeen = this.#markSeen(number);
+      if (wasSeen && offset !== this.#directEnd) return undefined;
+    }
+
     const isReused = cached >= 0 || blocks.length === blocksMax;
     // Without a cached block, position -1 selects the least recently used one.
     const [block = newBlock()] = isReused ? blocks.splice(cached, 1) : [];

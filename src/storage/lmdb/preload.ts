@@ -1,8 +1,7 @@
 // Reads a cold store that fits in memory into the page cache. One large read brings in hundreds of
 // pages, which would each cost a request to the disk if they were fetched on demand.
 //
-// It has one read at a time in libuv's pool, which leaves the other threads to the log and the
-// store.
+// It runs one read at a time, which leaves libuv's other threads to the log and the store.
 import fs from "node:fs/promises";
 import { freemem } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
@@ -15,9 +14,7 @@ const readBytes = 1 << 20;
 const pacing = { intervalMsMax: 8, intervalFactor: 0.97, slowReadMs: 20 };
 /** The other half of a member's memory is for its index, its queues and the log. */
 const memoryShareMax = 0.5;
-/**
- * A store may be evicted again and again. Loading it then takes a tenth of the disk's time at most.
- */
+/** A store may be evicted repeatedly. This pause limits loads to a tenth of the disk's time. */
 const pausePerLoadTime = 9;
 const pauseMsMin = 1_000;
 
@@ -43,9 +40,11 @@ export class Preload {
   async run(): Promise<boolean> {
     const startMs = this.#nowMs();
     if (this.#running !== undefined || startMs < this.#notBeforeMs) return false;
+
     this.#running = new AbortController();
     // The member reports a disk that fails when it reads a row itself.
     const isLoaded = await this.#read(this.#running.signal).catch(() => false);
+
     const endMs = this.#nowMs();
     this.#notBeforeMs = endMs + Math.max(pauseMsMin, pausePerLoadTime * (endMs - startMs));
     this.#running = undefined;
@@ -60,6 +59,7 @@ export class Preload {
     const { size } = await fs.stat(this.#file);
     // Other processes may be using the machine's memory.
     if (size > Math.min(memoryShareMax * this.#memoryBytes, freemem())) return false;
+
     const file = await fs.open(this.#file, "r");
     try {
       const buffer = Buffer.allocUnsafeSlow(readBytes);
@@ -69,6 +69,7 @@ export class Preload {
         const startMs = this.#nowMs();
         const { bytesRead } = await file.read(buffer, 0, readBytes, offset);
         this.bytes += bytesRead;
+
         const endMs = this.#nowMs();
         if (endMs - startMs > pacing.slowReadMs) {
           intervalMs = pacing.intervalMsMax;

@@ -28,6 +28,7 @@ export class MemoryBackend implements StoreBackend {
 
   begin(): IncomingStore {
     assert(this.#incoming === undefined, "one incoming store at a time");
+
     const engine = new MemoryEngine(this.#options);
     const steps = new IncomingSteps({
       submit: (batch, done) => engine.submit(batch, done),
@@ -41,15 +42,17 @@ export class MemoryBackend implements StoreBackend {
         this.#incoming = undefined;
       },
     });
+
     this.#incoming = { engine, steps };
     return steps;
   }
 
-  /** The home after a crash and restart. This one is dead from then on. */
+  /** Returns the backend after a crash and restart. This one is dead from then on. */
   afterCrash(logBase: StorePosition): MemoryBackend {
     this.#hasCrashed = true;
     const finished = this.#incoming?.steps.finished;
     this.#incoming?.steps.end();
+
     const incoming = this.#incoming?.engine.afterCrash();
     const engine = this.#engine.afterCrash();
     const isTaken = incomingOutcome(finished, logBase) === "take";

@@ -38,8 +38,8 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * The engine after a crash and restart, with all completed batches. This one is dead from then
-   * on.
+   * Returns the engine after a crash and restart, with all completed batches. This one is dead from
+   * then on.
    */
   afterCrash(): MemoryEngine {
     this.#hasCrashed = true;
@@ -72,6 +72,7 @@ export class MemoryEngine implements Engine {
     assert(!this.#busy, "a second concurrent batch is rejected");
     assert(!this.#closed, "an open engine");
     checkBatch(batch);
+
     this.#busy = true;
     this.#options.defer(() => {
       if (this.#hasCrashed) return;
@@ -141,10 +142,13 @@ export class MemoryEngine implements Engine {
   #apply(batch: EngineBatch): void {
     for (const { table, key, value } of batch.puts) {
       const row = { key: pooledCopy(key), value: pooledCopy(value) };
-      this.#inUseBytes += costOf(row) - costOf(this.#rows(table).put(row));
+      const replaced = this.#rows(table).put(row);
+      this.#inUseBytes += costOf(row) - costOf(replaced);
     }
+
     for (const { table, key } of batch.deletes) {
-      this.#inUseBytes -= costOf(this.#rows(table).delete(key));
+      const deleted = this.#rows(table).delete(key);
+      this.#inUseBytes -= costOf(deleted);
     }
   }
 }

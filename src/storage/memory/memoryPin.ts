@@ -34,15 +34,21 @@ export class MemoryPin implements PinnedRows {
 
   next(visit: (row: TableRow) => boolean): boolean {
     assert(this.#isOpen, "an open pin");
-    for (; this.#table < this.#tables.length; this.#table++, this.#chunk = 0) {
+
+    while (this.#table < this.#tables.length) {
       const chunks = this.#tables[this.#table] ?? [];
-      for (; this.#chunk < chunks.length; this.#chunk++, this.#at = 0) {
+      while (this.#chunk < chunks.length) {
         const rows = chunks[this.#chunk] ?? [];
         while (this.#at < rows.length) {
-          const row = rows[this.#at++];
+          const row = rows[this.#at];
+          this.#at++;
           if (row && !visit({ table: this.#table as Table, ...row })) return true;
         }
+        this.#chunk++;
+        this.#at = 0;
       }
+      this.#table++;
+      this.#chunk = 0;
     }
     return false;
   }

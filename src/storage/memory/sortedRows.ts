@@ -8,7 +8,7 @@ const chunkRowsMax = 256;
 export class SortedRows {
   /** No chunk is empty; the rows of each one sort before those of the next. */
   readonly #chunks: EngineRow[][] = [];
-  /** Chunks that a frozen view may share; copied before a change. */
+  /** The chunks that a snapshot may share, which must be copied before a change. */
   #shared = new Set<EngineRow[]>();
 
   /** Number of rows. */
@@ -25,18 +25,21 @@ export class SortedRows {
   /** @returns the replaced row, if any. */
   put(row: EngineRow): EngineRow | undefined {
     if (this.#append(row)) return undefined;
+
     const position = Math.min(this.#chunkFor(row.key), this.#chunks.length - 1);
     const chunk = this.#ownChunk(position);
     if (chunk === undefined) {
       this.#chunks.push([row]);
       return undefined;
     }
+
     const at = lowerBound(chunk, row.key);
     const present = chunk[at];
     if (present && compareBytes(present.key, row.key) === 0) {
       chunk[at] = row;
       return present;
     }
+
     chunk.splice(at, 0, row);
     if (chunk.length > chunkRowsMax) this.#split(position, chunk, at);
     return undefined;
@@ -47,9 +50,11 @@ export class SortedRows {
     const position = this.#chunkFor(key);
     const chunk = this.#ownChunk(position);
     if (chunk === undefined) return undefined;
+
     const at = lowerBound(chunk, key);
     const present = chunk[at];
     if (present === undefined || compareBytes(present.key, key) !== 0) return undefined;
+
     chunk.splice(at, 1);
     if (chunk.length === 0) this.#chunks.splice(position, 1);
     return present;
@@ -77,6 +82,7 @@ export class SortedRows {
     const position = this.#chunks.length - 1;
     const last = this.#chunks[position]?.at(-1);
     if (last === undefined || compareBytes(last.key, row.key) >= 0) return false;
+
     const chunk = this.#ownChunk(position);
     if (chunk === undefined || chunk.length >= chunkRowsMax) this.#chunks.push([row]);
     else chunk.push(row);

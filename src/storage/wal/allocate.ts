@@ -15,11 +15,14 @@ let fallocate: Fallocate | false | undefined;
 export async function allocate(fd: number, bytes: number): Promise<boolean> {
   // The width of an offset differs between the C libraries of 32-bit systems.
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return false;
+
   // Terminating the thread before the call has returned could abort the process.
   ThreadGate.current?.enter();
   try {
     fallocate ??= loadFallocate();
-    return fallocate !== false && (await fallocate(fd, 0, 0, bytes).catch(() => -1)) === 0;
+    if (fallocate === false) return false;
+    const status = await fallocate(fd, 0, 0, bytes).catch(() => -1);
+    return status === 0;
   } finally {
     ThreadGate.current?.leave();
   }

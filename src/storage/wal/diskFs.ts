@@ -34,12 +34,13 @@ export class FsLogDisk implements LogDisk {
   readonly #directory: string;
   readonly #check: Check | undefined;
   /**
-   * Random, since another FsLogDisk may open the directory before this one has removed its spare
-   * file.
+   * The name is random, since another FsLogDisk may open the directory before this one has removed
+   * its spare file.
    */
   readonly #spareName = `spare-${randomBytes(4).toString("hex")}${temporarySuffix}`;
   readonly #queue = new DiskQueue();
   readonly #removals = new RemovalQueue((name) => this.#removeAsync(name));
+
   isBackground = false;
   #log: Log | undefined;
   #spare: Spare | undefined;
@@ -56,9 +57,10 @@ export class FsLogDisk implements LogDisk {
     useNativeCrc();
     this.#directory = directory;
     this.#check = check;
-    if (fs.mkdirSync(directory, { recursive: true, mode: 0o700 })) {
-      syncDirectory(path.dirname(directory));
-    }
+
+    const created = fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
+    if (created) syncDirectory(path.dirname(directory));
+
     for (const name of fs.readdirSync(directory)) {
       if (name.endsWith(temporarySuffix)) fs.unlinkSync(this.#path(name));
     }
@@ -66,10 +68,7 @@ export class FsLogDisk implements LogDisk {
     syncDirectory(directory);
   }
 
-  /**
-   * From now on, the thread does not wait for the device. Call it after recovery, which needs to
-   * block.
-   */
+  /** Stops blocking the thread on the device. Call it after recovery, which needs to block. */
   runInBackground(log: Log): void {
     this.#log = log;
     this.isBackground = true;
@@ -99,6 +98,7 @@ export class FsLogDisk implements LogDisk {
       this.#createInBackground(file, head, spare);
       return file;
     }
+
     const temporary = this.#path(spare ? this.#spareName : name + temporarySuffix);
     const fd = spare ? spare.fd : fs.openSync(temporary, "w+", 0o600);
     try {
@@ -120,10 +120,12 @@ export class FsLogDisk implements LogDisk {
       setImmediate(done, undefined);
       return;
     }
+
     this.#preparing = true;
     // A spare file that was finished too late for its segment is too short for the later ones.
     this.#dropSpare(this.#spare);
     this.#spare = undefined;
+
     // A file that grows until the disk is full would make other writers fail too.
     fs.statfs(this.#directory, (failed, space) => {
       if (failed === null && spaceOf(this.#directory, space).availableBytes < bytes) {
@@ -180,6 +182,7 @@ export class FsLogDisk implements LogDisk {
   #createInBackground(file: FsSegmentFile, head: Uint8Array, spare: Spare | undefined): void {
     const temporary = this.#path(spare ? this.#spareName : file.name + temporarySuffix);
     let fd = spare?.fd;
+
     const write = async (): Promise<number> => {
       fd ??= await promisify(fs.open)(temporary, "w+", 0o600);
       // The appends are waiting, so the zeros share the sync of the head.
@@ -191,6 +194,7 @@ export class FsLogDisk implements LogDisk {
     const written = write();
     // The queue reports its error later.
     written.catch(() => {});
+
     const install = async (): Promise<void> => {
       try {
         const writtenFd = await written;
@@ -204,6 +208,7 @@ export class FsLogDisk implements LogDisk {
         throw error;
       }
     };
+
     this.#queue.add({
       isCleanup: true,
       run: (finish) => void install().then(() => finish(), finish),
@@ -226,6 +231,7 @@ export class FsLogDisk implements LogDisk {
         this.#prepared(error, undefined, done);
         return;
       }
+
       const log = {
         lastWriteBytes: () => this.#queue.lastWriteBytes,
         isClosed: () => this.#closed,

@@ -5,9 +5,9 @@ export type Finish = (error?: Error | null) => void;
 
 export interface Step {
   readonly run: (finish: Finish) => void;
-  /** Its caller already treats it as durable. */
+  /** Whether the caller already treats the step as durable. */
   readonly isBarrier?: boolean;
-  /** Runs even after a failure. */
+  /** Whether the step runs even after a failure. */
   readonly isCleanup?: boolean;
   /**
    * Called after the step, and after all barriers that were added meanwhile: when a sync completes,
@@ -17,11 +17,11 @@ export interface Step {
 }
 
 export class DiskQueue {
-  /** Of any segment, even if that write needed no queue. */
+  /** The size of the last write to any segment, even if it bypassed the queue. */
   lastWriteBytes = 0;
   /** Whether writes and other blocking operations are queued as well as syncs. */
   isBackground = false;
-  /** The first one is in progress. */
+  /** The unfinished steps, of which the first is in progress. */
   readonly #steps: Step[] = [];
   #barriers = 0;
   #failure: Error | undefined;
@@ -43,7 +43,8 @@ export class DiskQueue {
 
   add(step: Step): void {
     if (step.isBarrier) this.#barriers++;
-    if (this.#steps.push(step) === 1) this.#start(step);
+    this.#steps.push(step);
+    if (this.#steps.length === 1) this.#start(step);
   }
 
   /** Calls `run` after all steps so far; immediately if there are none. */
@@ -66,11 +67,13 @@ export class DiskQueue {
     this.#failure ??= error ?? undefined;
     const step = this.#steps[0];
     if (step?.isBarrier) this.#barriers--;
+
     const onDurable = step?.onDurable;
     if (onDurable !== undefined) {
       if (this.#barriers === 0) onDurable(this.#failure);
       else this.#steps.push({ isCleanup: true, run: (finish) => finish(), onDurable });
     }
+
     this.#steps.shift();
     const next = this.#steps[0];
     if (next !== undefined) this.#start(next);

@@ -59,7 +59,7 @@ export class EntryIndex {
   /** Offsets divided by 8. Entry i has slot `#head + i - first`. */
   #slots = new Uint32Array(1024);
   #head = 0;
-  /** Defined within [first, next). */
+  /** The term of each entry in [first, next). */
   readonly terms = new Runs();
   readonly #sequences = new Runs();
 
@@ -112,6 +112,7 @@ export class EntryIndex {
    */
   visitSizes(visit: (index: number, bytes: number) => void): void {
     if (this.next === this.first) return;
+
     let here = this.place(this.first);
     for (let index = this.first; index < this.next; index++) {
       const after = index + 1 < this.next ? this.place(index + 1) : here;

@@ -13,9 +13,7 @@ import {
 } from "./record.ts";
 import type { OpenSegment } from "./replay.ts";
 
-/**
- * Minimum length of a read, so that it includes neighbours; shorter only at the end of a segment.
- */
+/** A read has at least this length, to include neighbours, unless the segment ends first. */
 const readBytes = 128 * 1024;
 
 export class EntryReader {
@@ -50,14 +48,17 @@ export class EntryReader {
   ): Entry[] {
     const view = dataViewOf(bytes);
     const start = this.#index.place(range.from);
+
     const entries: Entry[] = [];
     for (let index = range.from; index < range.to; index++) {
       const place = this.#index.place(index);
       const at = place.offset - start.offset;
       if (place.sequence !== start.sequence || at + recordHeadBytes > bytes.length) break;
+
       const head = readRecordHead(bytes, view, at, segment.seed);
       const end = at + recordHeadBytes + (head?.payloadBytes ?? 0);
       if (index > range.from && end > bytes.length) break;
+
       const term = this.#index.terms.at(index);
       entries.push(checked({ bytes, at, head, segment, place, index, term }));
     }
@@ -82,6 +83,7 @@ function checked({ bytes, at, head, segment, place, index, term }: Found): Entry
     const file = segment.file.name;
     throw new LogFault({ kind: "damaged", file, offset: place.offset, index, term: head?.term });
   }
+
   const from = at + recordHeadBytes;
   return entryOf(head, bytes.subarray(from, from + head.payloadBytes));
 }

@@ -43,6 +43,7 @@ export class FillPolicy {
   onAppend(offset: number, bytes: number, isDuringSync: boolean): number {
     if (isDuringSync) this.#concurrentSyncsLeft = concurrentSyncs;
     this.#unsyncedBytes += bytes;
+
     const end = offset + bytes;
     if (end >= this.#unfilledTo || end <= this.#unfilledFrom || !this.needsZeros) return 0;
     this.#unfilledFrom = Math.min(this.#unfilledTo, end + this.#largeSyncBytes);

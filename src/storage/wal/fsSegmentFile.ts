@@ -30,8 +30,9 @@ export class FsSegmentFile implements SegmentFile {
   readonly name: string;
   readonly bytes: number;
   readonly isUnfilled: boolean;
-  /** -1 while the file is being created in the background. */
+  /** The descriptor, or -1 while the file is being created in the background. */
   fd: number;
+
   readonly #check: Check | undefined;
   readonly #queue: DiskQueue;
   readonly #writes: QueuedWrite[] = [];
@@ -67,6 +68,8 @@ export class FsSegmentFile implements SegmentFile {
 
   read(into: Uint8Array, offset: number): number {
     const count = this.#readFile(into, offset);
+
+    // Queued writes may not have reached the file yet.
     for (const write of this.#writes) {
       let at = write.offset - offset;
       for (const part of write.parts) {
@@ -126,16 +129,22 @@ export class FsSegmentFile implements SegmentFile {
       this.#syncedMs = systemClock.nowMs();
       const nameSync = this.#nameSync;
       this.#nameSync = undefined;
+
       if (nameSync === undefined) {
-        finish(error ?? (this.#check && failureOf(this.#check)));
+        finish(error ?? this.#checkOwnership());
       } else {
         void nameSync.then((failure) =>
           // An error of the callback must not become a rejected promise.
-          setImmediate(() => finish(error ?? failure ?? (this.#check && failureOf(this.#check)))),
+          setImmediate(() => finish(error ?? failure ?? this.#checkOwnership())),
         );
       }
     });
   };
+
+  /** @returns an error if another process owns the files. */
+  #checkOwnership(): Error | undefined {
+    return this.#check && failureOf(this.#check);
+  }
 
   get #mayBlock(): boolean {
     return !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive);
@@ -146,7 +155,11 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   #readFile(into: Uint8Array, offset: number): number {
-    if (this.fd < 0) return Math.max(0, Math.min(into.fill(0).length, this.bytes - offset));
+    if (this.fd < 0) {
+      into.fill(0);
+      return Math.max(0, Math.min(into.length, this.bytes - offset));
+    }
+
     let got = 0;
     while (got < into.length) {
       const count = fs.readSync(this.fd, into, got, into.length - got, offset + got);
@@ -164,16 +177,18 @@ export class FsSegmentFile implements SegmentFile {
       last.end = end;
       return;
     }
+
     const run = (finish: Finish): void => {
       const done: Finish = (error) => {
         if (!error) this.#writes.shift();
         finish(error);
       };
-      const lost = this.#check && failureOf(this.#check);
+      const lost = this.#checkOwnership();
       if (lost !== undefined) done(lost);
       else if (!this.#isResponsive) writeAsync(this.fd, parts, offset, done);
       else done(failureOf(() => writeAllParts(this.fd, parts, offset)));
     };
+
     const write = { offset, end, parts, run };
     this.#writes.push(write);
     this.#queue.add(write);
@@ -197,14 +212,16 @@ export function writeAll(fd: number, from: Uint8Array, count: number, offset: nu
 }
 
 function writeAllParts(fd: number, parts: readonly Uint8Array[], offset: number): void {
-  for (let rest = parts, at = offset; rest.length > 0; ) {
+  let rest = parts;
+  let at = offset;
+  while (rest.length > 0) {
     const written = fs.writevSync(fd, rest, at);
     rest = partsAfter(rest, written);
     at += written;
   }
 }
 
-/** The same, off the event loop. */
+/** Writes all parts, off the event loop. */
 export function writeAsync(
   fd: number,
   parts: readonly Uint8Array[],

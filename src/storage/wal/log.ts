@@ -9,9 +9,7 @@ import type {
   SnapshotMeta,
 } from "../../raft/types.ts";
 
-/**
- * The changes of one save. They become durable together; a crash before that may undo all of them.
- */
+/** The changes of one save. They become durable together; an earlier crash may undo them all. */
 export interface LogWrite {
   readonly hardState?: HardState | undefined;
   /** Entries with consecutive indexes; they replace everything from the first one's index on. */
@@ -56,21 +54,19 @@ export interface RaftLog extends LogReader {
    * Replaces the log with an empty one after `base`, because its entries do not match the store.
    * Term and vote stay, the commit index becomes the base's; durable on return.
    *
-   * @param floor of the repair that starts now. It is merged with one that is already in progress.
+   * @param floor the floor of the new repair. It is merged with that of a repair in progress.
    */
   restart(base: SnapshotMeta, floor: RepairFloor): void;
   /**
-   * The disk has no space for the next segment. What is left of the present one is for votes and
-   * for what is on its way; without it the log would fail.
+   * Whether the disk has no space for the next segment. The rest of the active one is then kept for
+   * votes and for entries in flight, since the log would otherwise fail.
    */
   readonly isOutOfSpace: boolean;
-  /** Whether entries with so much data still have a place. */
+  /** Whether entries with this much data still fit. */
   hasSpace(bytes: number): boolean;
   /** After ENOSPC, checks in the background whether space is available again. */
   checkSpace(): void;
-  /**
-   * Writes held-back changes, then releases everything. A save in progress still gets its `done`.
-   */
+  /** Writes held-back changes and releases everything. A save in progress still gets its `done`. */
   close(): void;
 }
 
@@ -80,7 +76,7 @@ export type LogFailure =
       readonly kind: "damaged";
       readonly file: string;
       readonly offset: number;
-      /** Known if only the payload of the record is damaged. */
+      /** The entry's index, which is known if only the payload of the record is damaged. */
       readonly index?: number | undefined;
       readonly term?: number | undefined;
       /** Last intact entry; missing if it was not determined. */

@@ -1,5 +1,4 @@
-// The LogDisk port: the few file operations that the log needs. diskFs.ts implements them on real
-// files.
+// The LogDisk port: the few file operations that the log needs. diskFs.ts runs them on real files.
 
 export interface LogDisk {
   /**
@@ -50,9 +49,7 @@ export interface SegmentFile {
    * @throws {Error} unless all were written.
    */
   write(from: Uint8Array, count: number, offset: number): void;
-  /**
-   * The same for consecutive parts. They never change, so the file may keep them instead of a copy.
-   */
+  /** Writes consecutive parts. They never change, so the file may keep them instead of a copy. */
   writeParts(parts: readonly Uint8Array[], offset: number): void;
   /**
    * Makes all writes so far durable; blocks.

@@ -17,10 +17,7 @@ import {
 } from "./segment.ts";
 import { type SyncChoice, SyncMode } from "./syncMode.ts";
 
-/**
- * Length of the first segment. Each further one is twice as long as the last, up to the configured
- * limit.
- */
+/** Each further segment is twice as long as the one before, up to the configured limit. */
 export const firstSegmentBytes = 4 * 1024 * 1024;
 /** Saves that may wait for a sync on the pool; one more blocks until the disk has caught up. */
 export const syncWaitersMax = 1024;
@@ -52,7 +49,7 @@ export interface LogFileOptions {
 }
 
 export interface LogTail {
-  /** In ascending order; the last one is active. */
+  /** The segments in ascending order; the last one is active. */
   readonly segments: readonly OpenSegment[];
   /** Number of the next batch, and its offset in the active segment. */
   readonly nextBatchNumber: number;
@@ -65,11 +62,13 @@ export class LogFile {
   readonly #options: LogFileOptions;
   readonly #mode: SyncMode;
   readonly #fill: FillPolicy;
-  /** In ascending order; the last one is active. */
+
+  /** The segments in ascending order; the last one is active. */
   readonly #segments: OpenSegment[];
   #active: OpenSegment;
   #offset: number;
   #nextBatchNumber: number;
+
   /** Highest batch number known to be synced; each batch records it, see replay.ts. */
   #syncedBatchNumber: number;
   #waiters: { readonly number: number; readonly done: Done }[] = [];
@@ -78,7 +77,8 @@ export class LogFile {
   /** The last batch that this sync covers, and when it began. */
   #syncingBatchNumber = 0;
   #syncStartMs = 0;
-  /** Segment after which the next one was last prepared: one attempt for each. */
+
+  /** The active segment when the next one was last prepared, so that each gets only one attempt. */
   #lastPreparedAfterSegment = 0;
   #isPreparing = false;
   #isOutOfSpace = false;
@@ -104,7 +104,7 @@ export class LogFile {
     return this.#isOutOfSpace;
   }
 
-  /** Set after a failed write or sync; nothing is written from then on. */
+  /** The fault of a failed write or sync. Nothing is written once it is set. */
   get fault(): LogFault | undefined {
     return this.#fault;
   }
@@ -114,7 +114,7 @@ export class LogFile {
     if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
-  /** In ascending order; the last one is active. */
+  /** The segments in ascending order; the last one is active. */
   get segments(): readonly OpenSegment[] {
     return this.#segments;
   }
@@ -132,16 +132,18 @@ export class LogFile {
   /**
    * Writes a batch that fits.
    *
-   * @param summary of the log including this batch.
+   * @param summary describes the log including this batch.
    * @returns its offset; undefined if the disk failed.
    */
   write(batch: RecordBuilder, summary: LogSummary): number | undefined {
     if (this.#fault) return undefined;
+
     batch.finish({ number: this.#nextBatchNumber, synced: this.#syncedBatchNumber, summary });
     const offset = this.#offset;
     const { clock, counters } = this.#options;
     const startMs = clock.nowMs();
     const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#busy);
+
     try {
       if (zeroBytes > 0) {
         this.#active.file.writeParts([new Uint8Array(zeroBytes)], offset + batch.length);
@@ -153,10 +155,12 @@ export class LogFile {
       this.#fail(error);
       return undefined;
     }
+
     if (counters !== undefined) {
       counters.writeSec.observe((clock.nowMs() - startMs) / 1000);
       counters.writtenBytes += batch.length;
     }
+
     this.#nextBatchNumber++;
     this.#offset += batch.length;
     this.#prepareNext();
@@ -170,11 +174,13 @@ export class LogFile {
    */
   rotate(bytes: number): boolean {
     if (!this.syncNow()) return false;
+
     const sequence = this.#active.sequence + 1;
     const name = segmentName(sequence);
     const { disk, owner, salt } = this.#options;
     const head = encodeSegmentHead({ owner, sequence, salt: salt() });
     const length = Math.max(this.#nextBytes(), segmentHeadBytes + padToSector(bytes));
+
     let file: SegmentFile;
     try {
       file = disk.create(name, head, length);
@@ -182,6 +188,7 @@ export class LogFile {
       this.#fail(error, name);
       return false;
     }
+
     this.#active = { sequence, file, seed: segmentSeed(head) };
     this.#segments.push(this.#active);
     this.#fill.onNewSegment(file);
@@ -195,6 +202,7 @@ export class LogFile {
    */
   syncNow(): boolean {
     if (this.#fault) return false;
+
     const startMs = this.#options.clock.nowMs();
     this.#fill.onSync();
     try {
@@ -203,6 +211,7 @@ export class LogFile {
       this.#fail(error);
       return false;
     }
+
     this.#observeSync(startMs);
     this.#syncedBatchNumber = this.#nextBatchNumber - 1;
     return true;
@@ -214,16 +223,19 @@ export class LogFile {
    */
   sync(done: Done): boolean {
     if (this.#fault) return this.#reject(done);
+
     const mayBlock = this.#options.disk.isBackground !== true;
     if (this.#busy) {
       this.#wait(done);
       if (mayBlock && this.#waiters.length >= syncWaitersMax) this.syncNow();
       return false;
     }
+
     if (mayBlock && this.#mode.next() === "inline") {
       if (this.#syncInline()) return true;
       return this.#reject(done);
     }
+
     this.#wait(done);
     this.#startSync();
     return false;
@@ -245,6 +257,7 @@ export class LogFile {
       dropped.push(segment);
     }
     this.#segments.splice(0, dropped.length);
+
     for (const { file } of dropped) {
       file.close();
       try {
@@ -283,8 +296,9 @@ export class LogFile {
     this.#active.file.sync(this.#onSynced);
   }
 
-  // A callback may save again. As long as `#busy` is set, such a save only joins the waiters, which
-  // keeps the order: 1. call all covered waiters, 2. start one sync for those that came meanwhile.
+  // A callback may save again. As long as `#isSyncing` is set, such a save only joins the waiters,
+  // which keeps the order: 1. call all covered waiters, 2. start one sync for those that came
+  // since.
   readonly #onSynced = (error: Error | undefined): void => {
     this.#observeSync(this.#syncStartMs);
     if (error !== undefined) this.#fail(error);
@@ -293,6 +307,7 @@ export class LogFile {
       this.#failWaiters();
       return;
     }
+
     this.#busy = false;
     if (this.#waiters.length > 0) this.#startSync();
   };
@@ -369,6 +384,7 @@ export class LogFile {
       this.#isPreparing = false;
       const wasOutOfSpace = this.#isOutOfSpace;
       this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
+
       if (this.#isOutOfSpace && !wasOutOfSpace) {
         log.warn("no space left on the disk for the log");
       } else if (error === undefined && wasOutOfSpace) {

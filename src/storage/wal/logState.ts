@@ -13,7 +13,7 @@ export type EntryRejection = "gap" | "termBackwards";
 export class LogState {
   hardState: HardState = noHardState;
   base: SnapshotMeta;
-  /** Set while acknowledged entries are missing. */
+  /** The repair floor, while acknowledged entries are missing. */
   repair: RepairFloor | undefined;
   readonly entries = new EntryIndex();
   /** Highest live entry index in each segment. */
@@ -58,10 +58,12 @@ export class LogState {
     const { entries, base } = this;
     const empty = entries.next === entries.first;
     if (index <= base.index || (index > entries.next && !empty)) return "gap";
+
     // The first remaining segment may start anywhere in the log, even with entries that replace
-    // each other. `hole` checks the result at the end.
+    // each other. `gapIndex` checks the result at the end.
     if (empty || index < entries.first) entries.reset(index);
     if (term < (this.term(index - 1) ?? 0)) return "termBackwards";
+
     if (index < entries.next) this.#truncateFrom(index);
     entries.push(term, place);
     this.#indexMax.set(place.sequence, index);

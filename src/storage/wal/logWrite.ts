@@ -4,12 +4,11 @@ import { LogIndex } from "../../base/brand.ts";
 import type { HardState, LogReader } from "../../raft/types.ts";
 import type { LogWrite } from "./log.ts";
 
-/**
- * @throws {AssertionFailure} unless the entries follow the log, or the snapshot in the same save.
- */
+/** @throws {AssertionFailure} unless the entries follow the log, or this save's snapshot. */
 export function checkEntries(write: LogWrite, log: LogReader): void {
   const first = write.entries[0];
   if (first === undefined) return;
+
   const base = write.snapshot;
   const low = base ? base.index + 1 : log.firstIndex();
   const high = base ? base.index + 1 : log.lastIndex() + 1;
@@ -17,6 +16,7 @@ export function checkEntries(write: LogWrite, log: LogReader): void {
     first.index >= low && first.index <= high,
     `entry ${first.index} does not follow a log of [${low}, ${high})`,
   );
+
   let index: number = first.index;
   let term: number = (base ? base.term : log.term(LogIndex(index - 1))) ?? 0;
   for (const entry of write.entries) {

@@ -18,8 +18,8 @@ import { checkEntries, onlyCommitMoves } from "./logWrite.ts";
 export interface MemoryLogOptions {
   readonly membership: Membership;
   /**
-   * Runs the completion of one save in a later turn, in order. Without it, each save is durable at
-   * once.
+   * Runs the completion of one save in a later turn, in order. Without this function, each save is
+   * durable at once.
    */
   readonly delay?: ((complete: () => void) => void) | undefined;
 }
@@ -34,7 +34,7 @@ interface Contents {
 
 type Done = (error?: Error) => void;
 
-/** - */
+/** A save that is not durable yet. */
 interface PendingSave {
   readonly write: LogWrite;
   readonly done: Done;
@@ -43,7 +43,7 @@ interface PendingSave {
 export class MemoryLog implements RaftLog {
   readonly isOutOfSpace = false;
   readonly #options: MemoryLogOptions;
-  /** State for reading. */
+  /** The state that reads see. */
   #current: Contents;
   /** State after a crash; the same object if completions are never delayed. */
   #durable: Contents;
@@ -71,6 +71,7 @@ export class MemoryLog implements RaftLog {
     this.#hasCrashed = true;
     const contents = copyOf(this.#durable);
     for (const { write } of this.#pending.slice(0, unsyncedKept)) apply(contents, write);
+
     const { base, entries, hardState, repair } = contents;
     const last = base.index + entries.length;
     const commit = LogIndex(Math.max(base.index, Math.min(hardState.commit, last)));
@@ -109,6 +110,7 @@ export class MemoryLog implements RaftLog {
     const { from, to, bytesMax } = range;
     const inside = from >= this.firstIndex() && from <= to && to <= this.lastIndex() + 1;
     assert(inside, `entries [${from}, ${to}) are not in the log`);
+
     const { base, entries } = this.#current;
     const start = from - base.index - 1;
     let bytes = 0;
@@ -127,9 +129,11 @@ export class MemoryLog implements RaftLog {
   save(write: LogWrite, mustSync: boolean, done: Done): boolean {
     assert(!this.#hasCrashed, "a save after the crash");
     checkEntries(write, this);
+
     const { delay } = this.#options;
     const needsSync = mustSync || !onlyCommitMoves(write, this.#current.hardState);
     apply(this.#current, write);
+
     // A crash loses a moved commit index unless other saves are waiting.
     if (!delay || (!needsSync && this.#pending.length === 0)) return true;
     this.#pending.push({ write, done });
@@ -142,6 +146,7 @@ export class MemoryLog implements RaftLog {
     if (index <= base.index) return;
     const term = this.term(index);
     assert(term !== undefined, `compaction up to ${index}, beyond the last entry`);
+
     const next = { index, term, membership };
     trim(this.#current, next);
     this.#settle();
@@ -191,6 +196,7 @@ function apply(contents: Contents, write: LogWrite): void {
   }
   if (write.repair || write.repaired) contents.repair = write.repair;
   if (write.hardState) contents.hardState = write.hardState;
+
   const first = write.entries[0];
   if (first === undefined) return;
   contents.entries.length = Math.min(

@@ -26,14 +26,14 @@ export interface RaftLogOptions extends RepairOptions {
   readonly mayCreate: boolean;
   /** Limit for committed entries kept in memory. */
   readonly recentBytesMax: number;
-  /** Entries of this size are written without a copy. The simulator lowers it. */
+  /** Entries of at least this size are written without a copy. The simulator lowers it. */
   readonly uncopiedBytesMin?: number;
   /** Called with the number of segments read. */
   readonly onRead?: OnProgress;
 }
 
 export interface OpenedLog {
-  /** In ascending order; the last one is active. */
+  /** The segments in ascending order; the last one is active. */
   readonly segments: readonly OpenSegment[];
   readonly recovered: Recovered;
 }
@@ -41,8 +41,7 @@ export interface OpenedLog {
 /**
  * The caller must then write a batch with the recovered state, and call `finishSettingAside`.
  *
- * @throws {LogFault} if the log cannot be trusted and may not be repaired; nothing was changed
- * then.
+ * @throws {LogFault} before any change, if the log is untrustworthy and may not be repaired.
  */
 export function openLog(options: RaftLogOptions): OpenedLog {
   const opened: OpenSegment[] = [];
@@ -61,6 +60,7 @@ function openSegments(options: RaftLogOptions, opened: OpenSegment[]): void {
   const sequences = newestRun(options.disk.list());
   for (const sequence of sequences) opened.push(openSegment(options, sequence));
   if (opened.length > 0) return;
+
   if (!options.mayCreate) throw new LogFault({ kind: "missing" });
   opened.push(createFirst(options));
 }
@@ -70,6 +70,7 @@ function openSegments(options: RaftLogOptions, opened: OpenSegment[]): void {
 function newestRun(names: readonly string[]): number[] {
   const sequences = names.map(sequenceOf).filter((sequence) => sequence !== undefined);
   sequences.sort((a, b) => a - b);
+
   let from = sequences.length - 1;
   while (from > 0 && sequences[from - 1] === (sequences[from] ?? 0) - 1) from--;
   return sequences.slice(Math.max(from, 0));
@@ -88,6 +89,7 @@ function openSegment(options: RaftLogOptions, sequence: number): OpenSegment {
       file.write(head, got, 0);
       file.syncNow();
     }
+
     checkSegmentHead(head.subarray(0, got), { name, owner: options.owner, sequence });
     return { sequence, file, seed: segmentSeed(head) };
   } catch (error) {
@@ -100,6 +102,7 @@ function createFirst(options: RaftLogOptions): OpenSegment {
   const head = encodeSegmentHead({ owner: options.owner, sequence: 1, salt: options.salt() });
   const bytes = Math.min(firstSegmentBytes, options.segmentBytesMax);
   const name = segmentName(1);
+
   try {
     const file = options.disk.create(name, head, bytes);
     return { sequence: 1, file, seed: segmentSeed(head), isNew: true };
@@ -114,6 +117,7 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   const emptyBase = { index: LogIndex(0), term: Term(0), membership };
   const replayed = replay(opened, emptyBase, options.onRead);
   const recovered = repairOf(options, replayed);
+
   const segments = opened.slice(0, recovered.tail + 1);
   const rest = opened.slice(recovered.tail + 1);
   const active = segments.at(-1);
@@ -121,6 +125,7 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   if (recovered.isEmpty && recovered.repair === undefined && !mayCreate) {
     throw new LogFault({ kind: "damaged", file: active.file.name, offset: recovered.tailOffset });
   }
+
   if (recovered.repair !== undefined) {
     setAside(options, { ...recovered.repair, active, rest });
   } else {

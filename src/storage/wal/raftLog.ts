@@ -50,8 +50,8 @@ export function openRaftLog(options: RaftLogOptions): DiskRaftLog {
 type Done = (error?: Error) => void;
 
 /**
- * Of the last segment on a full disk: hundreds of votes, and the heads of the entries that still
- * come.
+ * The reserve in the last segment on a full disk. It holds hundreds of votes, and the heads of the
+ * entries that are still to come.
  */
 const reservedBytesMax = 256 * 1024;
 
@@ -69,18 +69,15 @@ export class DiskRaftLog implements RaftLog {
 
   /** Use `openRaftLog`. */
   constructor(options: RaftLogOptions, segments: readonly OpenSegment[], recovered: Recovered) {
-    const { state, nextBatchNumber: nextNumber, tailOffset } = recovered;
+    const { state, nextBatchNumber, tailOffset } = recovered;
     this.#state = state;
     this.#log = options.log;
     this.tornTail = recovered.torn;
-    this.#file = new LogFile(options, {
-      segments,
-      nextBatchNumber: nextNumber,
-      offset: tailOffset,
-    });
+    this.#file = new LogFile(options, { segments, nextBatchNumber, offset: tailOffset });
     this.#batch = new RecordBuilder(options.uncopiedBytesMin);
     this.#recent = new RecentEntries(options.recentBytesMax);
     this.#reader = new EntryReader(state.entries, (sequence) => this.#segment(sequence));
+
     this.#sealTail();
   }
 
@@ -109,6 +106,7 @@ export class DiskRaftLog implements RaftLog {
     const { from, to, bytesMax } = range;
     const inside = from > this.#state.base.index && from <= to && to <= this.#state.entries.next;
     assert(inside, `entries [${from}, ${to}) are not in the log`);
+
     const found: Entry[] = [];
     let bytes = 0;
     for (let index: number = from; index < to; ) {
@@ -129,6 +127,7 @@ export class DiskRaftLog implements RaftLog {
   save(write: LogWrite, mustSync: boolean, done: Done): boolean {
     checkEntries(write, this);
     if (!mustSync && onlyCommitMoves(write, this.#state.hardState)) return this.#hold(write, done);
+
     this.#append(write);
     // Remove the segments that the snapshot replaces only once it is durable.
     if (write.snapshot && this.#file.syncNow()) this.#dropObsolete();
@@ -139,12 +138,14 @@ export class DiskRaftLog implements RaftLog {
     if (index <= this.#state.base.index) return;
     const term = this.#state.term(index);
     assert(term !== undefined, `compaction up to ${index}, beyond the last entry`);
+
     const base = { index, term, membership };
     this.#begin(baseRecordBytes(base) + hardStateRecordBytes);
     this.#batch.addBase(RecordType.base, base);
     this.#batch.addHardState(this.#state.hardState);
     this.#file.write(this.#batch, this.#state.summary());
     this.#hasUnwrittenHardState = false;
+
     this.#state.trim(base);
     this.#recent.dropBefore(index + 1);
     if (this.#file.syncNow()) this.#dropObsolete();
@@ -156,11 +157,13 @@ export class DiskRaftLog implements RaftLog {
     this.#reset(base);
     this.#state.hardState = { ...hardState, commit: base.index };
     this.#state.repair = repair === undefined ? floor : higherFloor(repair, floor);
+
     this.#batch.addBase(RecordType.snapshot, base);
     this.#batch.addHardState(this.#state.hardState);
     this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
     this.#hasUnwrittenHardState = false;
+
     if (this.#file.syncNow()) this.#dropObsolete();
   }
 
@@ -205,21 +208,25 @@ export class DiskRaftLog implements RaftLog {
     const hardState =
       write.hardState ?? (this.#hasUnwrittenHardState ? this.#state.hardState : undefined);
     const isVote = isNewVote(hardState, this.#state.hardState);
+
     this.#begin(recordsBytes(write, hardState !== undefined), entries);
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
     if (repair || repaired) this.#batch.addRepair(repair);
     const entriesOffset = this.#batch.length;
     for (const entry of entries) this.#batch.addEntry(entry);
+
     const { sequence } = this.#file.active;
     if (repair || repaired) this.#setFloor(repair);
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
+
     const batchOffset = this.#file.write(this.#batch, this.#state.summary(entries.at(-1)));
-    // Entries of a failed write are not on disk, but Raft may read them until it learns of the
+    // A failed write leaves the entries off the disk, but Raft may read them until it learns of the
     // error.
     if (batchOffset === undefined) this.#recent.keepAll();
     this.#hasUnwrittenHardState = false;
+
     let offset = (batchOffset ?? 0) + entriesOffset;
     for (const entry of entries) {
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
@@ -227,6 +234,7 @@ export class DiskRaftLog implements RaftLog {
       this.#recent.push(entry, write.cacheAfter ?? this.#state.hardState.commit);
       offset += entryRecordBytes(entry);
     }
+
     if (isVote) this.#repeatVote();
   }
 
@@ -291,9 +299,9 @@ export class DiskRaftLog implements RaftLog {
 
   #dropObsolete(): void {
     this.#file.dropOldest((sequence) => {
-      const spent = this.#state.isObsolete(sequence);
-      if (spent) this.#state.forgetSegment(sequence);
-      return spent;
+      const isObsolete = this.#state.isObsolete(sequence);
+      if (isObsolete) this.#state.forgetSegment(sequence);
+      return isObsolete;
     });
   }
 

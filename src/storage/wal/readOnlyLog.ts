@@ -64,8 +64,10 @@ function openFile(directory: string, name: string): SegmentFile {
     ...discardingFile(name, fs.fstatSync(fd).size),
     read: (into, offset) => {
       let count = 0;
-      for (let got = 1; got > 0 && count < into.length; count += got) {
-        got = fs.readSync(fd, into, count, into.length - count, offset + count);
+      while (count < into.length) {
+        const got = fs.readSync(fd, into, count, into.length - count, offset + count);
+        if (got === 0) break;
+        count += got;
       }
       return count;
     },

@@ -8,7 +8,7 @@ export const unappliedFactor = 8;
 
 export class RecentEntries {
   #bytesMax: number;
-  /** Consecutive indexes; used from `#head` on. */
+  /** Entries with consecutive indexes. The slots before `#head` are unused. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;
@@ -25,6 +25,7 @@ export class RecentEntries {
     if (entry.index <= (this.#entries.at(-1)?.index ?? 0)) this.truncateFrom(entry.index);
     this.#entries.push(entry);
     this.#bytes += costOf(entry);
+
     // Always keep the newest entry, whatever its size.
     while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1) {
       if (this.first > cacheAfter && this.#bytes <= unappliedFactor * this.#bytesMax) return;
@@ -76,8 +77,11 @@ export class RecentEntries {
   #dropOldest(): void {
     const first = this.#entries[this.#head];
     if (first === undefined) return;
+
     this.#bytes -= costOf(first);
-    this.#entries[this.#head++] = undefined;
+    this.#entries[this.#head] = undefined;
+    this.#head++;
+
     // Cut unused slots off once they are the larger half.
     if (this.#head > 64 && this.#head * 2 > this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head);

@@ -25,24 +25,21 @@ import type { Entry, HardState, Membership, RepairFloor, SnapshotMeta } from "..
 export const sectorBytes = 512;
 export const batchHeadBytes = 64;
 export const recordHeadBytes = 32;
-/** Far above any save, since raft limits its appends. */
+/** No save comes close to this limit, since Raft limits its appends. */
 const recordBatchBytesMax = 1 << 30;
 
 const batchMagic = 0x32424c51;
 const repairBit = 0x8000_0000;
 
-/** On disk: never reuse a number. */
+/** These numbers are stored on disk, so never reuse one. */
 export const RecordType = {
   entry: 1,
   hardState: 2,
   /** A snapshot replaced the whole log. */
   snapshot: 3,
-  /** The log starts after this point; later entries stay. First record of each segment. */
+  /** The log starts after this point; later entries stay. Each segment begins with this record. */
   base: 4,
-  /**
-   * Index and term of the repair floor while acknowledged entries are missing; 0 when the repair is
-   * over.
-   */
+  /** The repair floor while acknowledged entries are missing, or zeros once the repair is over. */
   repair: 5,
 } as const;
 export type RecordType = (typeof RecordType)[keyof typeof RecordType];
@@ -51,7 +48,7 @@ export type RecordType = (typeof RecordType)[keyof typeof RecordType];
 export interface LogSummary {
   readonly term: Term;
   readonly vote: MemberId;
-  /** Last entry; during a repair not below its floor. */
+  /** The last entry. During a repair, it is at least the repair floor. */
   readonly last: RepairFloor;
   readonly isRepairing: boolean;
 }
@@ -98,6 +95,7 @@ export function readBatchHead(
   if (view.getUint32(at + 4, true) !== crc32c(bytes, at + 8, at + batchHeadBytes, seed)) {
     return undefined;
   }
+
   const count = view.getUint32(at + 12, true);
   const isRepairing = count >= repairBit;
   return {
@@ -136,6 +134,7 @@ export function readRecordHead(
   if (view.getUint32(at, true) !== crc32c(bytes, at + 4, at + recordHeadBytes, seed)) {
     return undefined;
   }
+
   return {
     payloadCrc: view.getUint32(at + 4, true),
     payloadBytes: view.getUint32(at + 8, true),
@@ -166,15 +165,20 @@ export function readVote(view: DataView, at: number): MemberId {
 /** @param at start of the record; its payload must have been verified. */
 export function readMembership(view: DataView, at: number): Membership {
   let from = at + recordHeadBytes;
-  const counts = [view.getUint16(from, true), view.getUint16(from + 2, true)] as const;
+  const voterCount = view.getUint16(from, true);
+  const outgoingCount = view.getUint16(from + 2, true);
   const learnerCount = view.getUint32(from + 4, true);
   from += 8;
+
   const take = (count: number): MemberId[] => {
     const ids: MemberId[] = [];
-    for (let i = 0; i < count; i++, from += 8) ids.push(MemberId(view.getBigUint64(from, true)));
+    for (let i = 0; i < count; i++) {
+      ids.push(MemberId(view.getBigUint64(from, true)));
+      from += 8;
+    }
     return ids;
   };
-  return { voters: take(counts[0]), outgoing: take(counts[1]), learners: take(learnerCount) };
+  return { voters: take(voterCount), outgoing: take(outgoingCount), learners: take(learnerCount) };
 }
 
 const bufferBytesMin = 8 * 1024;
@@ -182,18 +186,16 @@ const bufferBytesMin = 8 * 1024;
 /** Below this size, copying an entry costs less than writing it as a part of its own. */
 const defaultUncopiedBytesMin = 32 * 1024;
 
-/**
- * Builds batches one after the other in its own buffer. The data of large entries is not copied.
- */
+/** Builds batches one after the other in its own buffer, without copying large entries. */
 export class RecordBuilder {
   /** The batch so far, without the data of large entries. Valid up to `#end`. */
   bytes = new Uint8Array(bufferBytesMin);
   #view = dataViewOf(this.bytes);
   #end = 0;
-  /** Each belongs before the byte at its position in `bytes`. */
+  /** The data of large entries. Each belongs before the byte at its position in `bytes`. */
   #uncopied: { readonly position: number; readonly data: Uint8Array }[] = [];
   readonly #uncopiedBytesMin: number;
-  /** Of the whole batch. A multiple of the sector size after `finish`. */
+  /** The length of the whole batch, which `finish` pads to a multiple of the sector size. */
   length = 0;
   #recordCount = 0;
   #seed = 0;
@@ -204,7 +206,7 @@ export class RecordBuilder {
 
   /**
    * @param recordsBytes total size of the records to come.
-   * @param seed of their segment.
+   * @param seed the checksum seed of their segment.
    * @param entries the entries among those records.
    */
   start(recordsBytes: number, seed: number, entries?: readonly Entry[]): void {
@@ -215,14 +217,16 @@ export class RecordBuilder {
         if (this.#isUncopied(data)) bytes -= data.length;
       }
     }
+
     const have = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
     if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
+
     this.length = batchHeadBytes;
     this.#end = batchHeadBytes;
     this.#recordCount = 0;
     if (this.#uncopied.length > 0) this.#uncopied = [];
-    // Signed, so that V8 sees the same type of number in every segment.
+    // The seed is signed, so that V8 sees the same type of number in every segment.
     this.#seed = seed | 0;
   }
 
@@ -232,6 +236,7 @@ export class RecordBuilder {
     const uncopied = this.#isUncopied(data) ? data : undefined;
     if (uncopied === undefined) this.bytes.set(data, position);
     else this.#uncopied.push({ position, data });
+
     this.#view.setUint8(this.#end + 13, entry.kind);
     this.#endRecord(RecordType.entry, entry.index, entry.term, data.length, uncopied);
   }
@@ -251,12 +256,14 @@ export class RecordBuilder {
     this.#view.setUint16(to + 2, outgoing.length, true);
     this.#view.setUint32(to + 4, learners.length, true);
     to += 8;
+
     for (const ids of [voters, outgoing, learners]) {
       for (const id of ids) {
         this.#view.setBigUint64(to, id, true);
         to += 8;
       }
     }
+
     this.#view.setUint8(at + 13, 0);
     this.#endRecord(type, meta.index, meta.term, to - at - recordHeadBytes);
   }
@@ -280,6 +287,7 @@ export class RecordBuilder {
     view.setBigUint64(40, vote, true);
     writeFloor(view, 48, last);
     view.setUint32(4, crc32c(this.bytes, 8, batchHeadBytes, this.#seed), true);
+
     const paddingBytes = padToSector(this.length) - this.length;
     this.bytes.fill(0, this.#end, this.#end + paddingBytes);
     this.#end += paddingBytes;
@@ -292,6 +300,7 @@ export class RecordBuilder {
    */
   parts(): readonly Uint8Array[] | undefined {
     if (this.#uncopied.length === 0) return undefined;
+
     const copy = this.bytes.slice(0, this.#end);
     const parts: Uint8Array[] = [];
     let from = 0;
@@ -307,8 +316,7 @@ export class RecordBuilder {
     return data.length >= this.#uncopiedBytesMin;
   }
 
-  // Completes a record: its head except the entry kind, the padding after its payload, and both
-  // checksums.
+  // Writes a record's head except the entry kind, its padding, and both checksums.
   #endRecord(
     type: RecordType,
     index: number,
@@ -323,6 +331,7 @@ export class RecordBuilder {
       uncopied === undefined
         ? crc32c(this.bytes, at + recordHeadBytes, payloadTo, this.#seed)
         : crc32c(uncopied, 0, payloadBytes, this.#seed);
+
     view.setUint32(at + 4, payloadCrc, true);
     view.setUint32(at + 8, payloadBytes, true);
     view.setUint8(at + 12, type);
@@ -330,6 +339,7 @@ export class RecordBuilder {
     writeInteger(view, at + 16, index);
     writeInteger(view, at + 24, term);
     view.setUint32(at, crc32c(this.bytes, at + 4, at + recordHeadBytes, this.#seed), true);
+
     const paddedBytes = padTo8(payloadBytes);
     this.length += recordHeadBytes + paddedBytes;
     this.#end = payloadTo + paddedBytes - payloadBytes;

@@ -4,16 +4,14 @@
 
 /** The pause after each file. */
 export const removalPauseMs = 150;
-/**
- * With more files than this waiting, there are no pauses, so that deletion keeps up with the log.
- */
+/** With more waiting files, there are no pauses, so that deletion keeps up with the log. */
 export const pacedRemovalsMax = 20;
 
 export class RemovalQueue {
   readonly #remove: (name: string) => Promise<void>;
   /**
-   * The first one is being deleted. They go in order, so that a crash leaves no gap between
-   * segments.
+   * The files to delete, of which the first is in progress. They go in order, so that a crash
+   * leaves no gap between segments.
    */
   readonly #names: string[] = [];
   #running = Promise.resolve();
@@ -26,7 +24,8 @@ export class RemovalQueue {
   }
 
   add(name: string): void {
-    if (this.#names.push(name) === 1) this.#running = this.#run();
+    this.#names.push(name);
+    if (this.#names.length === 1) this.#running = this.#run();
   }
 
   /** Deletes the waiting files without pauses. */

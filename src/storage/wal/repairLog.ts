@@ -4,8 +4,7 @@
 // The order ensures that a crash never loses this record together with its evidence:
 // 1. a small file, the note, stores term, vote, floor and the number of the next batch;
 // 2. later segments are renamed, newest first, and the damaged one is copied;
-// 3. the rest of the damaged segment is cleared, and a batch with the note's content takes its
-//    place;
+// 3. the rest of the damaged segment is cleared, and replaced by a batch with the note's content;
 // 4. the note is removed.
 // If the batch of a note is missing, the next start repeats steps 2 to 4.
 //
@@ -27,7 +26,7 @@ import { dataViewOf, readFloor, sectorBytes, writeFloor } from "./record.ts";
 import type { OpenSegment, Recovered } from "./replay.ts";
 import { segmentHeadBytes } from "./segment.ts";
 
-/** More files set aside than this are removed, lowest names first. */
+/** At most this many files stay set aside. The others are removed, lowest names first. */
 const damagedCopiesMax = 8;
 const noteName = "refill.note";
 const damagedSuffix = ".damaged";
@@ -43,7 +42,7 @@ export interface RepairNote {
 }
 
 export interface RecoveredForRepair extends Recovered {
-  /** Present if files must be set aside. */
+  /** The repair to begin or resume, if files must be set aside. */
   readonly repair?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
 }
 
@@ -68,6 +67,7 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   const isUnfinished = found !== undefined && nextNumber <= found.number;
   if (damage === undefined && !isUnfinished) return recovered;
   if (damage !== undefined && !isRepairable(options, recovered)) throw new LogFault(damage.failure);
+
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
     const reason = new LogFault(damage.failure).message;
@@ -75,6 +75,7 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
       why: reason,
     });
   }
+
   state.repair = note.floor.index > 0 ? note.floor : undefined;
   state.hardState = { ...state.hardState, term: note.term, vote: note.vote };
   return {
@@ -93,6 +94,7 @@ function committedMembership({ state, changes = [] }: Recovered): Membership {
   let { index: applied, membership } = state.base;
   for (const { index, term, data } of changes) {
     if (index <= applied || index > state.hardState.commit || state.term(index) !== term) continue;
+
     const decoded = decodeChange(data);
     const next = decoded && applyChange(membership, decoded.change);
     if (typeof next === "object") membership = next;
@@ -104,17 +106,19 @@ function committedMembership({ state, changes = [] }: Recovered): Membership {
 function noteOf({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
   if (summary === undefined) throw new LogFault(damage?.failure ?? { kind: "missing" });
+
   const { hardState } = state;
   const { last: floor, isRepairing } = summary;
   const isOlder = summary.term < hardState.term;
   const { term, vote } = isOlder ? hardState : summary;
+
   // The two floors were merged into one that no entry may ever reach, but a new term ends the
   // repair: a leader needs an election above it, and the entries that it then commits suffice.
   if (isRepairing) return { term: Term(term + 1), vote: noMember, floor, number: nextNumber };
   return { term, vote, floor, number: nextNumber };
 }
 
-/** Steps 1 and 2. */
+/** Performs steps 1 and 2 at the top of this file. */
 export function setAside(
   options: LogFileOptions,
   parts: {
@@ -126,11 +130,13 @@ export function setAside(
 ): void {
   const { disk } = options;
   if (parts.isNew) writeNote(disk, parts.note);
+
   for (const { file } of parts.rest.toReversed()) {
     file.close();
     disk.rename(file.name, file.name + damagedSuffix);
   }
   if (parts.isNew) keepCopy(options, parts.active.file);
+
   const aside = disk.list().filter((name) => name.endsWith(damagedSuffix));
   for (const name of aside.sort().slice(0, -damagedCopiesMax)) disk.remove(name);
 }
@@ -172,6 +178,7 @@ function writeNote(disk: LogDisk, { term, vote, floor, number }: RepairNote): vo
   view.setBigUint64(32, vote, true);
   writeFloor(view, 40, floor);
   view.setUint32(12, crc32c(bytes, 16, 56), true);
+
   bytes.copyWithin(sectorBytes, 0, sectorBytes);
   disk.create(noteName, bytes, bytes.length).close();
 }
@@ -179,15 +186,18 @@ function writeNote(disk: LogDisk, { term, vote, floor, number }: RepairNote): vo
 /** @throws {LogFault} if there is a note that cannot be read. */
 function readNote(disk: LogDisk): RepairNote | undefined {
   if (!disk.list().includes(noteName)) return undefined;
+
   const file = disk.open(noteName);
   const bytes = new Uint8Array(2 * sectorBytes);
   const got = file.read(bytes, 0);
   file.close();
+
   for (const offset of [0, sectorBytes]) {
     const copy = bytes.subarray(offset, Math.min(got, offset + sectorBytes));
     const view = dataViewOf(copy);
     const isIntact = copy.length === sectorBytes && magic.equals(copy.subarray(0, 8));
     if (!isIntact || view.getUint32(12, true) !== crc32c(copy, 16, 56)) continue;
+
     const { index: number, term } = readFloor(view, 16);
     const vote = MemberId(view.getBigUint64(32, true));
     return { number, term, vote, floor: readFloor(view, 40) };

@@ -55,7 +55,7 @@ export interface OpenSegment {
   readonly sequence: number;
   readonly file: SegmentFile;
   readonly seed: number;
-  /** Created by this start, so there is nothing to read. */
+  /** Whether this start created it, so that there is nothing to read. */
   readonly isNew?: boolean;
 }
 
@@ -71,7 +71,7 @@ export interface Recovered {
   readonly isEmpty: boolean;
   /** Whether the tail has an incomplete batch that was never synced. */
   readonly torn: boolean;
-  /** Set if acknowledged data are missing; the other fields then describe the log up to there. */
+  /** The loss of acknowledged data, if any. The other fields then describe the log up to it. */
   readonly damage?: Damage | undefined;
   /** The intact changes of membership in the order of writing, including those replaced later. */
   readonly changes?: readonly Entry[];
@@ -100,12 +100,14 @@ export function replay(
 class Walk {
   readonly #segments: readonly OpenSegment[];
   readonly #state: LogState;
+
   #currentSegment: OpenSegment;
   #position = 0;
   readonly #window: SegmentWindow;
   #offset = segmentHeadBytes;
-  /** Undefined before the first batch: the first segment may start with any number. */
+  /** It is undefined before the first batch, since the first segment may start with any number. */
   #expectedBatchNumber: number | undefined;
+
   #torn = false;
   /** Summary in the last intact batch. */
   #summary: LogSummary | undefined;
@@ -127,6 +129,7 @@ class Walk {
       this.#classifyTail();
       break;
     }
+
     const gapIndex = this.#state.gapIndex() ?? this.#missingEnd();
     if (gapIndex !== undefined) this.#resetState(gapIndex);
     this.#clampCommit();
@@ -147,6 +150,7 @@ class Walk {
     const failure = { kind: "gap", file: first.file.name, index: gapIndex } as const;
     const summary = this.#damage?.summary ?? this.#summary ?? this.#state.summary();
     this.#damage = { failure, summary };
+
     this.#state.reset(this.#state.base);
     this.#position = 0;
     this.#currentSegment = first;
@@ -172,6 +176,7 @@ class Walk {
     const head = this.#headAt(this.#offset);
     if (head === undefined || !this.#isExpected(head)) return false;
     if (this.#firstBadRecord(head) !== undefined) return false;
+
     this.#applyBatch(head);
     this.#summary = head.summary;
     this.#expectedBatchNumber = head.number + 1;
@@ -199,6 +204,7 @@ class Walk {
     const window = this.#window;
     const start = this.#offset;
     if (!window.cover(start, head.bytes)) return start;
+
     const { bytes, view, offset } = window;
     const { seed } = this.#currentSegment;
     const to = start + head.bytes;
@@ -212,6 +218,7 @@ class Walk {
       at += recordHeadBytes + padTo8(record.payloadBytes);
       if (at > to) return at;
     }
+
     return last === undefined || matchesSummary(last, head) ? undefined : start + batchHeadBytes;
   }
 
@@ -245,8 +252,7 @@ class Walk {
         this.#state.trim(this.#metaOf(record, inWindow));
         break;
       default:
-        // An intact record of an unknown type: a later version would have raised the format
-        // version.
+        // The record is intact, but a release with a new type would have raised the format version.
         throw new LogFault({ kind: "damaged", file: this.#currentSegment.file.name, offset });
     }
   }
@@ -288,10 +294,12 @@ class Walk {
   #nextSegmentContinues(): boolean {
     const next = this.#segments[this.#position + 1];
     if (next === undefined || this.#expectedBatchNumber === undefined) return false;
+
     const first = new Uint8Array(batchHeadBytes);
     if (next.file.read(first, segmentHeadBytes) < batchHeadBytes) return false;
     const head = readBatchHead(first, dataViewOf(first), 0, next.seed);
     if (head === undefined || head.number !== this.#expectedBatchNumber) return false;
+
     this.#position++;
     this.#currentSegment = next;
     this.#window.switchTo(next.file);
@@ -303,6 +311,7 @@ class Walk {
   #classifyTail(): void {
     const expected = this.#expectedBatchNumber ?? 1;
     const remainder = this.#scanRemainder();
+
     // Older segments are removed only after a batch in a newer one was synced, so the first batch
     // here cannot be torn.
     const neverTorn = this.#expectedBatchNumber === undefined && this.#currentSegment.sequence > 1;
@@ -310,6 +319,7 @@ class Walk {
       this.#damage = { failure: this.#describeDamage(), summary: remainder.newest?.summary };
       return;
     }
+
     this.#torn = this.#beginsBatch();
     if (remainder.newest !== undefined && remainder.newest.number >= expected) {
       this.#preserveVote(remainder.newest.summary);
@@ -351,6 +361,7 @@ class Walk {
       head !== undefined && this.#isExpected(head)
         ? (this.#firstBadRecord(head) ?? this.#offset)
         : this.#offset;
+
     const record = this.#identityNear(offset);
     const identity = record ? { index: record.index, term: record.term } : {};
     const index = this.#state.lastIndex;
@@ -370,8 +381,7 @@ class Walk {
     return undefined;
   }
 
-  // The saved commit index may lie beyond entries that the crash took; the base is always
-  // committed.
+  // The saved commit index may lie beyond entries that a crash took. The base is always committed.
   #clampCommit(): void {
     const { hardState, base, lastIndex } = this.#state;
     const commit = LogIndex(Math.max(base.index, Math.min(hardState.commit, lastIndex)));
@@ -415,6 +425,7 @@ function scanSegment(
   remainder: Remainder,
 ): void {
   if (segment.isNew === true) return;
+
   const last = segment.file.bytes - batchHeadBytes;
   for (let offset = from; offset <= last; offset += sectorBytes) {
     if (!window.cover(offset, batchHeadBytes)) return;

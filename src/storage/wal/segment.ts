@@ -28,7 +28,7 @@ export interface LogOwner {
 export interface SegmentHead {
   readonly owner: LogOwner;
   readonly sequence: number;
-  /** Unpredictable, so that no client can store bytes that look like a batch. */
+  /** The salt is unpredictable, so that no client can store bytes that look like a batch. */
   readonly salt: bigint;
 }
 
@@ -52,6 +52,7 @@ export function encodeSegmentHead(head: SegmentHead): Uint8Array {
   view.setBigUint64(24, head.owner.clusterId, true);
   view.setBigUint64(32, head.owner.memberId, true);
   view.setBigUint64(40, BigInt(head.sequence), true);
+
   view.setUint32(12, crc32c(bytes, 16, fieldsBytes), true);
   bytes.copyWithin(copyOffset, 0, fieldsBytes);
   return bytes;
@@ -71,6 +72,7 @@ export function repairSegmentHead(head: Uint8Array): boolean {
   const fields = head.subarray(0, fieldsBytes);
   const copy = head.subarray(copyOffset, copyOffset + fieldsBytes);
   if (isIntact(fields) === isIntact(copy) || copy.every((byte) => byte === 0)) return false;
+
   if (isIntact(copy)) fields.set(copy);
   else copy.set(fields);
   return true;
@@ -92,11 +94,13 @@ export function checkSegmentHead(
   const view = dataViewOf(bytes);
   const whole = bytes.length === segmentHeadBytes && magic.equals(bytes.subarray(0, 8));
   if (!whole) throw new LogFault({ kind: "damaged", file, offset: 0 });
+
   const version = view.getUint32(8, true);
   const passes = view.getUint32(12, true) === crc32c(bytes, 16, fieldsBytes);
   // Check the version first: another one may store its checksum elsewhere.
   if (version !== logFormatVersion) throw new LogFault({ kind: "formatVersion", file, version });
   if (!passes) throw new LogFault({ kind: "damaged", file, offset: 12 });
+
   const { clusterId, memberId } = expected.owner;
   if (view.getBigUint64(24, true) !== clusterId) {
     throw new LogFault({ kind: "foreignCluster", file });

@@ -33,9 +33,11 @@ export class SegmentWindow {
     const within = offset >= this.offset && offset + count <= this.offset + this.bytes.length;
     if (within) return true;
     if (offset + count > this.#file.bytes) return false;
+
     const want = Math.min(Math.max(windowBytes, count), this.#file.bytes - offset);
     if (this.#buffer.length < want) this.#buffer = new Uint8Array(want);
     const got = this.#file.read(this.#buffer.subarray(0, want), offset);
+
     this.bytes = this.#buffer.subarray(0, got);
     this.view = dataViewOf(this.bytes);
     this.offset = offset;

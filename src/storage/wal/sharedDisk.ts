@@ -3,9 +3,7 @@
 // thread crashes.
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 
-/**
- * Files by name. The main thread holds one map for each member, and passes it to each new thread.
- */
+/** A member's files by name. The main thread holds the map, and passes it to each new thread. */
 export type SharedFiles = Map<string, SharedArrayBuffer>;
 
 export interface SharedDiskHooks {
@@ -41,6 +39,7 @@ export class SharedDisk implements LogDisk {
     const options = { maxByteLength: bytes };
     const buffer: SharedArrayBuffer = Reflect.construct(SharedArrayBuffer, [bytes, options]);
     new Uint8Array(buffer).set(head);
+
     this.#files.set(name, buffer);
     this.#hooks.onCreate(name, buffer);
     return new SharedSegment(name, buffer, this.#hooks);

@@ -8,10 +8,10 @@ export type SyncChoice = "auto" | "inline" | "pooled";
 
 /** A sync below this shows that the disk is fast. */
 const fastMs = 0.7;
-/** Syncs move to the pool if their average exceeds this and none of the recent ones was fast ... */
+/** Syncs move to the pool if their average exceeds this and none of the recent ones was fast. */
 const slowMs = 1.5;
 const recentSyncs = 32;
-/** ... or if it exceeds this, whatever the reason. */
+/** Above this average, syncs move to the pool even if some were fast. */
 const blockingMs = 5;
 /** While the pool syncs, one in this many is done inline as a probe. */
 const probeEvery = 256;
@@ -53,8 +53,8 @@ export class SyncMode {
 
   #onSync(tookMs: number): void {
     this.#meanMs += (Math.min(tookMs, stallMs) - this.#meanMs) * weight;
-    this.#inline =
-      this.#meanMs <= (this.#syncsSinceLastFastSync < recentSyncs ? blockingMs : slowMs);
+    const wasRecentlyFast = this.#syncsSinceLastFastSync < recentSyncs;
+    this.#inline = this.#meanMs <= (wasRecentlyFast ? blockingMs : slowMs);
   }
 
   #onProbe(tookMs: number): void {

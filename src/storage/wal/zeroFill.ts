@@ -11,8 +11,8 @@ export const pieceBytesMin = 128 << 10;
 /** A spare file is synced after this many bytes, so that other syncs do not wait for all of it. */
 export const pieceBytesMax = 4 << 20;
 /**
- * Each piece takes a turn. To stay ahead of the log, it is this many times as long as the longest
- * append.
+ * Each piece takes a turn. To stay ahead of the log, a piece is at least this many times as long as
+ * the longest append.
  */
 const leadFactor = 16;
 const zeros = Buffer.alloc(pieceBytesMax);
@@ -23,7 +23,7 @@ export function fillNow(fd: number, bytes: number): void {
   }
 }
 
-/** For a file that appends are waiting for. It is not synced. */
+/** Fills a file that appends are waiting for, without syncing it. */
 export async function fillAsync(fd: number, bytes: number): Promise<void> {
   for (let offset = 0; offset < bytes; offset += pieceBytesMax) {
     await promisify(writeAsync)(fd, [zeros.subarray(0, bytes - offset)], offset);
@@ -46,6 +46,7 @@ export function fillAhead(
   let written = 0;
   let synced = 0;
   let pieceBytes = pieceBytesMin;
+
   const step = (error: Error | null): void => {
     const syncAt = Math.min(bytes, synced + pieceBytesMax);
     if (error || log.isClosed() || synced === bytes) {
@@ -61,5 +62,6 @@ export function fillAhead(
       });
     }
   };
+
   step(null);
 }
