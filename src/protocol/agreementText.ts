@@ -37,15 +37,17 @@ export function lostLogText(peer: string, hasHadQuorum: boolean): string {
 export const lostEtcdLogText = (peer: string): string =>
   `member ${peer} was converted from etcd and knows this member with etcd's data, which this directory lacks. If that data still exists, start with it and --from-etcd. Otherwise, first convert the other members, which may have the only copy of some writes. Then remove this member from the cluster and add it again`;
 
-/** @param file prevents the next start. */
-export const otherClusterText = (peer: string, file?: string): string =>
-  `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data and keys. Each side may have the only copy of some writes, so save the one that you give up with ${saveCommand}. If the force was a mistake, stop ${peer}, ${file === undefined ? "" : `delete the file ${file}, `}start this member again, and replace ${peer}. Otherwise, do not start this member again, but replace it`;
+/** @param file the file that prevents the next start, if any. */
+export function otherClusterText(peer: string, file?: string): string {
+  const deleteStep = file === undefined ? "" : `delete the file ${file}, `;
+  return `member ${peer} continues without this member in another history, as after --force-new-cluster. This member keeps its data and keys. Each side may have the only copy of some writes, so save the one that you give up with ${saveCommand}. If the force was a mistake, stop ${peer}, ${deleteStep}start this member again, and replace ${peer}. Otherwise, do not start this member again, but replace it`;
+}
 
 export const standByText = "is standing by, because another history of this cluster has a leader";
 
 export const standByRemedy = `This member keeps its data meanwhile. To continue with it, stop the members of the other history. Otherwise, stop this member. Save the side that you have stopped with ${saveCommand}, and then replace its members`;
 
-/** Has the index from which the histories differ, or a part of the state that differs. */
+/** Either the index from which the histories differ, or a part of the state that differs. */
 export type PeerDifference = {
   readonly peer: string;
   readonly index?: number;
@@ -62,34 +64,43 @@ export interface MemberReport {
 }
 
 /**
- * Each pair of members appears once. The subject is the member that differs from the most others.
+ * Mentions each pair of members once. The subject of a sentence is the member that differs from the
+ * most others; in a tie, an isolated one.
  */
 export function differenceSentences(members: readonly MemberReport[]): readonly string[] {
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name || id;
   const isIsolated = (id: string): boolean =>
     members.some((one) => one.id === id && one.isIsolated);
+
   let pairs = members.flatMap(({ id, differences = [] }) =>
     differences.map((difference) => ({ ...difference, ids: [difference.peer, id] })),
   );
-  const othersOf = (id: string): readonly string[] => [
-    ...new Set(
-      pairs.flatMap(({ ids }) => (ids.includes(id) ? ids.filter((one) => one !== id) : [])),
-    ),
-  ];
-  const rankOf = (id: string): number => 2 * othersOf(id).length + Number(isIsolated(id));
+  const findOthers = (id: string): readonly string[] => {
+    const involved = pairs.filter(({ ids }) => ids.includes(id)).flatMap(({ ids }) => ids);
+    return [...new Set(involved)].filter((one) => one !== id);
+  };
+  const chooseSubject = (best: string, next: string): string => {
+    const lead = findOthers(next).length - findOthers(best).length;
+    if (lead !== 0) return lead > 0 ? next : best;
+    return isIsolated(next) && !isIsolated(best) ? next : best;
+  };
+
   const sentences: string[] = [];
   while (pairs.length > 0) {
-    const id = pairs.flatMap(({ ids }) => ids).reduce((a, b) => (rankOf(b) > rankOf(a) ? b : a));
+    const id = pairs.flatMap(({ ids }) => ids).reduce(chooseSubject);
     const own = pairs.filter(({ ids }) => ids.includes(id));
     const indexes = own.flatMap(({ index }) => index ?? []);
     const parts = new Set(own.map(({ part }) => part));
-    const subject = `of ${nameOf(id)} differs from that of ${othersOf(id).map(nameOf).sort().join(", ")}`;
-    const effect = isIsolated(id) ? ", so it serves no data" : "";
-    sentences.push(
-      indexes.length > 0
-        ? `The history ${subject} ${positionText(Math.min(...indexes))}${effect}.`
-        : `The state ${subject} in its ${[...parts].join(", ")}.`,
-    );
+
+    const otherNames = findOthers(id).map(nameOf).sort().join(", ");
+    const subject = `of ${nameOf(id)} differs from that of ${otherNames}`;
+    if (indexes.length > 0) {
+      const effect = isIsolated(id) ? ", so it serves no data" : "";
+      sentences.push(`The history ${subject} ${positionText(Math.min(...indexes))}${effect}.`);
+    } else {
+      sentences.push(`The state ${subject} in its ${[...parts].join(", ")}.`);
+    }
+
     pairs = pairs.filter((pair) => !own.includes(pair));
   }
   return sentences;

@@ -1,3 +1,2 @@
-// A backup chooses this ID for its watcher, by which a member recognizes it. The bytes spell
-// "BACK".
+// A member recognizes the watcher of a backup by this ID. The bytes spell "BACK".
 export const backupWatchId = 0x4241434b;

@@ -1,5 +1,4 @@
-// What a member waits for before it serves clients. Its health checks state it, and `doctor` reads
-// them.
+// What a member waits for before it serves clients. `doctor` reads it from the health checks.
 
 const start = "serving no clients until ";
 

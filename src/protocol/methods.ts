@@ -19,20 +19,22 @@ export interface MethodProperties {
    * - `write`: changes anything else.
    */
   readonly effect: "probe" | "read" | "writeKeys" | "write";
+
   readonly isStream?: true;
   /**
    * Set if the call waits for a client, so that a graceful shutdown does not wait for it.
    * An `untilCanceled` stream continues after the client's last message.
    */
   readonly duration?: "unbounded" | "untilCanceled";
-  /** A write that clients may retry. */
+  /** Whether it is a write that clients may retry. */
   readonly isIdempotent?: true;
   /**
-   * Whether it can remove keys. A lock is not granted before such a request of its connection has
-   * ended.
+   * Whether it can remove keys. A lock is granted only after such requests on the same connection
+   * have ended.
    */
   readonly removesKeys?: true;
-  /** A write that is too frequent for the access log. */
+
+  /** Whether it is a write that is too frequent for the access log. */
   readonly isUnlogged?: true;
   /** A learner rejects all other unary methods. The handler of a stream decides for itself. */
   readonly servesLearner?: true;
@@ -44,6 +46,7 @@ export interface MethodProperties {
   readonly isLoad?: true;
   /** Whether the dashboard's page may call it. */
   readonly isForDashboard?: true;
+
   /** The paths in the JSON gateway. */
   readonly http?: readonly string[];
 }

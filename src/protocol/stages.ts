@@ -8,18 +8,13 @@
 
 export const stagesPath = "/quorlet.Inspect/Stages";
 
-/**
- * A client asks for the stages of a request with this header, whose value is `RECORDING.NUMBER`.
- */
+/** A client asks for a request's stages with this header, whose value is `RECORDING.NUMBER`. */
 export const markHeader = "quorlet-mark";
 
 export interface StagesRequest {
-  /** Chosen by the client. Only the value in the first request counts. */
+  /** A name that the client chooses. Only the value in the first request counts. */
   readonly recording: string;
-  /**
-   * Of the requests without a mark, how many in a million are recorded, for clients that cannot set
-   * headers.
-   */
+  /** How many in a million unmarked requests are recorded, for clients that cannot set headers. */
   readonly samplesPerMillion: number;
 }
 
@@ -40,7 +35,7 @@ export interface StageSample {
   readonly id: number;
   readonly startMs: number;
   readonly durationMs: number;
-  /** They do not overlap, and are missing if the member cannot divide the duration. */
+  /** The stages do not overlap, and are missing if the member cannot divide the duration. */
   readonly stages: Readonly<Partial<Record<MemberStage, number>>>;
 }
 
@@ -53,24 +48,22 @@ export interface Activity {
 
 /** Totals of a member's thread. Those that come from Linux's /proc are missing on other systems. */
 export interface ThreadTotals {
-  /** Outside of the event loop's wait for events. */
+  /** The time outside of the event loop's wait for events. */
   readonly activeMs: number;
   readonly cpuMs?: number;
-  /** Ready to run, but without a processor. */
+  /** The time in which the thread was ready to run, but had no processor. */
   readonly runQueueMs?: number;
   /** Pages that were read from a disk. */
   readonly majorFaults?: number;
-  /** By all threads of the process, without what the page cache had. */
+  /** The bytes that all threads of the process have read, except from the page cache. */
   readonly diskReadBytes?: number;
-  /**
-   * Scheduling periods of the process's control group, and those in which it reached its CPU limit.
-   */
+  /** The scheduling periods of the process's cgroup, and those in which it hit its CPU limit. */
   readonly periods?: number;
   readonly throttledPeriods?: number;
 }
 
 export interface StagesReport {
-  /** In hexadecimal. */
+  /** The member's ID in hexadecimal. */
   readonly id: string;
   readonly name: string;
   readonly isLeader: boolean;
@@ -80,14 +73,11 @@ export interface StagesReport {
   readonly thread: ThreadTotals;
   /** Totals of the log: its syncs, and the time in them and in writes. */
   readonly log: { readonly syncs: number; readonly syncMs: number; readonly writeMs: number };
-  /**
-   * The latest round trip to the nearest voters that form a majority with this member, if it is
-   * measured.
-   */
+  /** The latest measured round trip to the nearest voters that form a majority with this one. */
   readonly roundTripMs?: number;
-  /** Missing before 0.7.0. */
+  /** Releases before 0.7.0 omit this. */
   readonly peers?: readonly PeerReport[];
-  /** The reason for which it rejects writes, such as "disk full". */
+  /** The reason for which the member rejects writes, such as "disk full". */
   readonly writeObstacle?: string | undefined;
 }
 

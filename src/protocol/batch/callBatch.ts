@@ -70,7 +70,7 @@ const keptBytesMax = 1_048_576;
 const headBytesMax = 32;
 
 export interface BatchedCallHead {
-  /** u32, unique among the open calls and streams. */
+  /** A u32 that is unique among the open calls and streams. */
   readonly id: number;
   readonly method: number;
   readonly timeoutMs: number;
@@ -85,7 +85,7 @@ export interface OpenHead {
 }
 
 export interface LeaderChange {
-  /** 0: unknown. */
+  /** The leader's ID, or 0 if it is unknown. */
   readonly leader: bigint;
   /** The change with the higher term takes precedence. */
   readonly term: number;
@@ -98,10 +98,7 @@ export interface Failure {
   readonly message: string;
 }
 
-/**
- * Credit that a stream's message uses: its size and a fixed amount, so that small messages count as
- * well.
- */
+/** The credit that a stream's message uses. The fixed amount makes small messages count too. */
 export const messageCostBytes = ({ length }: { readonly length: number }): number => length + 64;
 
 /** Collects the records of a turn; copies all bytes at once. */
@@ -170,9 +167,11 @@ export class BatchWriter {
   }
 
   header(name: string, value: string): void {
-    const bytes = [utf8Bytes(name), utf8Bytes(value)];
-    this.#begin(3, Kind.header, (bytes[0]?.length ?? 0) + (bytes[1]?.length ?? 0));
-    for (const part of bytes) this.#text(part);
+    const nameBytes = utf8Bytes(name);
+    const valueBytes = utf8Bytes(value);
+    this.#begin(3, Kind.header, nameBytes.length + valueBytes.length);
+    this.#text(nameBytes);
+    this.#text(valueBytes);
   }
 
   open(head: OpenHead): void {
@@ -294,9 +293,7 @@ export interface ResponseVisitor {
   onEnd(id: number): void;
 }
 
-/**
- * @returns false if the bytes are not a batch of calls; the records before the fault were visited.
- */
+/** @returns false for an invalid batch of calls, after visiting the records before the fault. */
 export function readCalls(batch: Uint8Array, visitor: CallVisitor): boolean {
   const reader = new BatchReader(batch);
   for (let shape = reader.record(); shape !== 0; shape = reader.record()) {
@@ -367,10 +364,7 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
   }
 }
 
-/**
- * @returns false if the bytes are not a batch of responses; the records before the fault were
- * visited.
- */
+/** @returns false for an invalid batch, after visiting the responses before the fault. */
 export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): boolean {
   const reader = new BatchReader(batch);
   for (let shape = reader.record(); shape !== 0; shape = reader.record()) {
@@ -426,6 +420,8 @@ function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisit
 
 /** Length and kind of a record in one number, so that a single `switch` checks both. */
 const shapeOf = (fields: number, kind: number): number => (fields << 8) | kind;
+/** No record has this shape. */
+const invalidShape = 0xffff;
 
 /**
  * Reads the subset of msgpack that batches use. It never reads beyond the end; after the first
@@ -441,12 +437,17 @@ class BatchReader {
   }
 
   /**
-   * Shape of the next record; 0 at the end. A record is a short array that starts with a number.
+   * Returns the shape of the next record, or 0 at the end. A record is a short array that starts
+   * with a number.
    */
   record(): number {
     if (this.failed || this.#offset === this.#bytes.length) return 0;
+
     const array = this.#u8();
-    if (array >>> 4 !== 0x9) return this.#fail() || 0xffff;
+    if (array >>> 4 !== 0x9) {
+      this.#fail();
+      return invalidShape;
+    }
     return shapeOf(array & 0x0f, this.u32());
   }
 

@@ -14,11 +14,14 @@ export interface SettingDefinition<T = unknown> {
   readonly feature: FeatureName;
 }
 
-/** A smaller number lacks its unit, and would stop all writes. */
+/** A size below 1 KiB probably lacks its unit, and would stop all writes. */
 const storeSize: ValueType<number> = {
   ...size,
   expected: "a size of at least 1KiB such as 500MB or 2GiB",
-  parse: (text) => ((size.parse(text) ?? 0) >= 1_024 ? size.parse(text) : undefined),
+  parse(text) {
+    const bytes = size.parse(text);
+    return bytes !== undefined && bytes >= 1_024 ? bytes : undefined;
+  },
 };
 
 const common = { fallback: off, feature: "settings" } as const;
@@ -80,8 +83,10 @@ export function requireSetting(name: string): SettingDefinition {
   if (length > nameBytesMax) {
     throw new RangeError(`a setting's name must have at most ${nameBytesMax} bytes, not ${length}`);
   }
+
   const found = findSetting(name);
   if (found !== undefined) return found;
+
   const meant = similarName(name);
   const advice = meant
     ? `Did you mean ${meant}?`
@@ -92,12 +97,14 @@ export function requireSetting(name: string): SettingDefinition {
 function similarName(name: string): string | undefined {
   const typed = name.toLowerCase().replace(/^-+/, "").replaceAll("_", "-");
   const user = userOfSetting(name) ?? "NAME";
+
   const candidates = [...definitions].map(([pattern, { flag = "" }]) => {
     const valid = pattern.replace("NAME", () => user);
     const edits = [valid.toLowerCase(), flag].map((one) => (one ? editDistance(typed, one, 4) : 4));
     const isPart = typed.length > 3 && (valid.includes(typed) || typed.includes(valid));
     return { valid, distance: Math.min(...edits, isPart ? 3 : 4) };
   });
+
   const [best] = candidates.sort((a, b) => a.distance - b.distance);
   return best && best.distance < 4 ? best.valid : undefined;
 }

@@ -60,6 +60,7 @@ export const retention: ValueType<Retention> = {
   parse(text) {
     const revisions = count.parse(/^(\S+?) ?rev(?:ision)?s?$/.exec(text)?.[1] ?? "");
     if (revisions !== undefined) return { mode: "revision", revisions };
+
     const inHours = text.replace(/^(\d+(?:\.\d+)?)d/, (_, days) => `${24 * days}h`);
     const periodMs = positive(Math.round(parseDuration(inHours) ?? 0)) ?? 0;
     return periodMs >= 1_000 ? { mode: "periodic", periodMs } : undefined;
@@ -80,12 +81,16 @@ export const retention: ValueType<Retention> = {
 export function parseValue<T>(subject: string, type: ValueType<T>, given: string): T | undefined {
   const text = given.trim();
   if (text.toLowerCase() === off) return undefined;
+
   const value = type.parse(text);
   if (value !== undefined) return value;
+
   // Replacing an unknown unit could suggest a much smaller value, such as an hour for "1w".
   const [number] = /^[1-9]\d{0,8}$/.exec(text) ?? [];
   const meant = text === "0" ? off : number && type.suggest?.(number);
+  const received = JSON.stringify(given.slice(0, 100));
+  const advice = meant ? `. Did you mean ${meant}?` : "";
   throw new RangeError(
-    `${subject} must be ${type.expected}, or ${off}; received ${JSON.stringify(given.slice(0, 100))}${meant ? `. Did you mean ${meant}?` : ""}`,
+    `${subject} must be ${type.expected}, or ${off}; received ${received}${advice}`,
   );
 }

@@ -1,5 +1,4 @@
-// A queue of bytes: added by copy or without one, taken from the front. Small pieces share a
-// segment.
+// A queue of bytes, which are added with or without a copy. Small pieces share a segment.
 import { asBuffer } from "../../base/bytes.ts";
 
 const segmentBytesMin = 256;
@@ -36,6 +35,7 @@ export class ByteQueue {
       buffer.set(bytes, 0);
       this.#segments.push({ bytes: buffer, from: 0, to: bytes.length });
     }
+
     this.#length += bytes.length;
   }
 
@@ -52,13 +52,18 @@ export class ByteQueue {
     while (moved < count) {
       const segment = this.#segments[this.#head];
       if (segment === undefined) break;
+
       const part = Math.min(count - moved, segment.to - segment.from);
       segment.bytes.copy(target, at + moved, segment.from, segment.from + part);
       segment.from += part;
       moved += part;
       // Release a sent segment at once: it may be large.
-      if (segment.from === segment.to) this.#segments[this.#head++] = emptySegment;
+      if (segment.from === segment.to) {
+        this.#segments[this.#head] = emptySegment;
+        this.#head++;
+      }
     }
+
     this.#length -= moved;
     this.#trim();
   }

@@ -48,7 +48,7 @@ interface RequestState {
   readonly head: Buffer;
   readonly sink: ResponseSink;
   readonly unsent: Uint8Array[];
-  /** 0 until the server has space for another stream. */
+  /** The stream ID, or 0 until the server has space for another stream. */
   id: number;
   end: "open" | "wanted" | "sent";
   /** What the server has added to its initial window, less what was sent. */
@@ -62,10 +62,12 @@ export class Http2Client {
   readonly #onGoAway: () => void;
   readonly #decoder = new HpackDecoder({ listBytesMax: headerLimits.headerBlockBytesMax });
   readonly #assembly = new HeaderAssembly(headerLimits);
+
   readonly #waiting = new Set<RequestState>();
   readonly #open = new Map<number, RequestState>();
   #nextId = 1;
   #streamsMax = Number.POSITIVE_INFINITY;
+
   #streamWindowBytes = initialWindowBytes;
   #sendWindowBytes = initialWindowBytes;
   #receivedBytes = 0;
@@ -80,6 +82,7 @@ export class Http2Client {
     this.#onGoAway = onGoAway;
     this.#socket = socket;
     this.#onSettings = onSettings;
+
     const reader = new Http2FrameReader();
     socket.on("data", (chunk: Buffer) => {
       try {
@@ -91,6 +94,7 @@ export class Http2Client {
       }
     });
     socket.on("close", () => this.#dropAfter(0));
+
     socket.write(connectionPreface);
     const settings = Buffer.alloc(2 * settingBytes);
     settings.writeUInt16BE(Setting.enablePush, 0);
@@ -115,9 +119,11 @@ export class Http2Client {
       creditBytes: 0,
       receivedBytes: 0,
     };
+
     if (this.isOpen) this.#waiting.add(request);
     else sink.onClose();
     this.#openWaiting();
+
     return {
       write: (bytes) => {
         request.unsent.push(bytes);
@@ -148,12 +154,15 @@ export class Http2Client {
     const { type, flags, streamId } = frame;
     const payload = frame.bytes.subarray(frame.from, frame.to);
     const request = this.#open.get(streamId);
-    if (this.#assembly.streamId !== (type === FrameType.continuation ? streamId : 0)) {
+
+    const continuedStreamId = type === FrameType.continuation ? streamId : 0;
+    if (this.#assembly.streamId !== continuedStreamId) {
       throw new ConnectionFault(
         ErrorCode.protocolError,
         "a header block is interrupted by another frame",
       );
     }
+
     switch (type) {
       case FrameType.data:
         this.#onData(frame, request);
@@ -189,6 +198,7 @@ export class Http2Client {
       this.#send(FrameType.windowUpdate, Flag.none, 0, uint32(this.#receivedBytes));
       this.#receivedBytes = 0;
     }
+
     if (request === undefined) return;
     const content = { from: 0, to: 0 };
     stripPadding(frame, content, false);
@@ -201,12 +211,15 @@ export class Http2Client {
     const isFirst = frame.type === FrameType.headers;
     const block = isFirst ? this.#beginBlock(frame) : this.#assembly.append(frame);
     if (block === undefined) return;
+
     // The block of a cancelled stream changes the table, too.
     this.#decoder.decode(block, 0, block.length);
     if (request === undefined) return;
+
     const fields = this.#decoder.fields.slice(0, this.#decoder.count);
     request.sink.onHeaders(new Map(fields.map(({ name, value }) => [name, value])));
-    if (isFirst ? frame.flags & Flag.endStream : this.#assembly.ended) this.#onEnd(request);
+    const endsStream = isFirst ? (frame.flags & Flag.endStream) !== 0 : this.#assembly.ended;
+    if (endsStream) this.#onEnd(request);
   }
 
   /** @returns the block if this frame holds all of it. */
@@ -225,6 +238,7 @@ export class Http2Client {
       if (setting === Setting.maxConcurrentStreams) this.#streamsMax = value;
       if (setting === Setting.initialWindowSize) this.#streamWindowBytes = value;
     }
+
     this.#send(FrameType.settings, Flag.ack, 0, nothing);
     for (const request of this.#open.values()) this.#sendBody(request);
     this.#onSettings();
@@ -249,12 +263,14 @@ export class Http2Client {
   #openWaiting(): void {
     for (const request of this.#waiting) {
       if (this.#open.size >= this.#streamsMax) return;
+
       this.#waiting.delete(request);
       request.id = this.#nextId;
       this.#nextId += 2;
       this.#open.set(request.id, request);
       this.#sendHead(request);
       this.#sendBody(request);
+
       if (this.#nextId <= streamIdMax) continue;
       this.#dropAfter(streamIdMax);
       nextTick(this.#onGoAway);
@@ -265,12 +281,8 @@ export class Http2Client {
     for (let from = 0; from < head.length; from += framePayloadBytesMax) {
       const to = from + framePayloadBytesMax;
       const type = from === 0 ? FrameType.headers : FrameType.continuation;
-      this.#send(
-        type,
-        to >= head.length ? Flag.endHeaders : Flag.none,
-        id,
-        head.subarray(from, to),
-      );
+      const flags = to >= head.length ? Flag.endHeaders : Flag.none;
+      this.#send(type, flags, id, head.subarray(from, to));
     }
   }
 
@@ -278,10 +290,12 @@ export class Http2Client {
   #sendBody(request: RequestState): void {
     const { id, unsent } = request;
     if (!this.#open.has(id) || request.end === "sent") return;
+
     for (let bytes = unsent[0]; bytes !== undefined; bytes = unsent[0]) {
       const streamBytes = this.#streamWindowBytes + request.creditBytes;
       const roomBytes = Math.min(streamBytes, this.#sendWindowBytes, framePayloadBytesMax);
       if (roomBytes <= 0) return;
+
       const part = bytes.subarray(0, roomBytes);
       if (part.length === bytes.length) unsent.shift();
       else unsent[0] = bytes.subarray(roomBytes);
@@ -289,6 +303,7 @@ export class Http2Client {
       this.#sendWindowBytes -= part.length;
       this.#send(FrameType.data, Flag.none, id, part);
     }
+
     if (request.end !== "wanted") return;
     request.end = "sent";
     this.#send(FrameType.data, Flag.endStream, id, nothing);
@@ -311,17 +326,20 @@ export class Http2Client {
   }
 
   #drop(request: RequestState): void {
-    if (this.#open.delete(request.id) || this.#waiting.delete(request)) request.sink.onClose();
+    const wasPending = this.#open.delete(request.id) || this.#waiting.delete(request);
+    if (wasPending) request.sink.onClose();
   }
 
   /** The frames of one tick leave in one write. */
   #send(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     const socket = this.#socket;
     if (!socket.writable) return;
+
     if (socket.writableCorked === 0) {
       socket.cork();
       nextTick(() => socket.uncork());
     }
+
     const frame = Buffer.allocUnsafe(frameHeaderBytes + payload.length);
     frame.writeUInt32BE(payload.length * 0x100 + type, 0);
     frame[4] = flags;

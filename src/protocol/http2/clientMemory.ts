@@ -7,10 +7,9 @@ import type { Http2Limits } from "./limits.ts";
 import { ServerResponseCapacity } from "./responseCapacity.ts";
 import { WindowShares } from "./windowShares.ts";
 
-/**
- * The memory of an open call without its request, and what a call with streams needs in addition.
- */
+/** The memory of an open call without its request. */
 export const bytesPerCall = 1_024;
+/** The additional memory of a streaming call. */
 export const bytesPerStreamCall = 2_048;
 /**
  * The credit for long requests may use at most this part of the memory for unfinished requests. So
@@ -18,8 +17,8 @@ export const bytesPerStreamCall = 2_048;
  */
 const flowControlShare = 1 / 4;
 /**
- * The least initial window of streams. It is enough for lease renewals, and most reads and watch
- * requests.
+ * The smallest initial window of streams. It is large enough for lease renewals, and for most reads
+ * and watch requests.
  */
 export const reducedWindowBytes = 2_048;
 
@@ -34,7 +33,7 @@ export const streamWindowOf = (shareBytes: number): number =>
   );
 
 export interface ClientMemoryOptions {
-  /** They may change at any time. */
+  /** The limits of the accounts, which may change at any time. */
   readonly accounts?: Pick<
     MemoryLimits,
     "unfinishedRequestBytes" | "callBytes" | "responseBytes" | "queuedWriteBytes"
@@ -54,6 +53,7 @@ export class ClientMemory {
   readonly limits: Http2Limits;
   /** Call it when a socket is read or written, which leaves garbage outside the member's turns. */
   readonly onTransfer: (() => void) | undefined;
+
   /** What each connection may use even if all do so at once; see `Http2Limits`. */
   connectionWindowBytes = 0;
   outputBytesHigh = 0;
@@ -67,6 +67,7 @@ export class ClientMemory {
     const { accounts = fullMemoryLimits, bytesMin = 0 } = options;
     this.limits = limits;
     this.onTransfer = options.onTransfer;
+
     this.unfinishedRequests = new SharedBudget(() =>
       Math.max(bytesMin, accounts.unfinishedRequestBytes),
     );
@@ -79,6 +80,7 @@ export class ClientMemory {
     this.credit = new CreditPool(() =>
       Math.min(this.#flowControlBytes, accounts.queuedWriteBytes / 2),
     );
+
     this.divideAmong(1);
   }
 
@@ -100,7 +102,8 @@ export class ClientMemory {
   }
 
   /**
-   * Replaces `outputBytesHigh` for output that is written at once, and so counted before the next.
+   * Replaces `outputBytesHigh` for output that is written at once. It can be higher, because each
+   * such write is counted before the next.
    */
   get writeBytesHigh(): number {
     const spareBytes = this.#flowControlBytes / 2 - this.unsentBytes;

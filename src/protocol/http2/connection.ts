@@ -33,7 +33,7 @@ import type { RequestHandler } from "./stream.ts";
 import { StreamTable } from "./streamTable.ts";
 import type { Timers } from "./timers.ts";
 
-/** Shared by the connections of a server. */
+/** What the connections of a server share. */
 export interface ConnectionHost {
   readonly limits: Http2Limits;
   readonly handler: RequestHandler;
@@ -64,6 +64,7 @@ export class Connection {
   readonly #socket: Duplex;
   readonly #host: ConnectionHost;
   readonly #limits: Http2Limits;
+
   readonly #reader = new Http2FrameReader();
   readonly #out: Output;
   readonly #responses: ResponseCapacity;
@@ -74,9 +75,10 @@ export class Connection {
   readonly #idleFrames: TokenBucket;
   readonly #resets: ResetLimit;
   readonly #readShare: ReadShare;
-  // A plain socket has copied the bytes when its write completes; other streams may still use our
-  // buffer.
+  // A plain socket has copied the bytes when its write completes, whereas other streams may still
+  // use our buffer.
   readonly #socketCopiesWrites: boolean;
+
   #phase: Phase = "preface";
   #prefaceBytesMatched = 0;
   #acknowledged = false;
@@ -85,11 +87,13 @@ export class Connection {
   #isPaused = false;
   /** Chunks of the pool that a blocked socket still reads. */
   #unsent: Buffer[] = [];
+
   #sinceMs: number;
   #isDraining = false;
   #hasSentFinalGoaway = false;
   /** Upper estimate of the bytes that were written to the socket and not read by the client. */
   #unreadBytes = 0;
+
   readonly #ping = new HeldPing();
   /** Whether data has arrived since the last sweep. */
   #hasReceived = true;
@@ -106,6 +110,7 @@ export class Connection {
     this.#lastReceivedMs = host.timers.nowMs();
     this.#sinceMs = this.#lastReceivedMs;
     this.#socketCopiesWrites = socket.constructor === Socket;
+
     this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);
     this.#idleFrames = new TokenBucket("too many frames without work", {
@@ -113,12 +118,14 @@ export class Connection {
       perSecMax: limits.idleFramesPerSecMax,
     });
     this.#resets = new ResetLimit(limits, host.timers);
+
     const address = socket instanceof Socket ? addressOf(socket) : "";
     this.#responses = new ResponseCapacity(host.memory.responses, {
       group: hostOfAddress(address),
       bytesMax: limits.queuedBytesPerConnectionMax,
       drop: (bytes) => this.#requests.dropResponses(bytes),
     });
+
     this.#sender = new Sender({
       out: this.#out,
       blocks: new ResponseBlocks(host.defaultFields),
@@ -166,9 +173,11 @@ export class Connection {
       shared ??= asBuffer(bytes);
       this.#onChunk(shared, length);
     });
+
     socket.on("end", () => this.#close());
     socket.on("error", () => this.#close());
     socket.on("close", () => this.#close());
+
     this.#sendSettings();
     if (first.length > 0) this.#onChunk(first, first.length);
   }
@@ -184,11 +193,13 @@ export class Connection {
 
   #flushOutput(): void {
     if (this.#phase === "closed" || this.#blocked) return;
+
     if (this.#window.isLow) this.#requests.replenishWindow();
     if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
     this.#resets.flushedId = this.#streams.lastId;
     this.#write();
+
     if (this.#hasSentFinalGoaway && this.#streams.open.size === 0) this.#end();
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
   }
@@ -200,6 +211,7 @@ export class Connection {
       return;
     }
     if (this.#phase !== "open") return;
+
     this.#isDraining = true;
     // Two steps (RFC 9113, 6.8), so that requests already sent are still served.
     this.#out.goaway(streamIdMax, ErrorCode.noError, "shutting down");
@@ -219,8 +231,10 @@ export class Connection {
     this.#resets.refill(elapsedMs);
     // Nothing may be written after the end of the socket, not even a window update.
     if (this.#phase !== "ending") this.#requests.sweep(nowMs, elapsedMs);
+
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
     this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
+
     const forMs = nowMs - this.#sinceMs;
     if (this.#phase === "ending") {
       // During a shutdown, the server's deadline bounds the wait for a slow client.
@@ -244,6 +258,7 @@ export class Connection {
       this.#isPingPending = false;
       this.#lastReceivedMs = nowMs;
     }
+
     const silentMs = nowMs - this.#lastReceivedMs;
     if (silentMs < pingAfterMs) return;
     if (!this.#isPingPending) {
@@ -277,6 +292,7 @@ export class Connection {
     if (this.#phase === "ending" || this.#phase === "closed") return;
     this.#hasReceived = true;
     this.#host.memory.onTransfer?.();
+
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
       const share = this.#readShare;
@@ -289,17 +305,14 @@ export class Connection {
       if (!(fault instanceof ConnectionFault)) throw fault;
       this.#goaway(fault.code, fault.reason);
     }
+
     // A new PING needs no turn: it is acknowledged or held at once.
-    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty) {
-      this.#flushOutput();
-    }
+    const hasNewPing = this.#ping.isDelayed && this.#ping.delayedSinceTick < 0;
+    if (hasNewPing && !this.#dirty) this.#flushOutput();
     this.#updateReading();
   }
 
-  /**
-   * Does not read from a client that has used its share of the turn, or does not read its
-   * responses.
-   */
+  /** Pauses a client that has used its share of the turn, or does not read its responses. */
   #updateReading(): void {
     const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
     const mustPause = isBehind || this.#readShare.isUsed;
@@ -312,10 +325,12 @@ export class Connection {
   #matchPreface(chunk: Buffer, length: number): number {
     let at = 0;
     while (at < length && this.#prefaceBytesMatched < connectionPreface.length) {
-      if (chunk[at++] !== connectionPreface[this.#prefaceBytesMatched++]) {
-        throw protocolFault("bad connection preface");
-      }
+      const isExpected = chunk[at] === connectionPreface[this.#prefaceBytesMatched];
+      at++;
+      this.#prefaceBytesMatched++;
+      if (!isExpected) throw protocolFault("bad connection preface");
     }
+
     if (this.#prefaceBytesMatched === connectionPreface.length) this.#phase = "settings";
     return at;
   }
@@ -324,6 +339,7 @@ export class Connection {
   onFrame(frame: Frame): boolean {
     if (this.#phase === "settings") this.#expectSettings(frame);
     this.#requests.checkAssembly(frame);
+
     switch (frame.type) {
       case FrameType.data:
         this.#requests.onData(frame);
@@ -359,6 +375,7 @@ export class Connection {
       default:
         this.#idleFrames.take(1);
     }
+
     return this.#phase === "open" && !this.#readShare.isUsed;
   }
 
@@ -372,18 +389,21 @@ export class Connection {
   #onSettings(frame: Frame): void {
     const length = frame.to - frame.from;
     requireConnection(frame);
+
     if (frame.flags & Flag.ack) {
       if (length !== 0) throw sizeFault("SETTINGS acknowledgement with a payload");
       this.#acknowledged = true;
       this.#idleFrames.take(1);
       return;
     }
+
     if (length % 6 !== 0) throw sizeFault("SETTINGS length is not a multiple of 6");
-    // High cost, since each SETTINGS frame may require a look at every waiting stream.
+    // The cost is high, since each SETTINGS frame may require a look at every waiting stream.
     this.#idleFrames.take(settingsCost);
     for (let at = frame.from; at < frame.to; at += 6) {
       this.#onSetting(frame.bytes.readUInt16BE(at), frame.bytes.readUInt32BE(at + 2));
     }
+
     this.#out.begin(FrameType.settings, Flag.ack, 0, 0);
     this.#markDirty();
   }
@@ -407,16 +427,17 @@ export class Connection {
     requireConnection(frame);
     if (frame.to - frame.from !== 8) throw sizeFault("PING is not 8 bytes long");
     this.#idleFrames.take(1);
+
     if (frame.flags & Flag.ack) {
       if (drainProbe.equals(frame.bytes.subarray(frame.from, frame.to))) this.#onDrained();
       return;
     }
+
     if (this.#ping.isDelayed) this.releasePing();
     this.#ping.take(frame);
   }
 
-  // Send the response after other output of the turn: a separate one would only trigger the next
-  // PING.
+  // The response joins other output of the turn: a separate one would only trigger the next PING.
   #respondToPing(): void {
     if (!this.#ping.isDelayed) return;
     if (this.#out.bytes > 0 || this.#streams.open.size === 0) this.#writePing();
@@ -460,16 +481,19 @@ export class Connection {
     this.#host.writtenBytes += bytes;
     this.#out.writeDirectly(this.#socket);
     if (this.#out.bytes === 0) return;
+
     const chunks = this.#socketCopiesWrites ? this.#out.take() : this.#out.takeOwned();
     const socket = this.#socket;
     const several = chunks.length > 1;
     if (several) socket.cork();
     for (const chunk of chunks) socket.write(chunk, this.#onWritten);
     if (several) socket.uncork();
+
     if (socket.writableLength === 0) {
       if (this.#socketCopiesWrites) this.#out.giveBack(chunks);
       return;
     }
+
     if (this.#socketCopiesWrites) this.#unsent = chunks;
     this.#blocked = true;
     this.#sender.setUnsentBytes(socket.writableLength);
@@ -505,10 +529,12 @@ export class Connection {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
     this.#ping.isDelayed = false;
+
     this.#requests.abortAll();
     this.#responses.close();
     this.#sender.setUnsentBytes(0);
     this.#out.giveBack(this.#out.take());
+
     this.#host.onClosed(this);
     if (!this.#socket.destroyed) this.#socket.destroy();
   }

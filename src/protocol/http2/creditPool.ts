@@ -2,7 +2,7 @@
 // (streamWindows.ts). Connections take turns, one message each.
 
 export interface CreditWaiter {
-  /** It is first in line, and must call `mayGrant` or `withdraw`. */
+  /** Called when the waiter is first in line. It must then call `mayGrant` or `withdraw`. */
   onTurn(): void;
 }
 
@@ -11,7 +11,7 @@ const progressMsMax = 900;
 
 export class CreditPool {
   readonly bytesMax: () => number;
-  /** Longest-waiting first. */
+  /** The waiters in the order of their arrival. */
   readonly #waiting = new Set<CreditWaiter>();
   #bytes = 0;
   /** Credit that no longer counts, because its messages have stalled. */
@@ -29,6 +29,7 @@ export class CreditPool {
     const [first = waiter] = this.#waiting;
     const counted = this.#bytes - this.#overdueBytes;
     const mayGrant = first === waiter && (counted === 0 || counted + bytes <= this.bytesMax());
+
     if (mayGrant) this.#waiting.delete(waiter);
     else this.#waiting.add(waiter);
     this.#hasProgressed ||= mayGrant;
@@ -50,6 +51,7 @@ export class CreditPool {
       },
     };
     waiter.onTurn();
+
     return () => {
       this.withdraw(waiter);
       this.release(creditBytes);
@@ -86,11 +88,14 @@ export class CreditPool {
 
   #serve(): void {
     if (this.#isServing) return;
+
     this.#isServing = true;
-    for (let [first] = this.#waiting; first !== undefined; ) {
+    let [first] = this.#waiting;
+    while (first !== undefined) {
       first.onTurn();
       const [next] = this.#waiting;
-      first = next === first ? undefined : next;
+      if (next === first) break;
+      first = next;
     }
     this.#isServing = false;
   }

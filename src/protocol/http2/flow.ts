@@ -28,6 +28,7 @@ export class ConnectionWindow {
     const expected = Math.min(bytes, this.expectedBytes);
     this.expectedBytes -= expected;
     this.demandBytes += bytes - expected;
+
     this.isLow ||= this.#leftBytes * 2 <= this.#sizeBytes;
     return this.#leftBytes >= 0;
   }

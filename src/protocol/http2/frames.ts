@@ -63,10 +63,10 @@ export const connectionPreface: Uint8Array = Buffer.from(
   "latin1",
 );
 
-/** A violation by the peer that ends the connection. Thrown and caught only in this module. */
+/** A violation by the peer that ends the connection. It never leaves this module. */
 export class ConnectionFault {
   readonly code: ErrorCode;
-  /** Sent to the peer as debug data of GOAWAY. */
+  /** The text that the peer receives as debug data of GOAWAY. */
   readonly reason: string;
 
   constructor(code: ErrorCode, reason: string) {
@@ -119,6 +119,7 @@ export class Http2FrameReader {
       if (at < 0) return end;
       if (!sink.onFrame(this.#frame)) return at;
     }
+
     while (end - at >= frameHeaderBytes) {
       const length = payloadLength(chunk, at);
       const next = at + frameHeaderBytes + length;
@@ -127,6 +128,7 @@ export class Http2FrameReader {
       if (!sink.onFrame(this.#frame)) return next;
       at = next;
     }
+
     if (at < end) this.#keep(chunk, at, end);
     return end;
   }
@@ -156,6 +158,7 @@ export class Http2FrameReader {
   #complete(chunk: Buffer, from: number, end: number): number {
     let at = this.#grow(chunk, from, end);
     if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
+
     if (this.#partialFrame === this.#header) {
       const length = payloadLength(this.#header, 0);
       this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + length);
@@ -163,6 +166,7 @@ export class Http2FrameReader {
       at = this.#grow(chunk, at, end);
       if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
     }
+
     this.#fill(this.#partialFrame, 0, this.#partialFrame.length);
     this.#partialFrame = this.#header;
     this.#partialFrameBytes = 0;

@@ -19,8 +19,10 @@ export function stripPadding(frame: Frame, into: Fragment, withPriority: boolean
     to -= frame.bytes[from] as number;
     from += 1;
   }
+
   if (withPriority && frame.flags & Flag.priority) from += 5;
   if (from > to) throw new ConnectionFault(ErrorCode.protocolError, "padding beyond the frame");
+
   into.from = from;
   into.to = to;
 }
@@ -31,8 +33,9 @@ export class HeaderAssembly {
   readonly #limits: BlockLimits;
   #parts: Buffer[] = [];
   #bytes = 0;
-  /** 0 if no block is open. */
+  /** The stream of the open block, or 0 if none is open. */
   streamId = 0;
+  /** Whether the block's HEADERS frame ends its stream. */
   ended = false;
 
   constructor(limits: BlockLimits) {
@@ -55,8 +58,10 @@ export class HeaderAssembly {
     if (this.#parts.length > this.#limits.continuationFramesMax) {
       throw new ConnectionFault(ErrorCode.enhanceYourCalm, "too many CONTINUATION frames");
     }
+
     this.#add(frame.bytes, frame.from, frame.to);
     if (!(frame.flags & Flag.endHeaders)) return undefined;
+
     const block = Buffer.concat(this.#parts);
     this.#parts = [];
     this.#bytes = 0;

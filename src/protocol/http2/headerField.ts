@@ -7,14 +7,14 @@ export const FieldRole = {
   scheme: 2,
   path: 3,
   authority: 4,
-  /** Violates RFC 9113, 8.2 or 8.3, in any request. */
+  /** The field violates RFC 9113, 8.2 or 8.3, in any request. */
   malformed: 5,
 } as const;
 export type FieldRole = (typeof FieldRole)[keyof typeof FieldRole];
 
 export interface HeaderField {
   readonly name: string;
-  /** One character per byte. */
+  /** The value, with one character per byte. */
   readonly value: string;
   /** Size as in HPACK and SETTINGS_MAX_HEADER_LIST_SIZE: name, value and 32. */
   readonly sizeBytes: number;
@@ -23,7 +23,7 @@ export interface HeaderField {
 
 const fieldOverheadBytes = 32;
 const tokenName = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
-/** RFC 9113, 8.2.1. */
+/** See RFC 9113, 8.2.1. */
 const forbiddenInValue = /[\0\r\n]/;
 
 export function headerField(name: string, value: string): HeaderField {

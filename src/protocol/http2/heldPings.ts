@@ -53,6 +53,7 @@ export class HeldPings {
   hold(ping: HeldPing, holder: PingHolder): void {
     if (ping.delayedSinceTick < 0) ping.delayedSinceTick = this.#tick;
     if (ping.isListed) return;
+
     ping.isListed = true;
     this.#held.push({ ping, holder });
     this.#cancel ??= this.#timers.after(this.#holdMs, () => this.#onTick());
@@ -76,6 +77,7 @@ export class HeldPings {
         if (ping.isDelayed) holder.releasePing();
       }
     }
+
     this.#tick++;
     this.#cancel =
       this.#held.length === 0 ? undefined : this.#timers.after(this.#holdMs, () => this.#onTick());

@@ -49,12 +49,17 @@ export class HpackDecoder {
     this.#to = to;
     this.listBytes = 0;
     this.count = 0;
+
     this.#sizeUpdates();
     while (this.#at < to) {
       const field = this.#field(bytes[this.#at] as number);
       this.listBytes += field.sizeBytes;
-      if (this.listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
+      if (this.listBytes <= this.#listBytesMax) {
+        this.fields[this.count] = field;
+        this.count++;
+      }
     }
+
     this.#bytes = this.#scratch;
     return this.listBytes <= this.#listBytesMax;
   }
@@ -84,6 +89,7 @@ export class HpackDecoder {
       const known = this.#lookUp(index);
       return headerFieldLike(known, this.#text());
     }
+
     const name = this.#text();
     return headerField(name, this.#text());
   }
@@ -102,12 +108,13 @@ export class HpackDecoder {
     return this.#bytes[this.#at] as number;
   }
 
-  // RFC 7541, 5.1.
+  // See RFC 7541, 5.1.
   #integer(prefixBits: number, first = this.#peek()): number {
     const prefixMax = (1 << prefixBits) - 1;
     let value = first & prefixMax;
     this.#at += 1;
     if (value < prefixMax) return value;
+
     for (let scale = 1; ; scale *= 128) {
       const byte = this.#peek();
       this.#at += 1;
@@ -117,13 +124,14 @@ export class HpackDecoder {
     }
   }
 
-  // RFC 7541, 5.2. Copies the text, so that the block can be released.
+  // See RFC 7541, 5.2. The text is copied, so that the block can be released.
   #text(): string {
     const coded = this.#peek() >= 0x80;
     const length = this.#integer(7);
     const from = this.#at;
     const to = from + length;
     if (to > this.#to) throw compressionFault("string exceeds the header block");
+
     this.#at = to;
     return coded ? this.#huffman(from, to) : this.#bytes.toString("latin1", from, to);
   }

@@ -81,9 +81,7 @@ export const headerTableBytes = 4096;
 const slotCount = 128;
 const noField: HeaderField = { name: "", value: "", sizeBytes: 0, role: FieldRole.malformed };
 
-/**
- * Newest entry first. A ring of 128 slots is enough, since an entry counts as at least 32 bytes.
- */
+/** A ring with the newest entry first. 128 slots suffice, as an entry counts 32 bytes or more. */
 export class DynamicTable {
   readonly #slots: HeaderField[] = new Array<HeaderField>(slotCount).fill(noField);
   #newest = 0;
@@ -110,6 +108,7 @@ export class DynamicTable {
   insert(field: HeaderField): void {
     this.#evictTo(this.#bytesMax - field.sizeBytes);
     if (field.sizeBytes > this.#bytesMax) return;
+
     this.#newest = (this.#newest + slotCount - 1) % slotCount;
     this.#slots[this.#newest] = field;
     this.#count += 1;

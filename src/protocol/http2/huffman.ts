@@ -25,6 +25,7 @@ export function huffmanCodes(): readonly HuffmanCode[] {
   const lengths = [...codeLengths].map((digit) => Number.parseInt(digit, 36));
   const order = lengths.map((_, symbol) => symbol);
   order.sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0) || a - b);
+
   const codes: HuffmanCode[] = [];
   let bits = 0;
   let previous = 0;
@@ -54,6 +55,7 @@ function buildMachine(): Machine {
   const { children, mayEnd } = buildTree();
   const stateCount = children.length / 2;
   assert(stateCount === 256, "a full tree of 257 leaves has 256 inner nodes");
+
   const steps = new Int32Array(stateCount * 16);
   for (let state = 0; state < stateCount; state++) {
     for (let nibble = 0; nibble < 16; nibble++) {
@@ -70,11 +72,15 @@ function buildTree(): { readonly children: readonly number[]; readonly mayEnd: U
     let node = 0;
     for (let shift = bitCount - 1; shift > 0; shift--) {
       const slot = node * 2 + ((bits >>> shift) & 1);
-      if (children[slot] === 0) children[slot] = children.push(0, 0) / 2 - 1;
+      if (children[slot] === 0) {
+        children[slot] = children.length / 2;
+        children.push(0, 0);
+      }
       node = children[slot] ?? 0;
     }
     children[node * 2 + (bits & 1)] = ~symbol;
   }
+
   const mayEnd = new Uint8Array(children.length / 2);
   for (let node = 0, depth = 0; depth < 8; depth++) {
     mayEnd[node] = 1;
@@ -95,7 +101,7 @@ function walk(children: readonly number[], state: number, nibble: number): numbe
   return emitted | node;
 }
 
-/** Built for the first header that needs it, since many members never do. */
+/** The machine is built for the first header that needs it, since many members never see one. */
 const cache: { machine?: Machine } = {};
 
 /** A string of n bytes decodes to at most 8n/5 bytes. */
@@ -114,6 +120,7 @@ export function huffmanDecode(
 ): number {
   cache.machine ??= buildMachine();
   const { steps, mayEnd } = cache.machine;
+
   let state = 0;
   let length = 0;
   for (let at = from; at < to; at++) {
@@ -121,6 +128,7 @@ export function huffmanDecode(
     let step = steps[state * 16 + (byte >>> 4)] as number;
     if (step & emits) target[length++] = step >>> 8;
     if (step & fails) return -1;
+
     step = steps[(step & 0xff) * 16 + (byte & 15)] as number;
     if (step & emits) target[length++] = step >>> 8;
     if (step & fails) return -1;

@@ -4,12 +4,16 @@ import { ConnectionFault, ErrorCode } from "./frames.ts";
 export interface Http2Limits {
   /** Open streams of one connection. Further ones are rejected. */
   readonly streamsPerConnectionMax: number;
-  /** Stream limit advertised to the peer, which delays calls beyond it. 0: advertise none. */
+  /** The stream limit advertised to the peer, which delays calls beyond it. 0 advertises none. */
   readonly advertisedStreamsMax: number;
-  /** Silence before the connection sends a ping, in whole seconds. Infinity: it sends none. */
+
+  /**
+   * The idle time, in whole seconds, before the connection sends a ping. Infinity disables pings.
+   */
   readonly pingAfterMs: number;
   /** Time for the response to a ping before the connection ends. */
   readonly pingResponseMsMax: number;
+
   /**
    * Size of the decoded header list (RFC 9113, 6.5.2), as advertised to the peer. A larger one
    * resets the stream with ENHANCE_YOUR_CALM.
@@ -22,6 +26,7 @@ export interface Http2Limits {
   readonly headerBlockBytesMax: number;
   /** CONTINUATION frames of one block. More end the connection with ENHANCE_YOUR_CALM. */
   readonly continuationFramesMax: number;
+
   /**
    * Streams that the peer resets right after opening them, or that we reset because of its errors:
    * at once, and per second on average.
@@ -31,6 +36,7 @@ export interface Http2Limits {
   /** The same for frames that carry no work: PING, SETTINGS, empty DATA, PRIORITY, unknown ones. */
   readonly idleFramesBurstMax: number;
   readonly idleFramesPerSecMax: number;
+
   /** Framed bytes that the socket has not accepted yet. Above this, no more DATA is framed. */
   readonly outputBytesHigh: number;
   /** Above this, the connection is not read until the socket has accepted everything. */
@@ -41,6 +47,7 @@ export interface Http2Limits {
    * rejected beyond.
    */
   readonly queuedBytesPerConnectionMax: number;
+
   /**
    * Credit, besides the initial window, for the long messages of one connection; further messages
    * wait. A connection whose requests use twice as much memory gets a smaller initial window.
@@ -51,19 +58,18 @@ export interface Http2Limits {
    * protocol's 65,535.
    */
   readonly connectionWindowBytes: number;
-  /**
-   * Time from accepting a connection to the peer's preface, SETTINGS and SETTINGS acknowledgement.
-   */
+
+  /** The time that a new peer has for its preface, SETTINGS and SETTINGS acknowledgement. */
   readonly handshakeMsMax: number;
   /** Minimum delay of a response to PING while calls are open; the maximum is twice that. */
   readonly pingHoldMs: number;
   /**
-   * Time in which a socket accepts nothing, or a complete response gets no window, before it is
+   * How long a socket may accept nothing, or a complete response may get no window, before it is
    * closed.
    */
   readonly stallMsMax: number;
   /**
-   * Replaces that limit for clients with more than `smallResponseBytes` unread, while other
+   * Replaces `stallMsMax` for clients with more than `smallResponseBytes` unread, while other
    * connections wait for capacity.
    */
   readonly contendedStallMsMax: number;

@@ -98,11 +98,13 @@ export class Output {
   /** Removes what the kernel accepts at once, if the output is a single chunk. */
   writeDirectly(socket: Duplex): void {
     if (this.#at === 0 || this.#fullChunks.length > 0) return;
+
     const written = writeDirectly(socket, this.chunk, this.#at);
     if (written > 0 && written < this.#at) this.chunk.copyWithin(0, written, this.#at);
     this.#at -= written;
     this.bytes -= written;
     if (this.#at > 0) return;
+
     this.#pool.release(this.chunk);
     this.chunk = noChunk;
   }
@@ -121,6 +123,7 @@ export class Output {
     const isShort = this.bytes <= chunkBytes / 4;
     const chunks = this.take();
     if (!isShort) return chunks;
+
     const copies = chunks.map((chunk) => Buffer.from(chunk));
     this.giveBack(chunks);
     return copies;

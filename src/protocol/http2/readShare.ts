@@ -24,8 +24,10 @@ export class ReadShare {
 
   onStreamChange(openStreams: number): void {
     if (openStreams < limitedStreamsMin) return;
+
     if (this.#changes === 0) this.#startMs = this.#clock.nowMs();
-    if (++this.#changes % streamsPerCheck === 0) {
+    this.#changes++;
+    if (this.#changes % streamsPerCheck === 0) {
       this.isUsed = this.#clock.nowMs() - this.#startMs >= readMsPerTurnMax;
     }
   }

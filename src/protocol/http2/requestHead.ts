@@ -1,11 +1,10 @@
-// The headers of a request in one immutable object, which consecutive requests with equal lists
-// share.
+// The headers of a request in an immutable object, shared by consecutive requests with equal lists.
 import { FieldRole, type HeaderField } from "./headerField.ts";
 
 export class RequestHead {
   readonly #fields: readonly HeaderField[];
   readonly method: string;
-  /** Empty when absent (CONNECT only; such a head is malformed here). */
+  /** The path, or "" if it is absent. Only CONNECT may omit it, which counts as malformed here. */
   readonly path: string;
   /** Violation of RFC 9113, section 8; undefined for a valid request. */
   readonly fault: string | undefined;
@@ -18,7 +17,8 @@ export class RequestHead {
   }
 
   /**
-   * First value of a header or pseudo-header, by its lower-case name, with one character per byte.
+   * Returns the first value of a header or pseudo-header, with one character per byte. `name` must
+   * be in lower case.
    */
   get(name: string): string | undefined {
     for (const field of this.#fields) {
@@ -67,6 +67,7 @@ function faultOf(fields: readonly HeaderField[]): string | undefined {
     if (seen & (1 << role)) return `${name} twice`;
     seen |= 1 << role;
   }
+
   const required = (1 << FieldRole.method) | (1 << FieldRole.scheme) | (1 << FieldRole.path);
   if ((seen & required) !== required) return ":method, :scheme or :path is missing";
   return firstOf(fields, FieldRole.path) === "" ? ":path is empty" : undefined;

@@ -49,9 +49,7 @@ const tokensPerRequest = 8;
 const recentRequestsMax = 4;
 /** An eviction visits all streams, so it frees at least this part of the connection's bytes. */
 const evictedShareMin = 1 / 16;
-/**
- * A longer header list counts as an unfinished request until its stream closes, and is not cached.
- */
+/** A longer header list is not cached, and counts as unfinished until its stream closes. */
 const typicalHeadBytesMax = 16_384;
 
 interface RoutedRequest {
@@ -71,6 +69,7 @@ export class Requests implements StreamHost {
   readonly #windows: StreamWindows;
   readonly #unfinished: Account;
   readonly #calls: Account;
+
   readonly #fragment: Fragment = { from: 0, to: 0 };
   readonly #recentRoutes: RoutedRequest[] = [];
   #request = noRequest;
@@ -87,6 +86,7 @@ export class Requests implements StreamHost {
     this.#streams = parts.streams;
     this.#window = parts.window;
     this.#windows = new StreamWindows(parts);
+
     this.#unfinished = memory.unfinishedRequests.open({
       group,
       reclaim: (bytes) => this.#evict(bytes, (stream) => stream.headBytes + stream.unfinishedBytes),
@@ -123,21 +123,22 @@ export class Requests implements StreamHost {
   checkAssembly(frame: Frame): void {
     const openId = this.#assembly.streamId;
     const continues = frame.type === FrameType.continuation;
-    if (openId === 0 ? continues : !continues || frame.streamId !== openId) {
-      throw protocolFault("missing or unexpected CONTINUATION");
-    }
+    const isAllowed = openId === 0 ? !continues : continues && frame.streamId === openId;
+    if (!isAllowed) throw protocolFault("missing or unexpected CONTINUATION");
   }
 
   onHeaders(frame: Frame): void {
     if (frame.streamId % 2 === 0) {
       throw protocolFault("HEADERS on a stream that is not the client's");
     }
+
     stripPadding(frame, this.#fragment, true);
     const { from, to } = this.#fragment;
     if (!(frame.flags & Flag.endHeaders)) {
       this.#assembly.start(frame, this.#fragment);
       return;
     }
+
     if (to - from > this.#parts.limits.headerBlockBytesMax) {
       throw new ConnectionFault(ErrorCode.enhanceYourCalm, "header block too large");
     }
@@ -150,9 +151,10 @@ export class Requests implements StreamHost {
     const block = this.#assembly.append(frame);
     this.#unfinished.release(this.#assemblyBytes);
     this.#assemblyBytes = 0;
+
     if (block === undefined) {
-      // Rejecting an incomplete block ends the whole connection. So one that already has as much
-      // may exceed the limit, and loses only the call when the block is complete.
+      // Rejecting an incomplete block ends the whole connection. So a connection that already uses
+      // this many bytes may exceed the limit, and loses only the call when the block is complete.
       const { bytes } = this.#assembly;
       if (this.#unfinished.take(bytes)) {
         this.#assemblyBytes = bytes;
@@ -161,6 +163,7 @@ export class Requests implements StreamHost {
       }
       return;
     }
+
     const inList = this.#decoder.decode(block, 0, block.length);
     this.#onBlock(id, inList, this.#assembly.ended);
   }
@@ -168,13 +171,16 @@ export class Requests implements StreamHost {
   onData(frame: Frame): void {
     const { streamId } = frame;
     if (streamId === 0) throw protocolFault("DATA on the connection");
+
     const length = frame.to - frame.from;
     if (!this.#window.take(length)) {
       throw new ConnectionFault(ErrorCode.flowControlError, "DATA beyond the connection window");
     }
+
     stripPadding(frame, this.#fragment, false);
     const ended = (frame.flags & Flag.endStream) !== 0;
     if (this.#fragment.from === this.#fragment.to && !ended) this.#parts.idleFrames.take(1);
+
     const stream = this.#streams.open.get(streamId);
     if (stream === undefined) this.#onLateFrame(streamId, "DATA");
     else this.#onBody(stream, frame, length, ended);
@@ -185,12 +191,14 @@ export class Requests implements StreamHost {
     if (frame.to - frame.from !== 4) throw sizeFault("WINDOW_UPDATE is not 4 bytes long");
     this.#parts.idleFrames.take(1);
     const increment = uint32BeAt(frame.bytes, frame.from) & windowBytesMax;
+
     const { streamId } = frame;
     if (streamId === 0) {
       if (increment === 0) throw protocolFault("WINDOW_UPDATE of 0");
       this.#parts.sender.onConnectionWindow(increment);
       return;
     }
+
     const stream = this.#streams.open.get(streamId);
     if (stream === undefined) {
       this.#requireUsed(streamId, "WINDOW_UPDATE");
@@ -204,12 +212,14 @@ export class Requests implements StreamHost {
   onReset(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("RST_STREAM is not 4 bytes long");
     if (frame.streamId === 0) throw protocolFault("RST_STREAM on the connection");
+
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) {
       this.#requireUsed(frame.streamId, "RST_STREAM");
       this.#parts.idleFrames.take(1);
       return;
     }
+
     this.#parts.resets.onPeerReset(stream);
     this.#abort(stream, ClosedBy.peerReset);
   }
@@ -218,6 +228,7 @@ export class Requests implements StreamHost {
     if (frame.streamId === 0) throw protocolFault("PRIORITY on the connection");
     this.#parts.idleFrames.take(1);
     if (frame.to - frame.from === 5) return;
+
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) throw sizeFault("PRIORITY is not 5 bytes long");
     this.#violation(stream, ErrorCode.frameSizeError);
@@ -233,9 +244,7 @@ export class Requests implements StreamHost {
     }
   }
 
-  /**
-   * Releases responses that are not read, and restores the windows; called about once per second.
-   */
+  /** Releases unread responses, and restores the windows. Call it about once per second. */
   sweep(nowMs: number, elapsedMs: number): void {
     const { cancel, enhanceYourCalm } = ErrorCode;
     for (const stream of this.#parts.sender.unread(nowMs, elapsedMs)) {
@@ -266,6 +275,7 @@ export class Requests implements StreamHost {
     if (stream.remoteEnded) return;
     stream.bufferedBytes = bufferedBytes;
     stream.missingBytes = missingBytes;
+
     this.#windows.reduceIfHeavy(this.#requestBytes);
     this.#windows.raiseIfLimiting(stream);
     this.#windows.update(stream);
@@ -275,6 +285,7 @@ export class Requests implements StreamHost {
     stream.bufferedBytes = 0;
     stream.missingBytes = 0;
     if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
+
     if (stream.unfinishedBytes === 0) return;
     this.#unfinished.release(stream.unfinishedBytes);
     stream.unfinishedBytes = 0;
@@ -324,6 +335,7 @@ export class Requests implements StreamHost {
     if (isLargestFirst) streams.sort((a, b) => bytesOf(a) - bytesOf(b));
     const usedBytes = streams.reduce((sum, stream) => sum + bytesOf(stream), 0);
     let left = Math.max(bytes, evictedShareMin * usedBytes);
+
     for (const stream of streams.reverse()) {
       if (left <= 0) return;
       left -= bytesOf(stream);
@@ -341,6 +353,7 @@ export class Requests implements StreamHost {
     if (stream !== undefined) this.#onTrailers(stream, inList, ended);
     else if (id <= this.#streams.lastId) this.#onLateFrame(id, "HEADERS");
     else this.#onRequest(id, inList, ended);
+
     if (this.#headBytes === 0) return;
     this.#request = noRequest;
     this.#decoder.forget();
@@ -355,15 +368,18 @@ export class Requests implements StreamHost {
       this.#streams.close(id, ClosedBy.ourReset);
       return;
     }
+
     this.#parts.idleFrames.addTokens(tokensPerRequest);
     const stream = new Http2Stream(id, this, this.#parts.sender, ended);
     stream.headBytes = this.#headBytes;
     this.#parts.resets.onOpened(stream);
+
     const isFull = this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax;
     if (isFull || !this.countCall(stream, bytesPerCall)) {
       this.#parts.handler.reject(this.#request.head, stream);
       return;
     }
+
     this.#streams.open.set(id, stream);
     const receiver = this.#request.route.open(stream, ended);
     if (!stream.closed) stream.receiver = receiver;
@@ -375,15 +391,17 @@ export class Requests implements StreamHost {
     return listBytes > typicalHeadBytesMax ? listBytes : 0;
   }
 
-  // Sets `#request` for the decoded block, unless it is rejected.
+  /** Sets `#request` for the decoded block. @returns an error code if the request is rejected. */
   #rejectionOf(inList: boolean): ErrorCode | undefined {
     if (this.#rejectsNewStreams) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
+
     // Clients repeat a few header lists: reuse head and route of the last requests.
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count)) {
       this.#request = this.#routedRequest();
     }
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
+
     const isHeld = this.#headBytes === 0 || this.#unfinished.take(this.#headBytes);
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
@@ -392,10 +410,12 @@ export class Requests implements StreamHost {
     const { fields, count } = this.#decoder;
     const recent = this.#recentRoutes.find(({ head }) => head.matches(fields, count));
     if (recent !== undefined) return recent;
+
     const head = new RequestHead(fields.slice(0, count));
     const { handler, isSecure, caller } = this.#parts;
     const route = head.fault === undefined ? handler.route(head, isSecure, caller) : noRoute;
     const request = { head, route };
+
     if (this.#headBytes === 0) this.#recentRoutes.push(request);
     if (this.#recentRoutes.length > recentRequestsMax) this.#recentRoutes.shift();
     return request;
@@ -407,6 +427,7 @@ export class Requests implements StreamHost {
       this.#violation(stream, violation);
       return;
     }
+
     stream.remoteEnded = true;
     stream.receiver?.onData(noBytes, 0, 0, true);
   }
@@ -425,6 +446,7 @@ export class Requests implements StreamHost {
       this.#violation(stream, stream.remoteEnded ? streamClosed : flowControlError);
       return;
     }
+
     if (ended) stream.remoteEnded = true;
     stream.receiver?.onData(frame.bytes, this.#fragment.from, this.#fragment.to, ended);
   }
@@ -475,6 +497,7 @@ export class Requests implements StreamHost {
     stream.closed = true;
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
+
     this.settle(stream);
     if (stream.headBytes > 0) this.#unfinished.release(stream.headBytes);
     if (stream.callBytes > 0) this.#calls.release(stream.callBytes);
@@ -482,6 +505,7 @@ export class Requests implements StreamHost {
     stream.headBytes = 0;
     stream.callBytes = 0;
     stream.isStreamCall = false;
+
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.

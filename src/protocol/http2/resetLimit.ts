@@ -27,7 +27,8 @@ export class ResetLimit {
   }
 
   onOpened(stream: Http2Stream): void {
-    if (this.#openedCount++ % streamsPerClockReading === 0) this.#readClock();
+    if (this.#openedCount % streamsPerClockReading === 0) this.#readClock();
+    this.#openedCount++;
     stream.openedMs = this.#nowMs;
   }
 

@@ -4,9 +4,7 @@ import { headerTableBytes, staticTable } from "./hpackTable.ts";
 
 export type FieldPair = readonly [name: string, value: string];
 
-/**
- * Encodes fields as literals that no table stores; the same bytes are valid on every connection.
- */
+/** Encodes fields as literals that no table stores, so they are valid on every connection. */
 export function literalFields(fields: readonly FieldPair[]): Buffer {
   return Buffer.concat(fields.map(([name, value]) => literal(name, value, 0x00, 4)));
 }
@@ -73,28 +71,30 @@ export class ResponseBlocks {
     // Only a smaller table must be acknowledged in the next block (RFC 7541, 4.2); a larger one has
     // no use here.
     if (bytes >= this.#tableBytes) return;
+
     this.#tableBytes = bytes;
-    // If the table is too small for both fields, stop using it: simple, and no known peer does
-    // this.
+    // For simplicity, a table too small for both fields is not used at all. No known peer asks for
+    // such a table.
     if (bytes < this.#defaultFields.tableBytes) this.#useTable = false;
     this.#update = integer(this.#useTable ? bytes : 0, 0x20, 5);
   }
 
-  /** `:status 200` and the usual header. */
+  /** Encodes `:status 200` and the usual header. */
   head(): Uint8Array {
     if (this.#isSettled) return this.#indexedHead;
     return Buffer.concat([this.#takeUpdate(), statusOkBlock, this.#header()]);
   }
 
   /**
-   * Head and trailers in one block: `status`, the usual header, then `fields` from `literalFields`.
+   * Encodes head and trailers in one block: `status`, the usual header, and then `fields`, which
+   * come from `literalFields`.
    */
   headWith(status: number, fields: Uint8Array): Uint8Array {
     const statusBlock = status === 200 ? statusOkBlock : literal(":status", `${status}`, 0x00, 4);
     return Buffer.concat([this.#takeUpdate(), statusBlock, this.#header(), fields]);
   }
 
-  /** Only the default trailer. */
+  /** Encodes only the default trailer. */
   trailers(): Uint8Array {
     if (this.#isSettled) return newestIndex;
     if (!this.#useTable) return this.trailersWith(this.#defaultFields.trailer.literal);
@@ -103,7 +103,7 @@ export class ResponseBlocks {
     return this.trailersWith(this.#defaultFields.trailer.inserting);
   }
 
-  /** Trailers from `literalFields`. */
+  /** Makes a block of trailers that come from `literalFields`. */
   trailersWith(fields: Uint8Array): Uint8Array {
     return this.#update.length === 0 ? fields : Buffer.concat([this.#takeUpdate(), fields]);
   }
@@ -144,9 +144,13 @@ function text(value: string): Buffer {
 function integer(value: number, mark: number, prefixBits: number): Buffer {
   const prefixMax = (1 << prefixBits) - 1;
   if (value < prefixMax) return Buffer.from([mark | value]);
+
   const bytes = [mark | prefixMax];
   let rest = value - prefixMax;
-  for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 128);
+  while (rest >= 128) {
+    bytes.push((rest % 128) | 128);
+    rest = Math.floor(rest / 128);
+  }
   bytes.push(rest);
   return Buffer.from(bytes);
 }

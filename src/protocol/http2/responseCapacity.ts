@@ -24,7 +24,7 @@ export class ServerResponseCapacity {
   readonly waiting = new Set<ResponseCapacity>();
   /** Whether, at the last sweep, a call waited for the responses of other connections. */
   isContended = false;
-  /** For how long one connection has waited so without starting any response. */
+  /** The longest time for which a connection has waited for others without starting a response. */
   longestWaitMs = 0;
   #isWaking = false;
 
@@ -32,16 +32,14 @@ export class ServerResponseCapacity {
     this.budget = new SharedBudget(bytesMax);
   }
 
-  /**
-   * Whether a response may start if its connection has `ownBytes` unread, and the others
-   * `otherBytes`.
-   */
+  /** Whether a response may start, given the unread bytes of its own and the other connections. */
   fits(bytes: number, waiter: CapacityWaiter, ownBytes: number, otherBytes: number): boolean {
     const { usedMax } = this.budget;
     const freeBytes = usedMax - ownBytes - otherBytes;
     // If necessary, a small response takes its memory from a heavier client.
     if (bytes <= smallResponseBytes) return ownBytes <= Math.max(smallResponseBytes, freeBytes);
     if (waiter.isWrite === true && freeBytes - bytes >= usedMax / 2) return true;
+
     const reserveBytes = (waiter.isStreamed ? 2 : 1) * reserveShare * usedMax;
     const neededBytes = ownBytes + (1 + headroomShare) * bytes + reserveBytes;
     return neededBytes <= freeBytes || ownBytes + otherBytes <= smallResponseBytes;
@@ -60,6 +58,7 @@ export class ServerResponseCapacity {
 
   sweep(nowMs: number): void {
     this.budget.reclaimExcess();
+
     this.isContended = false;
     this.longestWaitMs = 0;
     for (const connection of this.waiting) {
@@ -67,6 +66,7 @@ export class ServerResponseCapacity {
       this.isContended ||= waitMs !== undefined;
       this.longestWaitMs = Math.max(this.longestWaitMs, waitMs ?? 0);
     }
+
     // The limit may have risen.
     this.wakeLater();
   }
@@ -80,7 +80,7 @@ export interface ResponseCapacityOptions {
   drop(bytes: number): void;
 }
 
-/** The part of one connection. */
+/** One connection's part of the capacity. */
 export class ResponseCapacity {
   readonly #server: ServerResponseCapacity;
   readonly #account: Account;
@@ -95,6 +95,7 @@ export class ResponseCapacity {
       this.#bytesToDrop = 0;
       drop(bytes);
     };
+
     this.#server = server;
     this.#takenBytesMax = inFlightFactor * bytesMax;
     this.#account = server.budget.open({
@@ -105,11 +106,14 @@ export class ResponseCapacity {
         this.#bytesToDrop = Math.max(this.#bytesToDrop, bytes);
       },
     });
-    this.#queue = new ResponseQueue(
-      (bytes, waiter) =>
-        (waiter.hasOwnLimit === true || fitsConnection(bytes, waiter, this.bytes, bytesMax)) &&
-        server.fits(bytes, waiter, this.bytes, server.budget.used - this.bytes),
-    );
+
+    this.#queue = new ResponseQueue((bytes, waiter) => {
+      const fitsOwnLimit =
+        waiter.hasOwnLimit === true || fitsConnection(bytes, waiter, this.bytes, bytesMax);
+      return (
+        fitsOwnLimit && server.fits(bytes, waiter, this.bytes, server.budget.used - this.bytes)
+      );
+    });
   }
 
   get bytes(): number {
@@ -144,9 +148,7 @@ export class ResponseCapacity {
     this.#server.wakeLater();
   }
 
-  /**
-   * Continues the calls that fit. The connection's other calls then wait behind other connections.
-   */
+  /** Continues the calls that fit. The remaining ones then wait behind other connections. */
   wake(): void {
     if (this.#queue.wake() === 0) return;
     this.#stopWaiting();
@@ -160,8 +162,13 @@ export class ResponseCapacity {
     const isWaiting = this.#queue.some(
       (bytes, waiter) => !server.fits(bytes, waiter, 0, otherBytes),
     );
-    this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? nowMs) : undefined;
-    return this.#waitingSinceMs === undefined ? undefined : nowMs - this.#waitingSinceMs;
+    if (!isWaiting) {
+      this.#waitingSinceMs = undefined;
+      return undefined;
+    }
+
+    this.#waitingSinceMs ??= nowMs;
+    return nowMs - this.#waitingSinceMs;
   }
 
   close(): void {

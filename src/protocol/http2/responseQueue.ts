@@ -4,10 +4,7 @@
 
 /** Responses up to this size take too little memory to wait for other clients. */
 export const smallResponseBytes = 16_384;
-/**
- * Responses that cannot wait, such as those to writes, may exceed a connection's limit by this
- * factor.
- */
+/** Responses that cannot wait, as to writes, may exceed a connection's limit by this factor. */
 export const inFlightFactor = 2;
 /** A connection starts no large read above this share of its limit. */
 const largeResponseShare = 1 / 4;
@@ -15,29 +12,26 @@ const largeResponseShare = 1 / 4;
 export interface CapacityWaiter {
   /** Whether its response is read again as the client receives it, and so may stay for long. */
   readonly isStreamed?: boolean;
-  /**
-   * Whether it is a stream that limits its own backlog, and so waits only for the server's memory.
-   */
+  /** Whether it is a stream that limits its own backlog, and so waits only for server memory. */
   readonly hasOwnLimit?: boolean;
-  /**
-   * Whether it is the response to a write, which may use the memory that large reads leave free.
-   */
+  /** Whether it responds to a write, and so may use the memory that large reads leave free. */
   readonly isWrite?: boolean;
-  /** It may ask for capacity again. */
+  /** Called when the waiter may ask for capacity again. */
   onCapacity(): void;
 }
 
 export type Fits = (bytes: number, waiter: CapacityWaiter) => boolean;
 
 /** Whether a connection with `unreadBytes` may start a response within its own limit. */
-export const fitsConnection = (
+export function fitsConnection(
   bytes: number,
   waiter: CapacityWaiter,
   unreadBytes: number,
   bytesMax: number,
-): boolean =>
-  unreadBytes <
-  (bytes > smallResponseBytes && waiter.isWrite !== true ? largeResponseShare : 1) * bytesMax;
+): boolean {
+  const isLargeRead = bytes > smallResponseBytes && waiter.isWrite !== true;
+  return unreadBytes < (isLargeRead ? largeResponseShare * bytesMax : bytesMax);
+}
 
 interface Waiting {
   readonly bytes: number;
@@ -47,8 +41,8 @@ interface Waiting {
 export class ResponseQueue<Key> {
   readonly #fits: Fits;
   /**
-   * By the logarithm of the size, so that none waits behind a much larger one. Longest-waiting
-   * first.
+   * The waiting calls, grouped by the logarithm of their size, so that none waits behind a much
+   * larger one. Each group is in the order of arrival.
    */
   readonly #bySize: (Map<Key, Waiting> | undefined)[] = [];
   #length = 0;
@@ -64,6 +58,7 @@ export class ResponseQueue<Key> {
   /** @returns true if the call must wait. */
   join(call: Key, bytes: number, waiter: CapacityWaiter): boolean {
     if (this.#fits(bytes, waiter)) return false;
+
     this.leave(call);
     const size = Math.ceil(Math.log2(Math.max(1, bytes / smallResponseBytes)));
     this.#bySize[size] ??= new Map();
@@ -89,18 +84,19 @@ export class ResponseQueue<Key> {
   }
 
   /**
-   * Continues the calls that fit, the smallest first. Do not call it while a response is being
-   * sent.
+   * Continues the calls that fit, smallest first. Do not call it while sending a response.
    * @returns their number.
    */
   wake(): number {
     let count = 0;
     for (const calls of this.#bySize) {
       if (calls === undefined) continue;
+
       // A call that finds no capacity again moves to the end, and is not asked twice.
       let left = calls.size;
       for (const [call, { bytes, waiter }] of calls) {
-        if (left-- === 0 || !this.#fits(bytes, waiter)) break;
+        if (left === 0 || !this.#fits(bytes, waiter)) break;
+        left--;
         this.leave(call);
         waiter.onCapacity();
         count++;

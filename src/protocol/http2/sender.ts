@@ -22,10 +22,7 @@ import type { ResponseCapacity } from "./responseCapacity.ts";
 import { smallResponseBytes } from "./responseQueue.ts";
 import { type Ending, type Http2Stream, Schedule } from "./stream.ts";
 
-/**
- * Idle-frame tokens for each DATA frame, since the peer may respond to it with window updates and a
- * ping.
- */
+/** Idle-frame tokens for each DATA frame, which may cause window updates and a ping. */
 const tokensPerDataFrame = 4;
 
 export interface SenderHost {
@@ -42,6 +39,7 @@ export class Sender {
   readonly #memory: ClientMemory;
   readonly #responses: ResponseCapacity;
   readonly #idleFrames: TokenBucket;
+
   readonly #ready = new Fifo<Http2Stream>();
   readonly #blockedStreams = new Set<Http2Stream>();
   #drained: Http2Stream[] = [];
@@ -83,12 +81,13 @@ export class Sender {
       this.#respondImmediately(stream, prefix, body);
       return true;
     }
+
     if (!this.write(stream, prefix, body)) return false;
     this.end(stream, { kind: "default" });
     return true;
   }
 
-  /** Always queued: the response is too long for one turn. */
+  /** Always queues the parts, since such a response is too long for one turn. */
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
     const queue = this.#queueFor(stream, prefix.length + totalBytes(parts));
     queue?.push(prefix);
@@ -104,10 +103,12 @@ export class Sender {
       queue?.push(body);
       return queue !== undefined;
     }
+
     this.#sendHead(stream);
     const at = this.#out.begin(FrameType.data, 0, stream.id, length);
     this.#out.chunk.set(prefix, at);
     this.#out.chunk.set(body, at + prefix.length);
+
     this.#spend(stream, length);
     this.#host.onOutput();
     return true;
@@ -138,6 +139,7 @@ export class Sender {
   discard(stream: Http2Stream): void {
     if (stream.reservedBytes > 0) this.#responses.release(stream.reservedBytes);
     stream.reservedBytes = 0;
+
     if (stream.queue === undefined) return;
     this.#responses.release(stream.queue.length);
     stream.queue.clear();
@@ -197,16 +199,20 @@ export class Sender {
   unread(nowMs: number, elapsedMs: number): readonly Http2Stream[] {
     const unread: Http2Stream[] = [];
     const { stallMsMax, contendedStallMsMax } = this.#memory.limits;
+
     const look = (stream: Http2Stream, isStarved: boolean): void => {
       if (stream.closed) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
       stream.stalledBytes = stream.backlogBytes;
+
       const isOpenEnded = stream.ending === undefined && stream.reservedBytes === 0;
       const isInTheWay = this.#responses.isInTheWay && stream.responseBytes > smallResponseBytes;
-      const msMax = isInTheWay ? contendedStallMsMax : isOpenEnded ? Infinity : stallMsMax;
+      const uncontendedMsMax = isOpenEnded ? Infinity : stallMsMax;
+      const msMax = isInTheWay ? contendedStallMsMax : uncontendedMsMax;
       if (nowMs >= stream.readDeadlineMs || stream.stalledMs > msMax) unread.push(stream);
     };
+
     for (const stream of this.#blockedStreams) look(stream, true);
     // A socket that accepts nothing has its own limit.
     this.#ready.visit((stream) => look(stream, this.#window <= 0));
@@ -232,6 +238,7 @@ export class Sender {
     const trailers = this.#blocks.trailers();
     const length = prefix.length + body.length;
     const total = 3 * frameHeaderBytes + head.length + length + trailers.length;
+
     let at = this.#out.reserve(total);
     const chunk = this.#out.chunk;
     at = writeFrameHeader(chunk, at, FrameType.headers, Flag.endHeaders, id, head.length);
@@ -241,6 +248,7 @@ export class Sender {
     chunk.set(body, at + prefix.length);
     at = writeFrameHeader(chunk, at + length, FrameType.headers, lastFlags, id, trailers.length);
     chunk.set(trailers, at);
+
     this.#spend(stream, length);
     this.#host.onResponseSent(stream);
     this.#host.onOutput();
@@ -261,6 +269,7 @@ export class Sender {
   /** Counts bytes that the caller then queues. @returns undefined if they exceed the limit. */
   #queueFor(stream: Http2Stream, length: number): ByteQueue | undefined {
     if (!this.#responses.take(length)) return undefined;
+
     this.#sendHead(stream);
     if (stream.schedule === Schedule.none) this.#schedule(stream);
     this.#host.onOutput();
@@ -289,6 +298,7 @@ export class Sender {
     const queue = stream.queue;
     stream.schedule = Schedule.none;
     if (queue === undefined) return;
+
     const streamWindow = this.#initialWindow + stream.sendCredit;
     const length = Math.min(queue.length, framePayloadBytesMax, this.#window, streamWindow);
     if (length > 0) {
@@ -298,6 +308,7 @@ export class Sender {
       stream.stalledMs = 0;
       this.#spend(stream, length);
     }
+
     if (queue.length <= stream.notifyAtBytes) this.#drained.push(stream);
     if (queue.length > 0) this.#schedule(stream);
     else if (stream.ending !== undefined) this.#finish(stream, stream.ending);
@@ -309,6 +320,7 @@ export class Sender {
       this.#host.onResponseSent(stream);
       return;
     }
+
     const isDefault = ending.kind === "default";
     if (isDefault) this.#sendHead(stream);
     const block = isDefault ? this.#blocks.trailers() : this.#lastBlock(stream, ending);

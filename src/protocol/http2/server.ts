@@ -68,6 +68,7 @@ export class Http2Server {
       socket.destroy();
       return;
     }
+
     this.#host.memory.divideAmong(this.#connections.size + 1);
     const connection = new Connection(socket, this.#host, callerName);
     this.#connections.add(connection);
@@ -95,11 +96,13 @@ export class Http2Server {
       this.#cancelSweep = undefined;
       done();
     };
+
     for (const connection of [...this.#connections]) connection.drain();
     if (this.#connections.size === 0) {
       this.#onEmpty();
       return;
     }
+
     if (graceMs > 0) cancel = this.#options.timers.after(graceMs, () => this.#destroyAll());
     else this.#destroyAll();
   }
@@ -134,6 +137,7 @@ export class Http2Server {
     this.#host.memory.sweep(nowMs);
     this.#host.memory.divideAmong(this.#connections.size);
     for (const connection of [...this.#connections]) connection.sweep(nowMs, elapsedMs);
+
     this.#cancelSweep = undefined;
     if (this.#connections.size > 0) this.#planSweep();
   }

@@ -11,7 +11,7 @@ export interface ConnectionCaller {
   /** Name in the verified certificate; undefined if the listener does not accept it as a user. */
   readonly name: string | undefined;
   readonly address: string;
-  /** For the methods that need the whole certificate. */
+  /** The socket, for the methods that need the whole certificate. */
   readonly socket?: object;
 }
 
@@ -129,7 +129,7 @@ export class Http2Stream {
   schedule: Schedule = Schedule.none;
   notifyAtBytes = -1;
   closed = false;
-  /** For a complete response: time without window, and the bytes that were left. */
+  /** How long the response has had no window, and its backlog at the last check. */
   stalledMs = 0;
   stalledBytes = 0;
   /** Time by the server's clock when the client gives up. */
@@ -167,8 +167,7 @@ export class Http2Stream {
   }
 
   /**
-   * Counts bytes as an unread response until the stream closes, for a response that is written in
-   * portions.
+   * Counts bytes as unread until the stream closes, for a response that is written in portions.
    * @returns false as `respond` does.
    */
   reserve(bytes: number): boolean {
@@ -194,14 +193,12 @@ export class Http2Stream {
     return true;
   }
 
-  /** The same for one message of many. */
+  /** Like `respondInParts`, for one message of many. */
   writeInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
     return this.closed || this.#sender.writeInParts(this, prefix, parts);
   }
 
-  /**
-   * @returns true if a response of this size must wait until clients have received earlier ones.
-   */
+  /** Whether a response of this size must wait until clients have received earlier ones. */
   mustWait(bytes: number, waiter: CapacityWaiter): boolean {
     return !this.closed && this.#host.mustWait(this, bytes, waiter);
   }
@@ -214,10 +211,7 @@ export class Http2Stream {
     return this.closed || this.#sender.write(this, prefix, body);
   }
 
-  /**
-   * Sends a custom head instead of the usual one; `fields` (see `literalFields`) start with
-   * :status.
-   */
+  /** Sends a custom head. Its `fields` come from `literalFields`, and start with :status. */
   begin(fields: Uint8Array): void {
     if (!this.closed) this.#sender.begin(this, fields);
   }
@@ -277,9 +271,7 @@ export class Http2Stream {
     return this.closed || this.#host.countStreamCall(this);
   }
 
-  /**
-   * Counts a complete request as credit until the stream closes, which delays further long ones.
-   */
+  /** Counts a complete request as credit until the stream closes, to delay further long ones. */
   withholdWindow(bytes: number): void {
     if (!this.closed && bytes > this.initialWindowBytes) this.#host.withhold(this, bytes);
   }

@@ -3,7 +3,7 @@ import type { Http2Stream } from "./stream.ts";
 
 /** How a stream was closed. This decides how to treat a late frame for it (RFC 9113, 5.1). */
 export const ClosedBy = {
-  /** No longer known, or the id was skipped. */
+  /** The stream is no longer remembered, or its ID was skipped. */
   unknown: 0,
   /** Both sides ended it. */
   ends: 1,
@@ -32,7 +32,7 @@ export class StreamTable {
     this.#nextClosedIndex = (slot + 1) % closedStreamsMax;
   }
 
-  /** For an id up to `lastId` whose stream is not open. */
+  /** @param id at most `lastId`, of a stream that is not open. */
   closedBy(id: number): ClosedBy {
     const slot = this.#closedIds.lastIndexOf(id);
     return slot < 0 ? ClosedBy.unknown : ((this.#closedBy[slot] ?? 0) as ClosedBy);

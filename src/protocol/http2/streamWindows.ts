@@ -27,19 +27,19 @@ export interface StreamWindowsParts {
 }
 
 /**
- * A sweep refills a connection's window below this part of a new connection's, so not after every
- * request.
+ * A sweep refills a connection's window only below this share of a new connection's, so that not
+ * every request causes an update.
  */
 const idleWindowShareMin = 15 / 16;
 
 export class StreamWindows implements CreditWaiter {
   readonly #parts: StreamWindowsParts;
-  /** Longest-waiting first. */
+  /** The streams that wait for credit, in the order of their arrival. */
   readonly #waiting = new Set<Http2Stream>();
   #creditBytes = 0;
   /** Whether the initial window is the least one because the connection holds too much. */
   #isHeavy = false;
-  /** As last announced. */
+  /** The initial window of streams, as last announced. */
   initialBytes = initialWindowBytes;
 
   constructor(parts: StreamWindowsParts) {
@@ -57,6 +57,7 @@ export class StreamWindows implements CreditWaiter {
     );
     const increment = freeBytes - this.#windowOf(stream);
     const lacking = this.#lackingBytes(stream);
+
     if (lacking <= 0) {
       if (increment * 2 >= initialBytes) this.#enlarge(stream, increment);
     } else if (lacking <= increment) {
@@ -102,6 +103,7 @@ export class StreamWindows implements CreditWaiter {
         this.withhold(stream, stream.bufferedBytes);
         this.#grant(stream, bytes);
       }
+
       this.#waiting.delete(stream);
       stream.waitsForWindow = false;
     }
@@ -122,6 +124,7 @@ export class StreamWindows implements CreditWaiter {
     const isSender = 2 * window.demandBytes >= equalBytes;
     const share = isSender ? Math.min(limits.connectionWindowBytes, windows.addSender(this)) : 0;
     windows.release(this, window.leftBytes - equalBytes);
+
     // The window for messages with credit is used up by them, so it needs nothing from the pool.
     window.expectedBytes = Math.min(window.expectedBytes, this.#creditBytes);
     const extraBytes = hasSpareWindow
@@ -131,15 +134,13 @@ export class StreamWindows implements CreditWaiter {
     out.windowUpdate(0, window.replenish(Math.max(equalBytes, bytes)));
   }
 
-  /**
-   * Raises the initial window if it is too small for the stream's message only because of idle
-   * connections.
-   */
+  /** Raises the initial window if only idle connections make it too small for this message. */
   raiseIfLimiting(stream: Http2Stream): void {
     if (this.initialBytes === initialWindowBytes || this.#isHeavy) return;
     const messageBytes = stream.bufferedBytes + stream.missingBytes;
     // A message above the largest initial window needs credit in any case.
     if (messageBytes < this.initialBytes / 2 || messageBytes > initialWindowBytes) return;
+
     const { memory } = this.#parts;
     const bytes = streamWindowOf(memory.windows.addSender(this));
     if (bytes > this.initialBytes && !memory.isShort) this.#setInitial(bytes);
@@ -153,6 +154,7 @@ export class StreamWindows implements CreditWaiter {
   reduceIfHeavy(requestBytes: number): void {
     if (this.#isHeavy || requestBytes <= initialWindowBytes) return;
     if (requestBytes <= 2 * this.#creditBytesMax && !this.#parts.memory.isShort) return;
+
     this.#isHeavy = true;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
@@ -167,14 +169,18 @@ export class StreamWindows implements CreditWaiter {
    */
   sweep(requestBytes: number): void {
     this.onTurn();
+
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
     memory.windows.release(this, window.leftBytes - this.#equalBytes);
-    if (this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax)) {
-      return;
-    }
+
+    const holdsTooMuch =
+      this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax);
+    if (holdsTooMuch) return;
+
     this.#isHeavy = false;
     this.#setInitial(Math.max(this.initialBytes, memory.streamWindowBytes));
+
     if (window.leftBytes >= idleWindowShareMin * this.#equalBytes) return;
     window.isLow = true;
     this.#parts.onOutput();

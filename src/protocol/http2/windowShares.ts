@@ -38,8 +38,7 @@ export class WindowShares {
   }
 
   /**
-   * A connection gets only a part of what the others have left, so the pool is not emptied by a
-   * few.
+   * A connection gets only a part of what the others have left, so a few cannot empty the pool.
    * @returns its enlargement: at most `wantedBytes`.
    */
   enlarge(connection: object, wantedBytes: number): number {
@@ -50,9 +49,7 @@ export class WindowShares {
     return bytes;
   }
 
-  /**
-   * Returns the connection's enlargement to the pool, except for the bytes that it can still send.
-   */
+  /** Returns the connection's enlargement to the pool, except for what it can still send. */
   release(connection: object, unusedBytes: number): void {
     const heldBytes = this.#enlargements.get(connection);
     if (heldBytes !== undefined && unusedBytes < heldBytes) {

@@ -32,7 +32,7 @@ const untrustedProxy =
 export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
   readonly socketPath?: string | undefined;
-  /** Applies to https and wss URLs. */
+  /** The TLS options for https and wss URLs. */
   readonly tls?: ConnectionOptions | undefined;
   /** Default: the system's resolver. */
   readonly resolve?: (host: string) => Promise<readonly LookupAddress[]>;
@@ -62,6 +62,7 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
 
   const note = options.socketPath ? "" : ignoredProxyNote(url, options.proxy ?? defaultProxy());
   if (note === "") return await dialServer(url, options);
+
   const onStep = (text: string): void => options.onStep?.(withNote(text, note));
   return await dialServer(url, { ...options, onStep }).catch((error: Error) => {
     if (error === options.signal?.reason) throw error;
@@ -83,17 +84,20 @@ export async function dialBytes(url: URL, options: DialOptions): Promise<Socket 
   });
 }
 
-/** A tunnel's own connection may have added it, or another caller of the same lookup. */
+/** Adds the note unless a tunnel's own connection, or another caller of the same lookup, has. */
 const withNote = (text: string, note: string): string => (text.includes(note) ? text : text + note);
 
 async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
   const { tunnel } = options;
   const socket = await openStream(url, options);
   if (!usesTls(url)) return socket;
+
   return await startTls(socket, url, options).catch(async (direct: Error) => {
     // A proxy without HTTP/2 ends the handshake before it presents its certificate.
     const lacksHttp2 = errorCode(direct) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
-    if (tunnel === undefined || !(lacksHttp2 || hasUnknownIssuer(direct))) throw direct;
+    const mayBeProxy = lacksHttp2 || hasUnknownIssuer(direct);
+    if (tunnel === undefined || !mayBeProxy) throw direct;
+
     return await dialTunnel(url, tunnel, options).catch((error: Error) => {
       if (!(error instanceof TunnelError)) throw error;
       // A server with HTTP/2 at a URL without a path is more likely a member with another CA.
@@ -132,6 +136,7 @@ async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<Tun
   const { url } = route;
   const onStep = (text: string): void => options.onStep?.(new TunnelError(url.href, text).message);
   const own = { ...options, tunnel: undefined, tls: usesTls(url) ? outerTls() : {}, onStep };
+
   try {
     return await requestTunnel(route, async (upgrade) => {
       const outer = await dial(url, own);
@@ -153,6 +158,7 @@ async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<Tun
 async function openStream(url: URL, options: DialOptions = {}): Promise<Socket> {
   options.signal?.throwIfAborted();
   if (options.socketPath) return await connectDirectly(url, options);
+
   const rules = options.proxy ?? defaultProxy();
   const proxy = rules && proxyFor(url, rules);
   return await (proxy ? connectThrough(proxy, url, options) : connectDirectly(url, options));
@@ -165,14 +171,13 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   const addresses = lookUp
     ? await limit(lookUp(), `the lookup of ${host} timed out`, options)
     : [host];
+
   const targetOf = (host: string): NetConnectOpts =>
     socketPath ? { path: socketPath } : { host, port: portOf(url) };
   return await connectToFirst(addresses, targetOf, lookUp, options);
 }
 
-/**
- * The proxy resolves the name. Its errors have no code, since they say nothing about the server.
- */
+/** The proxy resolves the name. Its errors have no code, as they say nothing about the server. */
 async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promise<Socket> {
   const prefix = `${proxyErrorText}${proxy.origin}: `;
   const own = { ...options, onStep: (text: string) => options.onStep?.(prefix + text) };
@@ -207,6 +212,7 @@ async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise
           dates = validityDetail(secure.getPeerCertificate());
         });
       }
+
       secure.on("secureConnect", () => resolve(secure));
       secure.on("error", (error) => {
         if (/^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(error.code)) error.message += dates;
@@ -221,7 +227,7 @@ async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise
 }
 
 function resolveWithSystem(host: string): Promise<LookupAddress[]> {
-  // Loaded here, so that commands with an IP address start without it.
+  // The module is loaded here, so that commands with an IP address start without it.
   const { promises, ADDRCONFIG } = process.getBuiltinModule("node:dns");
   return promises.lookup(host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
 }
@@ -246,15 +252,21 @@ async function connectToFirst(
   const errors = new Map<string, NodeJS.ErrnoException>();
   let refreshTimer: NodeJS.Timeout | undefined;
   let isOver = false;
+
   const connected = new Promise<Socket>((resolve, reject) => {
     const startNext = (): void => {
       const address = queued.shift();
       if (address === undefined) return;
+
       // The socket's own timer works even if the application has installed fake timers.
       const socket = connect({ ...targetOf(address), noDelay: true, timeout: attemptDelayMs });
       attempts.set(address, socket);
       socket.once("timeout", startNext);
-      socket.on("connect", () => resolve(socket.off("timeout", startNext).setTimeout(0)));
+      socket.on("connect", () => {
+        socket.off("timeout", startNext);
+        socket.setTimeout(0);
+        resolve(socket);
+      });
       socket.on("error", (error) => {
         if (isOver) return;
         attempts.delete(address);
@@ -263,11 +275,13 @@ async function connectToFirst(
         else reject(errors.size === 1 ? error : combine([...errors.values()]));
       });
     };
+
     const refreshLater = (): void => {
       if (lookUpAgain === undefined || options.refreshMs === undefined) return;
       refreshTimer = setTimeout(async () => {
         const found = await lookUpAgain().catch(() => []);
         if (isOver) return;
+
         // This includes an address that has refused, since its server may have started meanwhile.
         const untried = found.filter((one) => !attempts.has(one) && !queued.includes(one));
         queued.unshift(...untried);
@@ -275,9 +289,11 @@ async function connectToFirst(
         refreshLater();
       }, options.refreshMs);
     };
+
     startNext();
     refreshLater();
   });
+
   let winner: Socket | undefined;
   try {
     winner = await limit(connected, connectTimeoutMessage, options);
@@ -300,6 +316,7 @@ function combine(errors: readonly NodeJS.ErrnoException[]): Error {
 function limit<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
   const { signal, timeoutMs, onStep } = options;
   onStep?.(timeoutMessage);
+
   let timer: NodeJS.Timeout | undefined;
   let onAbort: () => void;
   return new Promise<T>((resolve, reject) => {

@@ -20,7 +20,7 @@ type SocketInternals = Duplex & {
 /** Other runtimes imitate the names of Node's internals, but not their behaviour. */
 const isNode = process.versions.bun === undefined && process.versions.deno === undefined;
 
-/** Shared by the sockets of a thread. It has the size of Node's own reads. */
+/** The sockets of a thread share this buffer. It has the size of Node's own reads. */
 const readBuffer = new Uint8Array(65_536);
 
 /** Keys of a socket's handle, and of the buffer whose presence makes `pause` stop the handle. */
@@ -32,7 +32,7 @@ const [handleKey, bufferKey] = ["kHandle", "kBuffer"].map((name) =>
 const handleOf = (socket: Duplex): Handle | undefined =>
   handleKey && ((socket as SocketInternals)[handleKey] as Handle | undefined);
 
-/** -1 if the socket is closed, or the runtime does not show its descriptor. */
+/** Returns -1 if the socket is closed, or the runtime does not show its descriptor. */
 export const descriptorOf = (socket: Duplex): number => handleOf(socket)?.fd ?? -1;
 
 /** The same as `socket.writableLength`, without its getter. */
@@ -53,13 +53,16 @@ export function readDirectly(
   onRead: (bytes: Uint8Array, length: number) => void,
 ): void {
   if (bufferKey === undefined || !(socket instanceof Socket)) return;
+
   socket.prependListener("data", function switchOver(): void {
     // Chunks that the stream has buffered must be delivered first.
     if (socket.readableLength > 0) return;
     socket.off("data", switchOver);
+
     const handle = handleOf(socket);
     const onStreamRead = handle?.onread;
     if (!handle?.useUserBuffer || !onStreamRead || !(handle.bytesRead > 0)) return;
+
     let consumedBytes = handle.bytesRead;
     handle.onread = (chunk) => {
       const length = handle.bytesRead - consumedBytes;
@@ -68,7 +71,8 @@ export function readDirectly(
       // Node handles errors and the end of the stream.
       else onStreamRead.call(handle, chunk);
     };
-    // Only a new callback may find the data in this buffer.
+
+    // If the assignment had no effect, Node's own callback would not find the data in this buffer.
     if (handle.onread === onStreamRead) return;
     (socket as Duplex as SocketInternals)[bufferKey] = readBuffer;
     handle.useUserBuffer(readBuffer);
@@ -85,6 +89,7 @@ export function writeDirectly(socket: Duplex, bytes: Uint8Array, length: number)
   if (socket.constructor !== Socket || queuedBytes(socket) > 0) return 0;
   const fd = descriptorOf(socket);
   if (fd < 0) return 0;
+
   try {
     return writeSync(fd, bytes, undefined, length);
   } catch {

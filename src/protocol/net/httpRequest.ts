@@ -14,8 +14,8 @@ export const viaDial = (url: URL, options: DialOptions): object => ({
 export type HttpOptions = DialOptions & Pick<RequestOptions, "method" | "headers">;
 
 /**
- * Starts a request on a new connection. `timeoutMs` limits connecting, and `signal` the whole
- * request.
+ * Starts a request on a new connection. `timeoutMs` limits only connecting, whereas `signal`
+ * applies to the whole request.
  */
 export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
   const { method, headers, signal } = options;

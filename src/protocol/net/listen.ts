@@ -7,10 +7,13 @@ import { isIPv6, type ListenOptions, type Server } from "node:net";
  * @throws the system's error, such as EADDRINUSE.
  */
 export async function listenOn(server: Server, options: ListenOptions): Promise<void> {
-  const bind = async (overrides: ListenOptions): Promise<void> =>
-    void (await once(server.listen({ ...options, ...overrides }), "listening"));
+  const bind = async (overrides: ListenOptions): Promise<void> => {
+    await once(server.listen({ ...options, ...overrides }), "listening");
+  };
+
   const { host } = options;
   if (host !== "0.0.0.0" && host !== "::") return await bind({});
+
   try {
     await bind({ host: "::" });
   } catch (error) {
@@ -19,8 +22,8 @@ export async function listenOn(server: Server, options: ListenOptions): Promise<
   }
 }
 
-/**
- * Sorts IPv6 addresses first, so that 0.0.0.0 on the same port leaves them to their own listeners.
- */
-export const ipv6First = (a: { readonly host: string }, b: { readonly host: string }): number =>
-  Number(isIPv6(b.host)) - Number(isIPv6(a.host));
+/** Sorts IPv6 addresses first, so that 0.0.0.0 on the same port leaves them to their listeners. */
+export function ipv6First(a: { readonly host: string }, b: { readonly host: string }): number {
+  if (isIPv6(a.host) === isIPv6(b.host)) return 0;
+  return isIPv6(a.host) ? -1 : 1;
+}

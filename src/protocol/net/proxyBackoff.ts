@@ -1,6 +1,5 @@
-// Remembers the routes on which a proxy has rejected the login or asked for a pause. Until the
-// pause ends, `dial` repeats the error without sending anything, so no retry loop needs these
-// rules.
+// Remembers the routes on which a proxy has rejected the login or asked for a pause. During the
+// pause, `dial` repeats the error without sending anything, so no retry loop needs these rules.
 import type { IncomingMessage } from "node:http";
 
 /** A maintenance page may ask for hours, but a member must return soon after its proxy does. */
@@ -38,7 +37,7 @@ export function pauseAfterFailedLogin(route: string, reason: string): void {
   startPause(route, reason, Math.min(durationMs, loginPauseMsMax));
 }
 
-/** Responses without that header start no pause, so connections return at once after a reload. */
+/** A response without Retry-After starts no pause, so connections return at once after a reload. */
 export function obeyRetryAfter(route: string, reason: string, response: IncomingMessage): void {
   if (response.statusCode !== 429 && response.statusCode !== 503) return;
 

@@ -33,7 +33,8 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
         if (head.length > 0) socket.unshift(head);
         if (statusCode >= 200 && statusCode < 300) {
           resetBackoff(route);
-          return resolve(socket);
+          resolve(socket);
+          return;
         }
 
         // The proxy's own text is not shown, because it may repeat the request's headers.

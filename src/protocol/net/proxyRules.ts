@@ -22,7 +22,7 @@ export const isLoginRejection = (message: string): boolean =>
   /CONNECT \S+ returned 40[17] /.test(message);
 
 const noProxy: ProxyRules = { http: undefined, https: undefined, exceptions: "" };
-/** Overrides the default. */
+/** Rules that use no proxy, even if the thread has a default one. */
 export const alwaysDirect: ProxyRules = { ...noProxy, exceptions: "*" };
 
 let threadRules: ProxyRules | undefined;
@@ -67,12 +67,14 @@ export function parseProxyOption(
 ): ProxyRules | undefined {
   const value = text.trim();
   if (value === "") return undefined;
+
   const rules = proxyVariables(env);
   if (value === "env") {
     if (rules.http) parseProxy(rules.http, nameIn(env, "http_proxy"));
     if (rules.https) parseProxy(rules.https, nameIn(env, "https_proxy"));
     return rules;
   }
+
   if (!value.includes(":")) {
     throw new TypeError(`${source} must be env or a URL; received ${withoutLogin(value)}`);
   }
@@ -88,20 +90,22 @@ export function proxyFor(target: URL, rules: ProxyRules): URL | undefined {
   return parseProxy(proxy, usesTls(target) ? "HTTPS_PROXY" : "HTTP_PROXY");
 }
 
-/**
- * @returns the end of an error message; empty unless the URL was probably meant to have a proxy.
- */
+/** @returns a suffix for an error message, or "" unless the URL was probably meant for a proxy. */
 export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): string {
   const { env } = process;
   const names = usesTls(target) ? ["https_proxy", "http_proxy"] : ["http_proxy", "https_proxy"];
   const [own, other] = names.map((name) => nameIn(env, name));
   const name = [own, other].find((one) => one && env[one]?.trim());
-  if (!(name || rules) || isExempt(target, rules ?? proxyVariables(env))) return "";
+
+  if (!name && !rules) return "";
+  if (isExempt(target, rules ?? proxyVariables(env))) return "";
   if (rules && proxyFor(target, rules)) return "";
+
   if (rules === undefined) {
     return ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`;
   }
-  return ` (no proxy is used, because ${own} is not set${name ? `; ${name} does not apply` : ""})`;
+  const otherVariable = name ? `; ${name} does not apply` : "";
+  return ` (no proxy is used, because ${own} is not set${otherVariable})`;
 }
 
 export const hasIgnoredProxyNote = (message: string): boolean =>
@@ -114,6 +118,7 @@ function parseProxy(text: string, source: string): URL {
   const url = /^https?:/i.test(full) && URL.canParse(full) ? new URL(full) : undefined;
   // With a slash in the password, its first part would be taken for the port.
   if (url && !(url.pathname + url.search + url.hash).includes("@")) return url;
+
   const hint = text.includes("@") ? ", with a percent-encoded user and password" : "";
   throw new TypeError(
     `${source} must be a URL such as http://proxy:3128${hint}; received ${withoutLogin(text)}`,
@@ -121,19 +126,19 @@ function parseProxy(text: string, source: string): URL {
 }
 
 function isExempt(target: URL, { exceptions, includesLoopback }: ProxyRules): boolean {
-  const direct = [
-    ...(includesLoopback ? [] : loopback),
-    ...exceptions.toLowerCase().split(/[\s,]+/),
-  ];
+  const direct = exceptions.toLowerCase().split(/[\s,]+/);
+  if (!includesLoopback) direct.unshift(...loopback);
   return direct.some((entry) => matches(entry, hostOf(target), `${portOf(target)}`));
 }
 
 function matches(entry: string, host: string, port: string): boolean {
   const net = process.getBuiltinModule("node:net");
   if (entry === "*") return true;
+
   const [, name = entry, entryPort = port] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(entry) ?? [];
   if (name === "" || entryPort !== port) return false;
   if (net.isIP(host)) return containsAddress(name.replace(/^\[|\]$/g, ""), host);
+
   const domain = name.replace(/^\*(?=\.)/, "");
   return domain.startsWith(".") ? host.endsWith(domain) : `.${host}`.endsWith(`.${domain}`);
 }
@@ -141,10 +146,11 @@ function matches(entry: string, host: string, port: string): boolean {
 /** @param range an address, or a network such as 10.0.0.0/8. */
 function containsAddress(range: string, address: string): boolean {
   const net = process.getBuiltinModule("node:net");
-  const [family, bitsMax] =
-    net.isIP(address) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
+  const family = net.isIP(address) === 4 ? "ipv4" : "ipv6";
+  const bitsMax = family === "ipv4" ? 32 : 128;
   const [, network = "", bits = bitsMax] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];
   if (net.isIP(network) !== net.isIP(address) || Number(bits) > bitsMax) return false;
+
   const list = new net.BlockList();
   list.addSubnet(network, Number(bits), family);
   return list.check(address, family);

@@ -25,7 +25,10 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export const issuersOfSystem = (environment: Environment): readonly X509Certificate[] =>
   unparsedIssuers(environment).flatMap((der) => parsed(der) ?? []);
 
-/** The same in PEM, for a TLS context. That skips invalid ones itself, and parsing is slow. */
+/**
+ * The same issuers in PEM, for a TLS context. They are not parsed, which is slow, since the context
+ * skips invalid ones itself.
+ */
 export const systemIssuerTexts = (environment: Environment): string[] =>
   unparsedIssuers(environment).map((der) => {
     const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
@@ -47,7 +50,11 @@ function unparsedIssuers(environment: Environment): readonly Buffer[] {
     for (const der of ders ?? []) found.set(der.toString("latin1"), der);
     return ders !== undefined;
   };
-  (file ? [file] : systemFiles).some(add);
+
+  for (const path of file ? [file] : systemFiles) {
+    const isReadable = add(path);
+    if (isReadable) break;
+  }
   for (const folder of folders ? folders.split(":") : systemFolders) {
     for (const name of namesIn(folder)) add(join(folder, name));
   }

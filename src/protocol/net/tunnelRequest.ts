@@ -14,9 +14,10 @@ let outerOptions: ConnectionOptions | undefined;
 /** Verifies a proxy with the system's CAs and NODE_EXTRA_CA_CERTS, which are read once. */
 export function outerTls(): ConnectionOptions {
   if (outerOptions !== undefined) return outerOptions;
+
   const ca = systemIssuerTexts(process.env);
   if (lacksSystemIssuers(process.env)) ca.push(...rootCertificates);
-  // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+  // `rejectUnauthorized` is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
   outerOptions = { secureContext: createSecureContext({ ca }), rejectUnauthorized: true };
   return outerOptions;
 }
@@ -37,8 +38,7 @@ type Upgrade = (outer: Socket) => Promise<TunnelStream>;
  * Routes such as nginx's `location /path/` and Caddy's `/path/*` do not match /path itself, so a
  * response that may mean this is followed by a request with the slash.
  *
- * @param onNewConnection runs the handshake on a new connection to the proxy, and closes that if it
- *   fails.
+ * @param onNewConnection runs the handshake on a new proxy connection, and closes it on failure.
  */
 export async function requestTunnel(
   route: TunnelRoute,
@@ -47,8 +47,10 @@ export async function requestTunnel(
   const { url } = route;
   const hasStatus = (error: unknown, ...statuses: readonly number[]): boolean =>
     error instanceof UpgradeError && statuses.includes(error.status);
+
   return await onNewConnection(upgradeAt(url, route)).catch(async (first) => {
     if (url.pathname.endsWith("/") || !hasStatus(first, 200, 301, 308, 404)) throw first;
+
     const withSlash = Object.assign(new URL(url), { pathname: `${url.pathname}/` });
     return await onNewConnection(upgradeAt(withSlash, route)).catch((second) => {
       throw hasStatus(second, 404) ? first : second;
@@ -66,6 +68,7 @@ const upgradeAt =
         createConnection: () => outer,
       };
       const webSocket = new WebSocket(url, tunnelProtocols[route.port], options);
+
       webSocket.on("error", reject);
       webSocket.on("unexpected-response", (_, response) => {
         const error = new UpgradeError(response);
@@ -78,6 +81,7 @@ const upgradeAt =
 function describe({ statusCode: status = 0, headers }: IncomingMessage): string {
   const text = `HTTP status ${status}`;
   const isPage = headers["content-type"]?.includes("html") === true;
+
   if (status >= 300 && status < 400 && headers.location !== undefined) {
     // The query of a login page can be long, and may identify a session.
     const target = headers.location.replace(/[?#].*/, "").replace(/[^ -~]/g, "?");

@@ -7,10 +7,10 @@ import { TunnelError } from "./tunnelUrl.ts";
 /** Hosted proxies limit the size of messages. A larger one would not be faster. */
 export const sentBytesMax = 32 << 10;
 
-/** For both ends. TLS records cannot be compressed. */
+/** The WebSocket options of both ends. TLS records cannot be compressed. */
 export const tunnelSocketOptions = { maxPayload: 256 << 10, perMessageDeflate: false } as const;
 
-/** RFC 6455, section 7.4.1. */
+/** See RFC 6455, section 7.4.1. */
 const CloseCode = { normal: 1000, tooLarge: 1009 } as const;
 
 export type Schedule = (run: () => void) => void;
@@ -33,7 +33,10 @@ export class TunnelStream extends Duplex {
     super();
     this.outer = outer;
     this.#webSocket = webSocket;
-    const fail = (reason: string): void => void this.destroy(new TunnelError(remote, reason));
+
+    const fail = (reason: string): void => {
+      this.destroy(new TunnelError(remote, reason));
+    };
     // TLS reports the error once it has taken over the stream.
     this.on("error", () => {});
     webSocket.on("error", ({ code, message }: NodeJS.ErrnoException) => {
@@ -41,6 +44,7 @@ export class TunnelStream extends Duplex {
       if (code === "WS_ERR_EXPECTED_MASK") this.destroy();
       else fail(message);
     });
+
     webSocket.on("message", (bytes: Buffer, isBinary) => {
       if (!isBinary) fail("received a text message");
       else schedule(() => this.#deliver(bytes));
@@ -64,7 +68,9 @@ export class TunnelStream extends Duplex {
   }
 
   #deliver(bytes: Buffer | null): void {
-    if (!this.destroyed && !this.push(bytes)) this.#webSocket.pause();
+    if (this.destroyed) return;
+    const wantsMore = this.push(bytes);
+    if (!wantsMore) this.#webSocket.pause();
   }
 
   /** Keeps a proxy from closing the tunnel, if the protocol inside it sends no pings itself. */
@@ -79,26 +85,28 @@ export class TunnelStream extends Duplex {
     if (this.#webSocket.isPaused) this.#webSocket.resume();
   }
 
-  /**
-   * Completes when the outer socket has passed on all bytes, so the writer sees its backpressure.
-   */
+  /** Completes when the outer socket has passed on all bytes, so the writer sees backpressure. */
   override _writev(chunks: readonly { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
     let at = 0;
     for (; bytes.length - at > sentBytesMax; at += sentBytesMax) {
       this.#webSocket.send(bytes.subarray(at, at + sentBytesMax));
     }
+
     this.#webSocket.send(bytes.subarray(at), (error) => {
-      if (!error) return done();
-      // Wait for the status with which the WebSocket is closing.
-      if (this.#webSocket.readyState === this.#webSocket.CLOSED) this.destroy();
-      else this.#webSocket.once("close", () => this.destroy()).terminate();
+      if (!error) {
+        done();
+      } else if (this.#webSocket.readyState === this.#webSocket.CLOSED) {
+        this.destroy();
+      } else {
+        // Wait for the status with which the WebSocket is closing.
+        this.#webSocket.once("close", () => this.destroy());
+        this.#webSocket.terminate();
+      }
     });
   }
 
-  /**
-   * TLS signals the end of its data itself, so the WebSocket stays open until both directions end.
-   */
+  /** TLS itself signals the end of data, so the WebSocket stays open until both directions end. */
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     if (this.writableEnded) {
       this.#webSocket.resume();

@@ -50,8 +50,9 @@ export const innerUrl = (address: string): string =>
   isTunnelUrl(address) ? `https://${new URL(address).host}` : address;
 
 /** Orders a list with commas for etcdctl 3.4, which takes the scheme from the first endpoint. */
-export const withTunnelsLast = (endpoints: string): string =>
-  endpoints
-    .split(",")
-    .sort((a, b) => Number(isTunnelUrl(a)) - Number(isTunnelUrl(b)))
-    .join();
+export function withTunnelsLast(endpoints: string): string {
+  const all = endpoints.split(",");
+  const direct = all.filter((endpoint) => !isTunnelUrl(endpoint));
+  const tunnels = all.filter(isTunnelUrl);
+  return [...direct, ...tunnels].join();
+}

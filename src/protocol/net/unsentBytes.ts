@@ -35,6 +35,7 @@ function setLimit(descriptor: number, bytes: number): Error | undefined {
     setOption = new Error(`${error}`.split("\n", 1)[0]);
   }
   if (typeof setOption !== "function") return setOption;
+
   // This fails for a unix socket, whose buffer is small.
   setOption(descriptor, tcpLevel, unsentBytesOption, Int32Array.of(bytes), 4);
   return undefined;

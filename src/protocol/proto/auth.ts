@@ -1,12 +1,12 @@
 // The messages about users and roles (reference: the public etcd v3 API). Field numbers are in
 // authCodec.ts.
 
-/** Kinds of permissions. On the wire and on disk: never change a number. */
+/** The kinds of permissions. The numbers are on the wire and on disk, so never change one. */
 export const PermissionKind = { read: 0, write: 1, readWrite: 2 } as const;
 
 export interface KeySpan {
   readonly key: Uint8Array;
-  /** Empty: only `key`. One zero byte: all keys from `key` on. */
+  /** An empty end selects only `key`, and a single zero byte all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
 }
 
@@ -19,7 +19,7 @@ export interface User {
   readonly name: string;
   /** A bcrypt hash; empty for a user without a password. */
   readonly passwordHash: string;
-  /** In byte order. */
+  /** The names of the user's roles, in byte order. */
   readonly roles: readonly string[];
   /** The user only logs in by certificate. */
   readonly hasNoPassword: boolean;
@@ -27,7 +27,7 @@ export interface User {
 
 export interface Role {
   readonly name: string;
-  /** In the order of their keys. */
+  /** The permissions, in the order of their keys. */
   readonly permissions: readonly Permission[];
 }
 

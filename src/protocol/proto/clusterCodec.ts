@@ -15,7 +15,7 @@ export const { decode: decodeMemberAddRequest, encode: encodeMemberAddRequest } 
   peerUrls: strings,
   isLearner: bool,
 });
-/** MemberUpdate, and without URLs MemberRemove and MemberPromote. */
+/** The request of MemberUpdate and, without URLs, of MemberRemove and MemberPromote. */
 export const { decode: decodeMemberIdRequest, encode: encodeMemberIdRequest } = message({
   id,
   peerUrls: strings,
@@ -24,7 +24,7 @@ export const { decode: decodeMemberAddResponse, encode: encodeMemberAddResponse 
   member,
   members,
 });
-/** Also the response to MemberRemove, MemberUpdate and MemberPromote. */
+/** This is also the response to MemberRemove, MemberUpdate and MemberPromote. */
 export const { decode: decodeMemberListResponse, encode: encodeMemberListResponse } = response({
   members,
 });

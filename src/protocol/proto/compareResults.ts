@@ -19,7 +19,7 @@ export interface CompareResult {
 
 export interface CompareResults {
   readonly revision: number;
-  /** In the order of `comparesOf`; the last ones may be missing. */
+  /** The results in the order of `comparesOf`. The last ones may be missing. */
   readonly compares: readonly CompareResult[];
 }
 
@@ -28,7 +28,7 @@ const failureTag = 0x1a;
 
 /** A command may exceed the limit of requests by this; frames between members have space for it. */
 export const compareResultsBytesMax = 262_144;
-/** Most bytes of a finding without its keys, and of a key's tag and length. */
+/** The maximum size of a compare result without its keys, and of a key's tag and length. */
 const fieldBytesMax = 8;
 
 /** @returns the request with as many of the compare results as fit. */
@@ -43,6 +43,7 @@ export function withCompareResults(
     for (const key of failed) writer.bytesPresent(0x0a, key);
     writer.message(0x12, mark);
   }
+
   writer.integer(0x08, revision);
   writer.message(compareResultsTag, 0);
   writer.message(failureTag, 0);
@@ -62,6 +63,7 @@ export function decodeCompareResults(bytes: Uint8Array): CompareResults | undefi
   const reader = new Reader(bytes);
   const compares: CompareResult[] = [];
   let revision = 0;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) revision = reader.uint64();
     else if (tag === 0x12) compares.push(readCompareResult(reader));
@@ -74,11 +76,13 @@ function readCompareResult(reader: Reader): CompareResult {
   const outer = reader.enter();
   const failed: Uint8Array[] = [];
   let isComplete = false;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) failed.push(reader.bytes());
     else if (tag === 0x10) isComplete = reader.bool();
     else reader.skip(tag, Number.POSITIVE_INFINITY);
   }
+
   reader.leave(outer);
   return { failed, isComplete };
 }

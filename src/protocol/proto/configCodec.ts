@@ -25,7 +25,7 @@ export const quotaPaths = {
   remove: "/quorlet.Quota/Remove",
 } as const;
 
-/** Of both services. */
+/** The List request of both services. */
 export const listRequest = message({ serializable: bool });
 
 const setting = message({ name: string, text: string, isDefault: bool });
@@ -40,7 +40,7 @@ export const configListResponse = response({
   historyMs: integer,
   earlyCompactions: integer,
 });
-/** Of Set, and without a text of Unset. It is also the command in the log. */
+/** The request of Set and, without a text, of Unset. It is also the command in the log. */
 export const settingRequest = message({ name: string, text: string });
 export const settingResponse = response({ setting, warnings: strings });
 
@@ -58,7 +58,7 @@ const quota = message({
 });
 export type QuotaStatus = ValueOf<typeof quota>;
 
-/** Of Set, and without limits of Remove. It is also the command in the log. */
+/** The request of Set and, without limits, of Remove. It is also the command in the log. */
 export const quotaRequest = message({ prefix: prefixField, bytesMax: integer, keysMax: integer });
 export type QuotaRequest = ValueOf<typeof quotaRequest>;
 /** Special values of a limit in that request. */
@@ -66,8 +66,11 @@ export const QuotaLimit = { unchanged: 0, none: -1 } as const;
 export const quotaResponse = response({ quotas: repeated(quota), warnings: strings });
 
 /** The used share of whichever limit is nearer. */
-export const quotaShare = ({ usedBytes, bytesMax, keys, keysMax }: QuotaStatus): number =>
-  Math.max(bytesMax && usedBytes / bytesMax, keysMax && keys / keysMax);
+export function quotaShare({ usedBytes, bytesMax, keys, keysMax }: QuotaStatus): number {
+  const bytesShare = bytesMax === 0 ? 0 : usedBytes / bytesMax;
+  const keysShare = keysMax === 0 ? 0 : keys / keysMax;
+  return Math.max(bytesShare, keysShare);
+}
 
 export const isShareOfKeys = (quota: QuotaStatus): boolean =>
   quota.keysMax > 0 && quota.keys / quota.keysMax === quotaShare(quota);

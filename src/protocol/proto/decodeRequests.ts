@@ -66,6 +66,7 @@ function readRange(reader: Reader): RangeRequest {
   let maxModRevision = 0;
   let minCreateRevision = 0;
   let maxCreateRevision = 0;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) key = reader.bytes();
     else if (tag === 0x12) rangeEnd = reader.bytes();
@@ -82,6 +83,7 @@ function readRange(reader: Reader): RangeRequest {
     else if (tag === 0x68) maxCreateRevision = reader.int64();
     else reader.skip(tag, 13);
   }
+
   return {
     key,
     rangeEnd,
@@ -106,6 +108,7 @@ function readPut(reader: Reader): PutRequest {
   let prevKv = false;
   let ignoreValue = false;
   let ignoreLease = false;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 0x0a:
@@ -130,6 +133,7 @@ function readPut(reader: Reader): PutRequest {
         reader.skip(tag, 6);
     }
   }
+
   return { key, value, lease, prevKv, ignoreValue, ignoreLease };
 }
 
@@ -137,6 +141,7 @@ function readDeleteRange(reader: Reader): DeleteRangeRequest {
   let key = emptyBytes;
   let rangeEnd = emptyBytes;
   let prevKv = false;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) key = reader.bytes();
     else if (tag === 0x12) rangeEnd = reader.bytes();
@@ -150,11 +155,13 @@ function readTxn(reader: Reader): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag !== 0x0a && tag !== 0x12 && tag !== 0x1a) {
       reader.skip(tag, 3);
       continue;
     }
+
     const outer = reader.enter();
     if (tag === 0x0a) compare.push(readCompare(reader));
     else if (tag === 0x12) success.push(readOp(reader));
@@ -174,6 +181,7 @@ function readOp(reader: Reader): RequestOp {
       else reader.skip(tag, 4);
       continue;
     }
+
     const outer = reader.enter();
     if (tag === 0x0a) op = { kind: "range", request: readRange(reader) };
     else if (tag === 0x12) op = { kind: "put", request: readPut(reader) };
@@ -190,6 +198,7 @@ function readCompare(reader: Reader): Compare {
   let key = emptyBytes;
   let rangeEnd = emptyBytes;
   let operand: Compare["operand"];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 0x08:
@@ -224,5 +233,6 @@ function readCompare(reader: Reader): Compare {
         reader.skip(tag, tag >>> 3 === 64 ? 64 : 8);
     }
   }
+
   return { result, target, key, rangeEnd, operand };
 }

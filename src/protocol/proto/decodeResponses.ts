@@ -56,6 +56,7 @@ export function readHeader(reader: Reader): ResponseHeader {
   let memberId = 0n;
   let revision = 0;
   let raftTerm = 0;
+
   const outer = reader.enter();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) clusterId = reader.uint64Exact();
@@ -65,6 +66,7 @@ export function readHeader(reader: Reader): ResponseHeader {
     else reader.skip(tag, 4);
   }
   reader.leave(outer);
+
   return { clusterId, memberId, revision, raftTerm };
 }
 
@@ -73,6 +75,7 @@ function readRange(reader: Reader): RangeResponse {
   const kvs: KeyValue[] = [];
   let more = false;
   let count = 0;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x12) kvs.push(readKeyValueField(reader));
@@ -98,6 +101,7 @@ function readDeleteRange(reader: Reader): DeleteRangeResponse {
   let header = noHeader;
   let deleted = 0;
   const prevKvs: KeyValue[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) deleted = reader.int64();
@@ -111,6 +115,7 @@ function readTxn(reader: Reader): TxnResponse {
   let header = noHeader;
   let succeeded = false;
   const responses: ResponseOp[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) succeeded = reader.bool();
@@ -130,6 +135,7 @@ function readOp(reader: Reader): ResponseOp {
       reader.skip(tag, 4);
       continue;
     }
+
     const opEnd = reader.enter();
     if (tag === 0x0a) op = { kind: "range", response: readRange(reader) };
     else if (tag === 0x12) op = { kind: "put", response: readPut(reader) };
@@ -137,6 +143,7 @@ function readOp(reader: Reader): ResponseOp {
     else op = { kind: "txn", response: readTxn(reader) };
     reader.leave(opEnd);
   }
+
   reader.leave(outer);
   return op;
 }

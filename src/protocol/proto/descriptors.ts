@@ -45,10 +45,10 @@ export interface FieldDescriptor {
 
 export interface MessageDescriptor {
   readonly name: string;
-  /** In the order of the definition. */
+  /** The fields in the order of the definition. */
   readonly fields: readonly FieldDescriptor[];
   readonly byNumber: ReadonlyMap<number, FieldDescriptor>;
-  /** By either name. */
+  /** The fields by both `name` and `jsonName`. */
   readonly byName: ReadonlyMap<string, FieldDescriptor>;
   /** Whether this is an entry of a map, with the fields key and value. */
   readonly isMapEntry: boolean;
@@ -156,6 +156,7 @@ function readAll(): Catalogue {
   const files: FileDescriptor[] = [];
   const all: Catalogue = { files, messages: new Map(), enums: new Map(), methods: new Map() };
   const links: (() => void)[] = [];
+
   for (const [name, text] of Object.entries(encodedFiles)) {
     const encoded = Buffer.from(text, "base64");
     const file = new Raw(encoded);
@@ -166,6 +167,7 @@ function readAll(): Catalogue {
     const services = file.parts(6).map((part) => readService(part, scope));
     files.push({ name, encoded, imports: file.texts(3), symbols, services });
   }
+
   for (const link of links) link();
   return all;
 }
@@ -183,6 +185,7 @@ function readMessage(raw: Raw, scope: Scope): void {
   const inner = { ...scope, prefix: `${name}.` };
   for (const part of raw.parts(3)) readMessage(part, inner);
   for (const part of raw.parts(4)) readEnum(part, inner);
+
   const oneofs = raw.parts(8).map((part) => `${name}.${part.text(1)}`);
   const message: MutableMessage = {
     name,
@@ -191,6 +194,7 @@ function readMessage(raw: Raw, scope: Scope): void {
     byName: new Map(),
     isMapEntry: raw.parts(7)[0]?.integer(7) === 1,
   };
+
   for (const field of message.fields) {
     message.byNumber.set(field.number, field);
     message.byName.set(field.name, field).set(field.jsonName, field);
@@ -217,6 +221,7 @@ function readField(
     message: undefined,
     values: undefined,
   };
+
   const typeName = raw.text(6).slice(1);
   scope.links.push(() => {
     if (field.kind === FieldKind.message) field.message = scope.all.messages.get(typeName);
@@ -233,6 +238,7 @@ function readEnum(raw: Raw, scope: Scope): void {
     names.set(part.integer(2) ?? 0, part.text(1));
     numbers.set(part.text(1), part.integer(2) ?? 0);
   }
+
   scope.all.enums.set(name, { name, names, numbers });
   scope.symbols.push(name);
 }
@@ -240,6 +246,7 @@ function readEnum(raw: Raw, scope: Scope): void {
 function readService(raw: Raw, scope: Scope): string {
   const name = `${scope.prefix}${raw.text(1)}`;
   scope.symbols.push(name);
+
   for (const part of raw.parts(2)) {
     const method = part.text(1);
     scope.symbols.push(`${name}.${method}`);

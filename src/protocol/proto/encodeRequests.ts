@@ -116,6 +116,7 @@ function writeOp(writer: Writer, op: RequestOp): void {
 
 function writeCompare(writer: Writer, compare: Compare): void {
   writer.bytes(0x202, compare.rangeEnd);
+
   // Write a member of a oneof even if it is zero, since it matters that it was set.
   const operand = compare.operand;
   switch (operand?.kind) {
@@ -137,6 +138,7 @@ function writeCompare(writer: Writer, compare: Compare): void {
     case undefined:
       break;
   }
+
   writer.bytes(0x1a, compare.key);
   writer.integer(0x10, compare.target);
   writer.integer(0x08, compare.result);

@@ -11,10 +11,7 @@ import type {
 } from "./responses.ts";
 import { Writer } from "./writer.ts";
 
-/**
- * Encodes fields 1 and 2 of ResponseHeader, for `ReplyHeader.ids`. Both are unsigned 64-bit
- * numbers.
- */
+/** Encodes fields 1 and 2 of ResponseHeader, both unsigned 64-bit, for `ReplyHeader.ids`. */
 export function encodeHeaderIds(clusterId: bigint, memberId: bigint): Uint8Array {
   const writer = new Writer();
   writer.id(0x10, memberId);

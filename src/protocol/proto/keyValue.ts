@@ -20,7 +20,7 @@ export function readKeyValueField(reader: Reader): KeyValue {
   return pair;
 }
 
-/** Reads the pair that fills the present message. */
+/** Reads the key-value that fills the present message. */
 export function readKeyValue(reader: Reader): KeyValue {
   let key = emptyBytes;
   let createRevision = 0;
@@ -28,6 +28,7 @@ export function readKeyValue(reader: Reader): KeyValue {
   let version = 0;
   let value = emptyBytes;
   let lease = noLease;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case RowTag.key:
@@ -52,5 +53,6 @@ export function readKeyValue(reader: Reader): KeyValue {
         reader.skip(tag, 6);
     }
   }
+
   return { key, createRevision, modRevision, version, value, lease };
 }

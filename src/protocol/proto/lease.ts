@@ -6,7 +6,7 @@ import type { ResponseHeader } from "./responses.ts";
 export interface LeaseGrantRequest {
   /** Requested TTL in seconds; any number is possible. */
   readonly ttlSec: number;
-  /** 0: the server chooses one. */
+  /** With 0, the server chooses the ID. */
   readonly id: LeaseId;
 }
 
@@ -24,7 +24,7 @@ export interface LeaseTimeToLiveRequest {
 /** LeaseGrantResponse and LeaseKeepAliveResponse, which have the same field numbers. */
 export interface LeaseTtlReply {
   readonly id: LeaseId;
-  /** 0 in the response to a keep-alive for an unknown lease. */
+  /** The TTL is 0 in the response to a keep-alive for an unknown lease. */
   readonly ttlSec: number;
 }
 

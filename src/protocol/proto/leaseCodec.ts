@@ -38,7 +38,7 @@ export function encodeLeaseGrantRequest(writer: Writer, request: LeaseGrantReque
   return writer.finish();
 }
 
-/** LeaseRevokeRequest or LeaseKeepAliveRequest. */
+/** Decodes a LeaseRevokeRequest or LeaseKeepAliveRequest. */
 export function decodeLeaseIdRequest(bytes: Uint8Array): LeaseIdRequest | Malformed {
   const reader = new Reader(bytes);
   const id = readIdMessage(reader);
@@ -56,6 +56,7 @@ export function decodeLeaseTimeToLiveRequest(
   const reader = new Reader(bytes);
   let id = noLease;
   let keys = false;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) id = reader.leaseId();
     else if (tag === 0x10) keys = reader.bool();
@@ -73,7 +74,7 @@ export function encodeLeaseTimeToLiveRequest(
   return writer.finish();
 }
 
-/** LeaseGrantResponse or LeaseKeepAliveResponse. */
+/** Encodes a LeaseGrantResponse or LeaseKeepAliveResponse. */
 export function encodeLeaseTtlResponse(
   writer: Writer,
   header: ReplyHeader,
@@ -85,12 +86,13 @@ export function encodeLeaseTtlResponse(
   return writer.finish();
 }
 
-/** LeaseGrantResponse or LeaseKeepAliveResponse; the former's `error` field is never set. */
+/** Decodes a LeaseKeepAliveResponse, or a LeaseGrantResponse, whose `error` is never set. */
 export function decodeLeaseTtlResponse(bytes: Uint8Array): LeaseTtlResponse | Malformed {
   const reader = new Reader(bytes);
   let header = noHeader;
   let id = noLease;
   let ttlSec = 0;
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) id = reader.leaseId();
@@ -135,6 +137,7 @@ export function decodeLeaseTimeToLiveResponse(
   let ttlSec = 0;
   let grantedTtlSec = 0;
   const keys: Uint8Array[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) id = reader.leaseId();
@@ -174,6 +177,7 @@ export function decodeLeaseLeasesResponse(bytes: Uint8Array): LeaseLeasesRespons
   const reader = new Reader(bytes);
   let header = noHeader;
   const leases: LeaseId[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) {
       header = readHeader(reader);

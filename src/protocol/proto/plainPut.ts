@@ -15,12 +15,14 @@ export class PlainPut {
    */
   read(bytes: Uint8Array, from: number, to: number): boolean {
     if (bytes[from] !== Tag.key) return false;
+
     const { key, value } = this;
     key.bytes = bytes;
     value.bytes = bytes;
     key.from = afterLength(bytes, from + 1);
     key.to = key.from + lengthAt(bytes, from + 1);
     if (key.to === key.from || bytes[key.to] !== Tag.value) return false;
+
     const lengthFrom = key.to + 1;
     value.from = afterLength(bytes, lengthFrom);
     value.to = value.from + lengthAt(bytes, lengthFrom);

@@ -34,6 +34,7 @@ export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Arra
   let length = 0;
   for (const row of rows) length += 1 + varintBytes(row.length, 0) + row.length;
   const part = allocateBytes(length);
+
   let at = 0;
   for (const row of rows) {
     part[at++] = tag;
@@ -46,7 +47,7 @@ export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Arra
   return part;
 }
 
-/** From this size on, sending a row as it lies is cheaper than copying it into the response. */
+/** From this size on, sending a row from its own memory is cheaper than copying it. */
 export const sharedRowBytesMin = 32_768;
 
 /** Like `encodeRows`, without a copy: each row is a part, behind a part with its tag and length. */
@@ -115,6 +116,7 @@ function beginWrite<Rows extends Sized>(
     writer.integer(0x10, reply.deleted);
     return rows.get(reply) ?? [encodeDeletedRows(reply.prevRows)];
   }
+
   const rest = reply.results.flatMap((result) => opWithin(writer, result, rows));
   writer.bool(0x10, reply.succeeded);
   return rest;
@@ -163,7 +165,7 @@ function tailOf(writer: Writer, { more, count }: RangePartsReply<unknown>): Uint
   return copyBytes(writer.finish());
 }
 
-/** An operation within a txn: type, length and header, what the writer holds, then `rest`. */
+/** Encodes an operation of a txn: type, length and header, what the writer holds, then `rest`. */
 function within<Part extends Sized>(
   writer: Writer,
   { tag, revision }: { readonly tag: number; readonly revision: number },

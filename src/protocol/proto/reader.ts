@@ -1,6 +1,5 @@
 // Protobuf reader for one message. It never reads beyond the end of the present message and never
-// throws. It keeps the first fault; afterwards every read returns zeros, and the loop over tags
-// ends.
+// throws. It keeps the first fault, after which every read returns zeros and the tags end.
 import { LeaseId, noLease } from "../../base/brand.ts";
 import { base64Of, emptyBytes } from "../../base/bytes.ts";
 
@@ -16,9 +15,9 @@ export class Malformed {
 /** A message nested deeper than `nestingMax`. */
 export const nestedTooDeep = new Malformed("proto: exceeded the nesting limit");
 /**
- * Most levels of nested messages. Each txn uses two, and with default limits etcd accepts at most
- * 129 nested txns. The limit stays the same if more operations are allowed, since every member must
- * be able to read what another one accepted.
+ * The limit on levels of nested messages. Each txn uses two, and with default limits etcd accepts
+ * at most 129 nested txns. The limit stays the same if more operations are allowed, since every
+ * member must be able to read what another one accepted.
  */
 const nestingMax = 300;
 
@@ -78,6 +77,7 @@ export class Reader {
   /** @returns the next tag of the present message; 0 at its end. */
   tag(): number {
     if (this.#offset >= this.#end) return 0;
+
     const first = this.#bytes[this.#offset] ?? 0;
     let tag = first;
     if (first < 0x80) {
@@ -87,6 +87,7 @@ export class Reader {
       if (this.#high !== 0) return this.#fail(badTag);
       tag = this.#low;
     }
+
     return tag >>> 3 === 0 ? this.#fail(badTag) : tag;
   }
 
@@ -103,8 +104,7 @@ export class Reader {
   }
 
   /**
-   * Skips a group. Groups were removed from protobuf before etcd existed, but its decoder accepts
-   * unknown ones.
+   * Groups were removed from protobuf before etcd existed, but its decoder accepts unknown ones.
    */
   #skipGroup(field: number): void {
     const open = [field];
@@ -269,11 +269,13 @@ export class Reader {
     let offset = this.#offset;
     let low = 0;
     let high = 0;
+
     for (let shift = 0; shift < 70; shift += 7) {
       if (offset >= end) {
         this.#fail(truncated);
         return;
       }
+
       const byte = bytes[offset++] ?? 0;
       const bits = byte & 0x7f;
       if (shift < 28) {
@@ -284,6 +286,7 @@ export class Reader {
       } else {
         high |= bits << (shift - 32);
       }
+
       if (byte < 0x80) {
         this.#offset = offset;
         this.#low = low >>> 0;

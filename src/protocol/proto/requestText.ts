@@ -12,9 +12,9 @@ import type {
 } from "./kv.ts";
 import type { LeaseGrantRequest, LeaseIdRequest } from "./lease.ts";
 
-/** Most characters of a text; a longer one is cut and ends in "...". */
+/** A text with more characters is cut, and ends in "...". */
 export const requestTextMax = 1_024;
-/** Most bytes of one key. */
+/** A key with more bytes is cut. */
 const keyBytesMax = 256;
 
 export const rangeText = (request: RangeRequest): string =>
@@ -75,7 +75,8 @@ class RequestText {
 
   #add(part: string): void {
     if (this.isFull) return;
-    this.#text += this.#text === "" || this.#text.endsWith("<") ? part : ` ${part}`;
+    const needsSpace = this.#text !== "" && !this.#text.endsWith("<");
+    this.#text += needsSpace ? ` ${part}` : part;
   }
 }
 
@@ -170,10 +171,7 @@ const opNames = {
 
 const hex = (id: bigint): string => id.toString(16).padStart(16, "0");
 
-/**
- * Formats bytes as protobuf's text format does: everything except printable ASCII as three octal
- * digits.
- */
+/** Formats bytes as protobuf's text format does, with octal escapes outside printable ASCII. */
 function quoted(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes.subarray(0, keyBytesMax)) {

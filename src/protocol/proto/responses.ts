@@ -33,7 +33,7 @@ export interface RangePartsReply<Rows = Uint8Array> {
   readonly count: number;
 }
 
-/** The same for a txn of ranges. */
+/** Like `RangePartsReply`, for a txn of ranges. */
 export interface TxnPartsReply<Rows = Uint8Array> {
   readonly succeeded: boolean;
   readonly results: readonly RangePartsReply<Rows>[];

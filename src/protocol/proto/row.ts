@@ -1,5 +1,5 @@
-// A row: the encoded mvccpb.KeyValue of a pair. It is encoded once, when the pair is put, and then
-// copied into every response. Single fields can be read without decoding the others.
+// A row is an encoded mvccpb.KeyValue. It is encoded once, when the key is put, and then copied
+// into every response. Single fields can be read without decoding the others.
 //
 //   | key 0x0a | create 0x10 | mod 0x18 | version 0x20 | value 0x2a | lease 0x30 |
 //
@@ -19,10 +19,9 @@ export const RowTag = {
 } as const;
 
 const two32 = 0x1_0000_0000;
-/** Most bytes of all fields except key and value, including the tags and lengths of those two. */
+/** The maximum size of all fields except key and value, plus the tags and lengths of those two. */
 export const rowFieldBytesMax = 4 * 11 + 2 * 6;
-// Up to this length, a loop is faster than creating a view and calling the runtime (measured on
-// Node 20).
+// On Node 20, a loop up to this length is faster than creating a view and calling the runtime.
 const loopBytesMax = 48;
 
 /** Positions of a put's key and value. */
@@ -80,7 +79,7 @@ export function rowKeyText(row: Uint8Array): string {
   return latin1Of(row, at, at + integerFrom(row, 1));
 }
 
-/** A view into `row`. */
+/** Returns the key as a view into `row`. */
 export function rowKey(row: Uint8Array): Uint8Array {
   return bytesAt(row, seek(row, RowTag.key));
 }
@@ -102,7 +101,7 @@ export function rowVersion(row: Uint8Array): number {
   return integerAt(row, RowTag.version);
 }
 
-/** A view into `row`. */
+/** Returns the value as a view into `row`. */
 export function rowValue(row: Uint8Array): Uint8Array {
   return bytesAt(row, seek(row, RowTag.value));
 }
@@ -121,8 +120,10 @@ export const withoutLease = (row: Uint8Array): Uint8Array => without(row, RowTag
 function without(row: Uint8Array, tag: number): Uint8Array {
   const at = seek(row, tag);
   if (at < 0) return row;
+
   const to = afterField(row, tag, at);
   const short = Buffer.allocUnsafe(row.length - (to - at + 1));
+
   // For a key of usual length, loops cost less than two views.
   if (at > loopBytesMax) {
     short.set(row.subarray(0, at - 1));
@@ -196,6 +197,7 @@ function writeSpan(target: Buffer, offset: number, tag: number, span: ByteSpan):
   const { bytes, from } = span;
   const length = span.to - from;
   if (length === 0) return offset;
+
   target[offset] = tag;
   const at = writeVarint(target, offset + 1, length, 0);
   if (length <= loopBytesMax) {

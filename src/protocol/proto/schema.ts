@@ -78,7 +78,9 @@ export function optional<T>(type: MessageType<T>, { merge = false } = {}): Field
     wireType: type.wireType,
     zero: undefined,
     read: (reader, previous) => type.read(reader, (merge ? previous : undefined) ?? type.zero),
-    write: (writer, tag, value) => value !== undefined && type.write(writer, tag, value),
+    write(writer, tag, value) {
+      if (value !== undefined) type.write(writer, tag, value);
+    },
   };
 }
 
@@ -106,6 +108,7 @@ export function message<T>(
 ): MessageType<T> {
   const empty = (): T =>
     Object.fromEntries([...names.values()].map((name) => [name, descriptor[name].zero])) as T;
+
   const readFields = (reader: Reader, value: T): T => {
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       const name = names.get(tag >>> 3);
@@ -117,6 +120,7 @@ export function message<T>(
     }
     return value;
   };
+
   return {
     wireType: WireType.bytes,
     get zero() {
@@ -178,6 +182,7 @@ export function response<T>(
     [...numbered(descriptor, 2)].map(([number, name]) => [extensions[name] ?? number, name]),
   );
   const all = new Map([[1, "header"], ...names] as [number, never][]);
+
   return {
     decode: message<object>({ header, ...descriptor }, all).decode as ResponseType<T>["decode"],
     encode(writer, head, value) {

@@ -5,7 +5,7 @@ import { integer, message, repeated } from "./schema.ts";
 export const revisionAtPath = "/quorlet.History/RevisionAt";
 export const revisionTimesPath = "/quorlet.History/Times";
 
-/** Most revisions in one request for times. */
+/** The limit on the revisions in one request for times. */
 export const timedRevisionsMax = 10_000;
 
 export const revisionAtRequest = message({ timeMs: integer });

@@ -11,13 +11,13 @@ export const EventType = { put: 0, delete: 1 } as const;
 export interface WatchCreateRequest {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
-  /** First revision to send; 0: only future changes. */
+  /** The first revision to send. With 0, only future changes are sent. */
   readonly startRevision: number;
   readonly progressNotify: boolean;
   /** Numbers outside of WatchFilter are possible and ignored. */
   readonly filters: readonly number[];
   readonly prevKv: boolean;
-  /** 0: the server chooses one. */
+  /** With 0, the server chooses the ID. */
   readonly watchId: WatchId;
   readonly fragment: boolean;
 }
@@ -44,7 +44,7 @@ export interface WatchHead {
 export interface WatchEventMessage {
   /** A number outside of EventType is possible. */
   readonly type: number;
-  /** Undefined if the sender left it out. */
+  /** The key-value, unless the sender left it out. */
   readonly kv: KeyValue | undefined;
   readonly prevKv: KeyValue | undefined;
 }

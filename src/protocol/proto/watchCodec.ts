@@ -37,6 +37,7 @@ export function encodeEvent(
   const typeBytes = kind === "put" ? 0 : 2;
   const length = typeBytes + nestedBytes(row) + (prevRow === undefined ? 0 : nestedBytes(prevRow));
   const event = Buffer.allocUnsafe(1 + varintBytes(length, 0) + length);
+
   let at = writeLength(event, 0, eventTag, length);
   if (kind === "delete") {
     event[at] = 0x08;
@@ -95,6 +96,7 @@ function writeId(writer: Writer, tag: number, id: WatchId): void {
 export function decodeWatchRequest(bytes: Uint8Array): WatchRequest | Malformed {
   const reader = new Reader(bytes);
   let request: WatchRequest = { kind: "none" };
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) {
       request = { kind: "create", create: readCreate(reader) };
@@ -121,6 +123,7 @@ function readCreate(reader: Reader): WatchCreateRequest {
   let prevKv = false;
   let watchId: WatchId = 0;
   let fragment = false;
+
   const outer = reader.enter();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) key = reader.bytes();
@@ -135,6 +138,7 @@ function readCreate(reader: Reader): WatchCreateRequest {
     else reader.skip(tag, 8);
   }
   reader.leave(outer);
+
   return {
     key,
     rangeEnd,
@@ -175,10 +179,7 @@ function readId(reader: Reader): WatchId {
   return Number.isSafeInteger(near) ? near : exact;
 }
 
-/**
- * For clients.
- * @returns a view into the writer.
- */
+/** @returns a view into the writer. */
 export function encodeWatchRequest(writer: Writer, request: WatchRequest): Uint8Array {
   const mark = writer.mark();
   if (request.kind === "create") {
@@ -204,9 +205,11 @@ function writeCreate(writer: Writer, create: WatchCreateRequest): void {
   writer.bytes(0x0a, create.key);
 }
 
-/** For clients. Byte strings are views into `bytes`. */
+/** Byte strings are views into `bytes`. */
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse | Malformed {
-  return readResponse(bytes, (reader, events) => void events.push(readEvent(reader)));
+  return readResponse(bytes, (reader, events) => {
+    events.push(readEvent(reader));
+  });
 }
 
 /** Skips the events, of which there can be millions. */
@@ -243,6 +246,7 @@ function readResponse(
   let cancelReason = "";
   let fragment = false;
   const events: WatchEventMessage[] = [];
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) watchId = readId(reader);
@@ -254,6 +258,7 @@ function readResponse(
     else if (tag === eventTag) onEvent(reader, events);
     else reader.skip(tag, 7);
   }
+
   return (
     reader.fault ?? {
       header,
@@ -272,6 +277,7 @@ function readEvent(reader: Reader): WatchEventMessage {
   let type = 0;
   let kv: KeyValue | undefined;
   let prevKv: KeyValue | undefined;
+
   const outer = reader.enter();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) type = reader.int32();
@@ -294,6 +300,7 @@ export function eventRow(event: Uint8Array): {
   const reader = new Reader(event);
   let isDelete = false;
   let row = emptyBytes;
+
   reader.tag();
   const outer = reader.enter();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {

@@ -14,9 +14,7 @@ const two32 = 0x1_0000_0000;
 /** gRPC's default send limit. */
 export const sendBytesMax = 0x7fff_ffff;
 const capacityMin = 4096;
-/**
- * Larger buffers are released after their message, so that one huge response does not keep memory.
- */
+/** Larger buffers are released after their message, so a huge response does not keep memory. */
 const keptBytesMax = 1_048_576;
 // Up to this length, a loop is faster than a call into the engine.
 const loopBytesMax = 24;
@@ -129,6 +127,7 @@ export class Writer {
   raw(encoded: Uint8Array): void {
     const length = encoded.length;
     this.#reserve(length);
+
     const buffer = this.#buffer;
     if (length > loopBytesMax) {
       buffer.set(encoded, this.#offset);
@@ -160,6 +159,7 @@ export class Writer {
     let low = lowHalf;
     let high = highHalf;
     this.#reserve(varintBytes(low, high));
+
     const buffer = this.#buffer;
     let at = this.#offset;
     while (high !== 0 || low > 0x7f) {
@@ -183,10 +183,12 @@ export class Writer {
       this.#reset();
       throw errResponseTooLarge(needed, this.#messageBytesMax);
     }
+
     const capacity = Math.min(this.#buffer.length * 2, this.#messageBytesMax);
     // Tags and a header follow a large value; without space for them it would be copied again.
     const roomy = Math.min(needed + capacityMin, this.#messageBytesMax);
     const larger = allocateBytes(Math.max(capacity, roomy));
+
     larger.set(viewOf(this.#buffer, this.#offset, used), larger.length - used);
     this.#offset = larger.length - used;
     this.#buffer = larger;

@@ -8,7 +8,7 @@ import {
   usageDefaults,
 } from "./report.ts";
 
-/** A full cluster may have no quorum. */
+/** The request is serializable, since a full cluster may have no quorum. */
 export const adviceRequest: UsageRequest = {
   ...usageDefaults,
   prefix: "",
@@ -22,8 +22,8 @@ export const nearlyFullShare = 0.8;
 /** About what the store adds to the key and value of a revision. */
 const rowOverheadBytes = 60;
 /**
- * Most page bytes per row byte after a defragmentation: a row just above half a page takes a whole
- * one.
+ * The highest ratio of page bytes to row bytes after a defragmentation: a row just above half a
+ * page takes a whole one.
  */
 const pageOverheadMax = 2.2;
 /** A prefix with this share is not specific enough, such as "/registry/" in Kubernetes. */
@@ -42,7 +42,7 @@ export interface SpaceAdvice {
   readonly step: "defragment" | "compact" | "delete" | "unknown";
   /** The prefix or key that takes the most space; undefined if there are no keys. */
   readonly largest: (NamedUsage & { readonly isPrefix: boolean }) | undefined;
-  /** Complete sentences. */
+  /** The advice in complete sentences. */
   readonly text: string;
 }
 
@@ -51,11 +51,12 @@ interface Formats {
   readonly name: (latin1: string) => string;
 }
 
-/** @param report of `adviceRequest`. */
+/** @param report the response to `adviceRequest`. */
 export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Formats): SpaceAdvice {
   const { size, name } = formats;
   const step = stepOf(report, store);
   const largest = largestOf(report);
+
   const live = size(report.total.liveBytes);
   const history = size(report.total.historyBytes);
   const verdict = {
@@ -65,6 +66,7 @@ export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Form
     unknown: "Only the keys that this user may read were counted; root sees all.",
   }[step];
   if (largest === undefined) return { step, largest, text: verdict };
+
   const percent = Math.round((100 * storedBytes(largest)) / storedBytes(report.total));
   const parts = `${size(largest.liveBytes)} live and ${size(largest.historyBytes)} of history`;
   const subject = `The largest ${largest.isPrefix ? "prefix" : "key"} is ${name(largest.name)}`;
@@ -73,11 +75,13 @@ export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Form
 
 function stepOf({ total, isPartial }: UsageReport, store: StoreSize): SpaceAdvice["step"] {
   if (isPartial) return "unknown";
+
   const allRowBytes = storedBytes(total) + total.revisions * rowOverheadBytes;
   const liveRowBytes = total.liveBytes + total.keys * rowOverheadBytes;
   const overhead = Math.min(pageOverheadMax, store.usedBytes / Math.max(1, allRowBytes));
   const fits = (rowBytes: number): boolean =>
     rowBytes * overhead < nearlyFullShare * store.quotaBytes;
+
   if (fits(allRowBytes)) return "defragment";
   return fits(liveRowBytes) ? "compact" : "delete";
 }
@@ -89,6 +93,7 @@ function largestOf(report: UsageReport): SpaceAdvice["largest"] {
     if (child === undefined || storedBytes(child) < notableShare * storedBytes(prefix)) break;
     prefix = child;
   }
+
   const [key] = [...report.largestKeys, ...report.mostRewrittenKeys].sort(
     (a, b) => storedBytes(b) - storedBytes(a),
   );

@@ -18,7 +18,7 @@ export interface UsageRequest {
   readonly separator: string;
   /** Levels below `prefix` that are listed. */
   readonly depth: number;
-  /** Most entries in each list. */
+  /** The maximum number of entries in each list. */
   readonly limit: number;
   readonly serializable: boolean;
 }
@@ -39,7 +39,7 @@ export interface NamedUsage extends UsageCounts {
 }
 
 export interface PrefixUsage extends NamedUsage {
-  /** 1 for the level directly below the requested prefix. */
+  /** The level, which is 1 directly below the requested prefix. */
   readonly depth: number;
 }
 
@@ -52,13 +52,13 @@ export interface KeyUsage extends NamedUsage {
 
 export interface UsageLists {
   readonly total: UsageCounts;
-  /** By live and history bytes, largest first. The parents of a listed prefix are listed too. */
+  /** The prefixes by stored bytes, largest first. The parents of a listed prefix are listed too. */
   readonly prefixes: readonly PrefixUsage[];
-  /** Prefixes that the limit has left out. */
+  /** The number of prefixes that the limit has left out. */
   readonly omittedPrefixes: number;
-  /** By live bytes. */
+  /** The keys with the most live bytes. */
   readonly largestKeys: readonly KeyUsage[];
-  /** By revisions, and then by version. */
+  /** The keys with the most revisions, and then with the highest version. */
   readonly mostRewrittenKeys: readonly KeyUsage[];
 }
 
@@ -82,6 +82,7 @@ export function usageRequestProblem(request: UsageRequest): string | undefined {
       return `${name} must have at most ${usageNameBytesMax} bytes, got ${length}`;
     }
   }
+
   for (const [name, max] of [
     ["depth", usageDepthMax],
     ["limit", usageLimitMax],

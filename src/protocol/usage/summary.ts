@@ -1,6 +1,5 @@
 // Sums the usage of keys by prefix. Keys arrive in ascending order, so each prefix is complete when
-// the first key outside it arrives. Only one prefix per level and the top entries are kept in
-// memory.
+// the first key outside it arrives. Memory holds only one prefix per level and the top entries.
 import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
 import {
   type KeyUsage,
@@ -53,8 +52,10 @@ export class UsageSummary {
   /** Takes ownership of `key`, which must be greater than the previous one. */
   add(key: KeyCounts): void {
     if (key.revisions === 0) return;
-    while (this.#open.at(-1) && !key.name.startsWith(this.#open.at(-1)?.name ?? "")) this.#close();
+
+    this.#closeOtherPrefixes(key.name);
     this.#openPrefixesOf(key.name);
+
     addTo(this.#total, key);
     for (const prefix of this.#open) addTo(prefix, key);
     if (key.version > 0) this.#largest.offer(key);
@@ -73,9 +74,19 @@ export class UsageSummary {
     };
   }
 
+  /** Closes the prefixes with which `key` does not start. */
+  #closeOtherPrefixes(key: string): void {
+    let innermost = this.#open.at(-1);
+    while (innermost !== undefined && !key.startsWith(innermost.name)) {
+      this.#close();
+      innermost = this.#open.at(-1);
+    }
+  }
+
   #openPrefixesOf(key: string): void {
     const { prefix, separator, depth } = this.#request;
     if (separator === "") return;
+
     // A leading separator does not end a level, so "/registry/pods" is listed under "/registry/".
     const start = prefix.length + (key.startsWith(separator, prefix.length) ? separator.length : 0);
     for (let level = this.#open.length + 1; level <= depth; level++) {
@@ -101,9 +112,7 @@ function addTo(sum: Writable<UsageCounts>, key: KeyCounts): void {
   sum.revisions += key.revisions;
 }
 
-/**
- * Keeps the first entries of an order. Equal ones are sorted by name, so parents precede children.
- */
+/** Keeps the first entries of an order. Ties are sorted by name, so parents precede children. */
 class TopList<Entry extends Pick<NamedUsage, "name">> {
   readonly entries: Entry[] = [];
   readonly #limit: number;
@@ -120,6 +129,7 @@ class TopList<Entry extends Pick<NamedUsage, "name">> {
       if (!this.#precedes(entry, entries.at(-1))) return;
       entries.pop();
     }
+
     let low = 0;
     for (let high = entries.length; low < high; ) {
       const middle = (low + high) >>> 1;
