@@ -10,7 +10,7 @@ const check =
 const faultMember = "A member is a name, an ID or the word leader.";
 const faultLinks = `${faultMember} Without a peer, the fault affects all links of the member.`;
 
-/** By the name of the command. */
+/** The keys are the names of the commands. */
 export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   "alarm list": [
     "A member with a full disk shows the alarms that it has applied, which may be out of date.",

@@ -46,10 +46,11 @@ export function commandList({ table, group }: Omit<Place, "tool">): string {
 
 export function groupHelp(place: Place): string {
   const { tool, group } = place;
+  const command = `${tool} ${group}`.trim();
   return [
     `${groups[group]?.summary ?? "Client commands for a Quorlet or etcd cluster"}:\n`,
     commandList(place),
-    `Run '${`${tool} ${group}`.trim()} COMMAND --help' for flags and an example.\n`,
+    `Run '${command} COMMAND --help' for flags and an example.\n`,
   ].join("\n");
 }
 
@@ -62,8 +63,9 @@ export function unknownCommand(
   const near = [...nextWords(table, group).values()]
     .map(([name = ""]) => name)
     .filter((name) => name.startsWith(word) || editDistance(word, name, 3) < 3);
-  const hint =
-    near.length === 0 ? "" : `\n\nDid you mean this?\n${near.map((one) => `\t${one}\n`).join("")}`;
+  const suggestions = near.map((one) => `\t${one}\n`).join("");
+  const hint = near.length === 0 ? "" : `\n\nDid you mean this?\n${suggestions}`;
+
   const before = `${tool} ${group}`.trim();
   return {
     reason: `unknown command ${quoted(typed)} for ${quoted(before)}${hint}`,

@@ -9,13 +9,15 @@ import { offlineCommands } from "./offlineCommands.ts";
 import { serverCommands } from "./serverCommands.ts";
 
 /** The commands that `run` executes. etcdctl 3.5 also has the commands for snapshot files. */
-export const commandsOf = (tool: Tool): CommandTable<ClientRow> =>
-  tool === "etcdutl"
-    ? offlineCommands
-    : { ...offlineCommands, ...commands, ...(tool === "quorlet" && backupCommands) };
+export function commandsOf(tool: Tool): CommandTable<ClientRow> {
+  if (tool === "etcdutl") return offlineCommands;
+  if (tool === "etcdctl") return { ...offlineCommands, ...commands };
+  return { ...offlineCommands, ...commands, ...backupCommands };
+}
 
 export function treeOf(tool: Tool): CommandTable<CommandRow> {
   if (tool !== "quorlet") return commandsOf(tool);
+
   const aliases = [...toolAliases].map(([word, other]): [string, CommandRow] => [
     word,
     { syntax: "delegated", usage: "COMMAND", summary: `Behave as ${other}`, example: word },

@@ -13,7 +13,7 @@ import { findCommand, nextWords } from "./findCommand.ts";
 import { isServerWord } from "./serverCommands.ts";
 
 /**
- * @param words the last one is incomplete.
+ * @param words the words of the line, of which the last is incomplete.
  * @returns lines with a word, optionally followed by a tab and its description.
  */
 export async function completions(
@@ -24,10 +24,12 @@ export async function completions(
   const [first = ""] = before;
   const other = tool === "quorlet" ? toolAliases.get(first) : undefined;
   if (other !== undefined || first === "help") return completions(other ?? tool, words.slice(1));
-  const { flags, group } =
-    (tool === "quorlet" && serverPosition(before)) || (await clientPosition(tool, before));
+
+  const position = tool === "quorlet" ? serverPosition(before) : undefined;
+  const { flags, group } = position ?? (await clientPosition(tool, before));
   const ofFlag = completeFlag(flags, words);
   if (ofFlag !== undefined || group === undefined) return ofFlag ?? [];
+
   const tree = treeOf(tool);
   const next = [...nextWords(tree, group)].map(
     ([name, [word]]) => `${word}\t${(tree[name] ?? groups[name])?.summary}`,
@@ -47,6 +49,7 @@ async function clientPosition(tool: Tool, words: readonly string[]): Promise<Pos
   if (found.kind === "none") {
     return { flags: globalFlags, group: found.unknown === undefined ? found.group : undefined };
   }
+
   const own = clientFlagsOf(tool, (await found.row.load()).flags);
   return { flags: { ...own, ...globalFlags }, group: undefined };
 }
@@ -55,6 +58,7 @@ async function clientPosition(tool: Tool, words: readonly string[]): Promise<Pos
 function serverPosition(words: readonly string[]): Position | undefined {
   const [first, ...rest] = words;
   if (first === undefined) return { flags: { ...serverFlags, ...globalFlags }, group: "" };
+
   if (isServerWord(first)) {
     const [second] = splitOperands(rest, flagsOfCommand(first)).operands;
     const name = `${first} ${second}`;
@@ -63,6 +67,7 @@ function serverPosition(words: readonly string[]): Position | undefined {
       group: second === undefined ? first : undefined,
     };
   }
+
   const isServer = first.startsWith("-") && clientLine(["", "", ...words]) === undefined;
   return isServer ? { flags: serverFlags, group: undefined } : undefined;
 }

@@ -34,6 +34,7 @@ export async function resolveCommand(
   const assumed = new Set<string>();
   const found = findCommand(table, args, assumed);
   if (assumed.size === 0) return found;
+
   if (found.kind === "command") {
     const { flags } = await found.row.load();
     if ([...assumed].every((arg) => arg === "--credentials" || takesValue(flags, arg))) {
@@ -55,8 +56,10 @@ export function findCommand(
     const at = firstWord(left, assumed);
     const word = left[at];
     if (word === undefined) return { kind: "none", group, unknown: undefined };
+
     const name = match(table, group, word);
     if (name === undefined) return { kind: "none", group, unknown: word };
+
     left = left.toSpliced(at, 1);
     const row = table[name];
     if (row !== undefined) return { kind: "command", name, row, args: left };
@@ -73,10 +76,16 @@ function firstWord(args: readonly string[], assumed: Set<string> | undefined): n
     const arg = args[i] ?? "";
     if (arg === "--") return args.length;
     if (!arg.startsWith("-") || arg === "-") return i;
-    if (arg.includes("=") || (!arg.startsWith("--") && arg.length > 2)) continue;
+    const hasAttachedValue = arg.includes("=") || (!arg.startsWith("--") && arg.length > 2);
+    if (hasAttachedValue) continue;
+
     const hasValue = takesValue(globalFlags, arg);
-    if (hasValue === undefined) assumed?.add(arg);
-    if (hasValue ?? assumed !== undefined) i++;
+    if (hasValue) {
+      i++;
+    } else if (hasValue === undefined && assumed !== undefined) {
+      assumed.add(arg);
+      i++;
+    }
   }
   return args.length;
 }
@@ -96,6 +105,7 @@ function match(table: CommandTable, group: string, word: string): string | undef
     if (words.includes(word)) return name;
     if (words.some((known) => known.startsWith(word))) found.add(name);
   }
+
   const [only, ...others] = found;
   return others.length === 0 ? only : undefined;
 }

@@ -32,6 +32,7 @@ export async function helpFor(
     return ExitCode.success;
   }
   if (group === "" && unknown === "help") return await helpAbout(args, { tool, args, io });
+
   // etcdctl prints the list of a group's commands if the second word is unknown.
   if (unknown === undefined || (group !== "" && tool !== "quorlet")) {
     // An unknown flag can hide the command, as in `snapshot --endpoint URL save FILE`.
@@ -40,15 +41,18 @@ export async function helpFor(
     io.write(listText(group, tool));
     return error?.exitCode ?? ExitCode.success;
   }
+
   const table = treeOf(tool);
   if (group === "" && nextWords(table, group).has(unknown)) {
     io.writeError(`Error: the command ${unknown} must come first, and has flags of its own`);
     io.writeError(`Run '${tool} ${unknown} --help' for usage.`);
     return ExitCode.error;
   }
+
   const { reason, advice } = unknownCommand(unknown, { tool, table, group });
   // etcdctl prints the error twice.
-  io.writeError(`Error: ${reason}\n${advice}${tool === "quorlet" ? "" : `\nError: ${reason}`}`);
+  const repetition = tool === "quorlet" ? "" : `\nError: ${reason}`;
+  io.writeError(`Error: ${reason}\n${advice}${repetition}`);
   return ExitCode.error;
 }
 
@@ -85,6 +89,7 @@ export function printUsageError(
     io.write(commandHelp(found, { tool, flags }));
     return;
   }
+
   const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
   const near = typed === undefined ? undefined : nearestFlag(typed, { ...globalFlags, ...flags });
   const isOfProgram = found.row.usage?.includes("[-- command") && near === undefined;
@@ -97,17 +102,14 @@ export function commandHelp(
   { name, row }: Pick<FoundCommand, "name" | "row">,
   { tool, flags }: { readonly tool: Tool; readonly flags: FlagTable },
 ): string {
-  return [
-    `${wrap(`${row.summary}.`)}\n`,
-    `Usage:\n  ${wrap([tool, name, row.usage, "[flags]"].filter(Boolean).join(" "), 4)}\n`,
-    `Example:\n  ${tool} ${row.example}\n`,
-    ...(Object.keys(flags).length === 0 ? [] : [flagSection("Flags", flags)]),
-    ...detailSections(name),
-    flagSection(
-      "Global flags (also environment variables, such as ETCDCTL_ENDPOINTS)",
-      globalFlags,
-    ),
-  ].join("\n");
+  const summary = wrap(`${row.summary}.`);
+  const usage = wrap([tool, name, row.usage, "[flags]"].filter(Boolean).join(" "), 4);
+  const globalTitle = "Global flags (also environment variables, such as ETCDCTL_ENDPOINTS)";
+
+  const sections = [`${summary}\n`, `Usage:\n  ${usage}\n`, `Example:\n  ${tool} ${row.example}\n`];
+  if (Object.keys(flags).length > 0) sections.push(flagSection("Flags", flags));
+  sections.push(...detailSections(name), flagSection(globalTitle, globalFlags));
+  return sections.join("\n");
 }
 
 /** The list of all client commands, or of those in a group. */
@@ -133,6 +135,7 @@ export function overview(): string {
     const topic = (tree[word] ?? groups[word])?.topic ?? "Other";
     byTopic[topic].push(tool ? `${word} (as ${tool})` : word);
   }
+
   const { Start: starters, ...others } = byTopic;
   return `Quorlet is a distributed key-value store compatible with etcd's v3 API.
 
