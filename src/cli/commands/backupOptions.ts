@@ -31,6 +31,7 @@ export async function openLocation(
   const location = line.given.get(flag);
   if (location === undefined) throw new UsageError(`required flag(s) "${flag}" not set`);
   if (words.length > 0) throw badArguments(`unexpected argument ${JSON.stringify(words[0])}`);
+
   const keyFile = line.given.get("key-file");
   return await openDestination(location, {
     write: flag === "to",
@@ -41,7 +42,7 @@ export async function openLocation(
   });
 }
 
-/** Converts the errors that are not bugs. */
+/** Defines a command that reports expected errors as a `Failure`, and lets bugs propagate. */
 export const backupCommand: typeof command = (flags, run) =>
   command(flags, (call) => run(call).catch(reportFailure));
 
@@ -68,13 +69,14 @@ export class TransferProgress {
     const percent = total === 0 ? "" : `, ${this.#line.percentText(bytes, total)}`;
     const text = `${step}: ${sizeText(bytes)}${percent}`;
     this.#line.show(text);
+
     this.#printedMs ??= performance.now();
     if (this.#io.isTerminal || performance.now() - this.#printedMs < progressIntervalMs) return;
     this.#printedMs = performance.now();
     this.#io.writeError(text);
   };
 
-  /** Call it before other output. */
+  /** Ends the progress line. It must be called before any other output. */
   end(): void {
     this.#line.end();
     this.#printedMs = undefined;

@@ -61,6 +61,7 @@ const momentJson = ({ revision, timeMs }: Moment) => ({
 async function inventoryOf(archive: Archive) {
   const clock = new WallClock(archive.manifest);
   const sizes = new Map((await archive.destination.list()).map((one) => [one.name, one.bytes]));
+
   return recoverablePeriods(archive.manifest.periods).map(({ period, last }) => {
     const names = [...filesOf(period)];
     // A copy can have a manifest from before its oldest snapshots expired.
@@ -77,6 +78,24 @@ async function inventoryOf(archive: Archive) {
   });
 }
 
+type ListedPeriod = Awaited<ReturnType<typeof inventoryOf>>[number];
+
+function formatPeriod(period: ListedPeriod, index: number): string[] {
+  const { number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision } = period;
+
+  const lines: string[] = [];
+  if (index > 0) lines.push(`gap: ${gapReason}`);
+  lines.push(
+    `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
+    `  from ${momentText(first)}`,
+    `  to   ${momentText(last)}`,
+  );
+  if (heldRevision) {
+    lines.push(`  held: revision ${heldRevision} stays until quorlet backup release`);
+  }
+  return lines;
+}
+
 export const list = backupCommand(sourceFlags, async (call) => {
   let archive = await openArchive(await openLocation(call, "from"));
   let periods = await inventoryOf(archive);
@@ -87,21 +106,11 @@ export const list = backupCommand(sourceFlags, async (call) => {
     archive = reopened;
     periods = await inventoryOf(archive);
   }
+
   const { manifest } = archive;
   const { steps } = new WallClock(manifest);
   await call.print({
-    simple: () =>
-      periods.flatMap(
-        ({ number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision }, at) => [
-          ...(at > 0 ? [`gap: ${gapReason}`] : []),
-          `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
-          `  from ${momentText(first)}`,
-          `  to   ${momentText(last)}`,
-          ...(heldRevision
-            ? [`  held: revision ${heldRevision} stays until quorlet backup release`]
-            : []),
-        ],
-      ),
+    simple: () => periods.flatMap(formatPeriod),
     table: () => ({
       head: ["period", "from", "to", "revisions", "snapshots", "size", "held"],
       rows: periods.map(({ number, snapshots, first, last, bytes, heldRevision }) => [
@@ -133,6 +142,7 @@ export const list = backupCommand(sourceFlags, async (call) => {
       })),
     }),
   });
+
   const warn = (message: string): void => call.io.writeError(`Warning: ${message}`);
   for (const { message } of damageOf(archive)) warn(message);
   for (const { number, missing } of periods.filter(({ missing }) => missing.length > 0)) {
@@ -142,15 +152,18 @@ export const list = backupCommand(sourceFlags, async (call) => {
   for (const { fromMs, toMs } of steps) {
     warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
   }
+
   const doubts = manifest.periods.flatMap((period) => [
     foreignWarning(period),
     catchUpWarning(manifest, period),
   ]);
   const current = manifest.periods.at(-1);
-  doubts.push(current && rivalWarning(manifest.periods, current), futureEndWarning(manifest));
+  if (current) doubts.push(rivalWarning(manifest.periods, current));
+  doubts.push(futureEndWarning(manifest));
   for (const doubt of doubts) {
     if (doubt) warn(doubt);
   }
+
   if (current?.snapshots.length === 0) {
     const gap = current.gapReason && `, which began because ${current.gapReason},`;
     warn(`period ${current.number}${gap} has no complete snapshot yet`);
@@ -176,23 +189,26 @@ export const restore = backupCommand(restoreFlags, async (call) => {
   const { out } = call.flags;
   if (out === "") throw new UsageError('required flag(s) "out" not set');
   await checkOut(out, call.flags["key-file"]);
+
   const archive = await openArchive(await openLocation(call, "from"));
   const restored = await withProgress(call.io, (options) =>
     replaceFile(out, (file) =>
       restoreBackup(archive, target, { ...options, file, scratchDirectory: dirname(out) }),
     ),
   );
+
   await call.print({
     simple: () => [`Restored ${momentText(restored)} to ${out}`],
     json: () => ({ ...momentJson(restored), period: restored.period, file: out }),
   });
 });
 
-/** Rejects a file that no restore can have written, and whose loss would be a second incident. */
+/** Prevents `--out` from overwriting a special file, the key, or a file of a backup or member. */
 async function checkOut(out: string, keyFile: string): Promise<void> {
   const reject = (what: string): never => {
     throw badArguments(`--out must not replace ${what}, but is ${out}`);
   };
+
   const [found, key] = await Promise.all(
     [out, keyFile].map((file) => fs.stat(file, { bigint: true }).catch(() => undefined)),
   );
@@ -202,6 +218,7 @@ async function checkOut(out: string, keyFile: string): Promise<void> {
   if (parseName(basename(out))) reject("a file of a backup");
   if (found === undefined) return;
   if (key && key.dev === found.dev && key.ino === found.ino) reject("the key file");
+
   const directory = await fs.realpath(dirname(out));
   const isOfEtcd = basename(directory) === "snap" && existsSync(join(directory, "../wal"));
   const isOfQuorlet =
@@ -215,6 +232,7 @@ function targetOf({ flags, line: { given } }: Call<typeof restoreFlags>): Restor
   if (given.has("to-time") && given.has("to-revision")) {
     throw badArguments("--to-time and --to-revision cannot be used together");
   }
+
   const positive = (name: "to-revision" | "period"): number | undefined => {
     if (!given.has(name)) return undefined;
     if (flags[name] < 1) throw badArguments(`--${name} must be at least 1, but is ${flags[name]}`);
@@ -234,6 +252,7 @@ async function replaceFile(
     if ((cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
     throw new Failure(`cannot write ${path} (${systemText(cause)})`, undefined, { cause });
   };
+
   const file = await fs.open(part, "wx+", 0o600).catch(fail);
   try {
     const restored = await write(file);
@@ -278,6 +297,7 @@ export const verify = backupCommand(verifyFlags, async (call) => {
       throw namingScratchDirectory(error, scratchDirectory);
     }),
   );
+
   await call.print({
     simple: () => [
       `Checked ${counted(snapshots, "snapshot")} and ${counted(segments, "segment")}.`,
@@ -294,6 +314,7 @@ const releaseFlags = {
 
 export const release = backupCommand(releaseFlags, async (call) => {
   if (!call.line.given.has("period")) throw new UsageError('required flag(s) "period" not set');
+
   const { period } = call.flags;
   const { destination, manifest } = await openArchive(await openLocation(call, "from"));
   await releasePeriod(destination, manifest, period);

@@ -69,6 +69,7 @@ export const run = backupCommand(runFlags, async (call) => {
   const bundleSource = await bundleSourceOf(call);
   const cluster = await call.cluster();
   const destination = await openLocation(call, "to");
+
   const progress = new TransferProgress(io);
   const write = (line: string): void => {
     progress.end();
@@ -84,6 +85,7 @@ export const run = backupCommand(runFlags, async (call) => {
     log: systemLog({ level: "info", caller: "backup", format: "text", write }),
     onTransfer: progress.onTransfer,
   });
+
   const listeners: MetricsListener[] = [];
   try {
     for (const url of metricsUrls) listeners.push(await listenForMetrics(url, () => runner.status));
@@ -110,6 +112,7 @@ async function bundleSourceOf({
   if (!line.given.has("key-file")) {
     throw badArguments("--include-cas requires --key-file, because the CAs grant full control");
   }
+
   const { bundleSource } = await import("../../setup/authorityBundle.ts");
   if (address !== "") return bundleSource({ address, secretFile });
   const dataDir = await memberDirectory();
@@ -118,7 +121,8 @@ async function bundleSourceOf({
 }
 
 function metricsUrlsOf(list: string): URL[] {
-  return (list === "" ? [] : list.split(",")).map((text) => {
+  if (list === "") return [];
+  return list.split(",").map((text) => {
     if (/^http:\/\/[^/@?#]+:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
     throw badArguments(
       `--listen-metrics-urls must have the form http://HOST:PORT, but has ${JSON.stringify(text)}`,
@@ -133,6 +137,7 @@ function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettin
       `--flush-interval must be between ${flushIntervalMsMin}ms and 1h, but is ${line.given.get("flush-interval")}`,
     );
   }
+
   const idleIntervalMs = line.given.has("idle-interval")
     ? given["idle-interval"]
     : Math.max(flushIntervalMs, Math.min(idleFlushes * flushIntervalMs, idleIntervalMsDefaultMax));
@@ -141,14 +146,17 @@ function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettin
       `--idle-interval must be between the flush interval and 1h, but is ${line.given.get("idle-interval")}`,
     );
   }
+
   const snapshotIntervalMs = longDurationMs("snapshot-interval", given["snapshot-interval"]);
   if (snapshotIntervalMs === 0) throw badArguments("--snapshot-interval must be greater than 0");
+
   const keepSnapshots = given["keep-snapshots"];
   if (line.given.has("keep-snapshots") && keepSnapshots < 1) {
     throw badArguments(`--keep-snapshots must be at least 1, but is ${keepSnapshots}`);
   }
   const keepFor = line.given.get("keep-for");
   const keepsEverything = keepFor !== undefined && longDurationMs("keep-for", keepFor) === 0;
+
   return {
     flushIntervalMs,
     idleIntervalMs,
@@ -159,7 +167,7 @@ function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettin
   };
 }
 
-/** Also accepts days. */
+/** Parses a duration that may start with days, and returns milliseconds. */
 function longDurationMs(flag: string, text: string): number {
   const [, days, rest = ""] = /^(?:(\d+)d)?(\d.*)?$/.exec(text) ?? [];
   const restMs = days !== undefined && rest === "" ? 0 : parseDuration(rest);

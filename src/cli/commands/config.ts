@@ -23,7 +23,7 @@ import { type Call, command } from "../command.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import { alignedLines } from "../output/columns.ts";
 
-/** Runs a check of arguments that throws a RangeError. */
+/** Runs `check`, and reports a RangeError from it as invalid arguments. */
 export function checked<T>(check: () => T, reword = (message: string) => message): T {
   try {
     return check();
@@ -48,17 +48,19 @@ export const list = command({}, async (call) => {
   if (call.words.length > 0) {
     throw badArguments(`config list takes no arguments, got "${call.words[0]}"; use config get`);
   }
+
   const cluster = await call.cluster();
   const { settings } = await listConfig(cluster);
   const members = await surveyConfig(cluster);
   const unknown = members.filter(({ config }) => !config).map(({ name }) => name);
   if (unknown.length > 0) warn(call, [`cannot read the flags of ${unknown.join(", ")}`]);
+
   const head = ["NAME", "VALUE", "OVERRIDDEN ON"];
-  const rows = settings.map(({ name, text, isDefault }) =>
-    [name, isDefault ? `${text} (default)` : text, overridesText(overridesOf(name, members))].map(
-      escapeControls,
-    ),
-  );
+  const rows = settings.map(({ name, text, isDefault }) => {
+    const value = isDefault ? `${text} (default)` : text;
+    const overrides = overridesText(overridesOf(name, members));
+    return [name, value, overrides].map(escapeControls);
+  });
   await call.print({
     simple: () => alignedLines([head, ...rows]),
     table: () => ({ head, rows }),
@@ -101,13 +103,13 @@ async function change(
   const request = settingRequest.encode(new Writer(), fields);
   const response = await callConfig(cluster, configPaths[action], request);
   const { setting, warnings } = parsed(settingResponse.decode(response));
+
   // The change is made, so a failure of this survey must not fail the command.
   const members = await surveyConfig(cluster).catch(() => []);
   const overrides = overridesText(overridesOf(setting.name, members));
-  warn(call, [
-    ...warnings,
-    ...(overrides ? [`a flag overrides this setting on ${overrides}`] : []),
-  ]);
+  warn(call, warnings);
+  if (overrides) warn(call, [`a flag overrides this setting on ${overrides}`]);
+
   await call.print({
     simple: () => [
       escapeControls(`${setting.name} is ${setting.text}${setting.isDefault ? " (default)" : ""}`),

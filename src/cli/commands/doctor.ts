@@ -39,12 +39,16 @@ export const doctor = command(flags, async (call) => {
   const dataDir = given.has("endpoints") ? undefined : given.get("data-dir");
   const walDir = call.flags["wal-dir"] || undefined;
   if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
-  const stopped =
-    dataDir && (await (await import("../doctor/stopped.ts")).diagnoseStopped(dataDir, walDir));
-  if (stopped) {
-    await call.print(stopped.report);
-    return failOn(stopped.problems);
+
+  if (dataDir) {
+    const { diagnoseStopped } = await import("../doctor/stopped.ts");
+    const stopped = await diagnoseStopped(dataDir, walDir);
+    if (stopped) {
+      await call.print(stopped.report);
+      return failOn(stopped.problems);
+    }
   }
+
   const inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
   try {
     await checkCluster(call, inquiry);
@@ -56,7 +60,7 @@ export const doctor = command(flags, async (call) => {
   }
 });
 
-/** No endpoint lists the members. */
+/** Reports why clients have to wait, if no endpoint can list the members. */
 async function reportWait(call: Call, { reasons }: ClientWait): Promise<void> {
   const problems = waitProblems(reasons);
   await call.print({
@@ -74,6 +78,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     await call.print(report);
     return failOn(problems);
   }
+
   const members = clusters.flatMap((one) => one.members);
   const [access, backup, space, policies] = await Promise.all([
     authenticationNotes(inquiry, members),
@@ -82,18 +87,20 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     policyProblems(inquiry, members, call.commandText),
   ]);
   const isOfInit = await isFromInit(call);
+
   const found = diagnose(members, call.commandText, { space, isOfInit });
   const waits = waitProblems(inquiry.waitingEndpoints);
   const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
+
   const notes = [
     ...drillNotes(members),
     ...agreementNotes(members, call.commandText),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
-    ...(isOfInit ? settingNotes(members, call.commandText) : []),
-    ...backup,
-    ...memoryNotes(members),
   ];
+  if (isOfInit) notes.push(...settingNotes(members, call.commandText));
+  notes.push(...backup, ...memoryNotes(members));
+
   await call.print({
     simple: () => reportLines(diagnosis, [access, notes], skipped),
     json: () => ({ ...diagnosis, notes: [...access, ...notes], skipped }),

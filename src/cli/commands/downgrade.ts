@@ -1,4 +1,4 @@
-// downgrade validate, enable and cancel, as in etcdctl 3.6.
+// The commands downgrade validate, enable and cancel, as in etcdctl 3.6.
 
 import { type Command, command } from "../command.ts";
 import { callMethod } from "../connection/callMethod.ts";
@@ -15,6 +15,7 @@ function downgradeCommand(name: keyof typeof actions): Command {
     const [version = "", ...more] = words;
     if (version === "" && name !== "cancel") throw badArguments("TARGET_VERSION not provided");
     if (more.length > 0) throw badArguments("too many arguments");
+
     const { message, encoded } = await callMethod(
       await call.cluster(),
       "/etcdserverpb.Maintenance/Downgrade",

@@ -20,19 +20,21 @@ interface Health {
   readonly endpoint: string;
   /** A duration as formatted by Go. */
   readonly took: string;
-  /** "" if the member is healthy. */
+  /** The error message, or "" if the member is healthy. */
   readonly error: string;
 }
 
 export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
+  const endpoints = await listCheckedEndpoints(cluster, flags);
+  // The results are listed in the order in which the members respond.
   const found: Health[] = [];
-  // In the order of the responses.
   await Promise.all(
-    (await listCheckedEndpoints(cluster, flags)).map(async (endpoint) => {
+    endpoints.map(async (endpoint) => {
       found.push(await healthOf(cluster, endpoint, call.tool === "quorlet"));
     }),
   );
+
   for (const { endpoint, error } of found) {
     if (error === "" || call.globals()["write-out"] !== "simple") continue;
     io.writeError(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
@@ -65,6 +67,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
         error: error || undefined,
       })),
   });
+
   if (found.some(({ error }) => error !== "")) throw new Failure("unhealthy cluster");
 });
 
@@ -82,6 +85,7 @@ async function healthOf(
   const member = all.at(endpoint);
   const startMs = performance.now();
   const took = (): string => durationText(performance.now() - startMs);
+
   try {
     await callMethod(member, "/etcdserverpb.KV/Range", { key: "health" }).catch(
       (error: unknown) => {
@@ -91,6 +95,7 @@ async function healthOf(
       },
     );
     const tookText = took();
+
     const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Alarm");
     const alarms = message.parts("alarms").map((alarm) => `${alarmName(alarm)} `);
     const error = alarms.length === 0 ? "" : `Active Alarm(s): ${alarms.join("")}`;
@@ -128,6 +133,7 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
   for (const { endpoint, error } of failure) {
     io.writeError(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
   }
+
   const rows = found.map(({ endpoint, message }) => {
     const { memberId } = headerOf(message);
     return [
@@ -143,6 +149,7 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
       message.texts("errors").join(", "),
     ];
   });
+
   await call.print({
     simple: () => rows.map((row) => row.join(", ")),
     table: () => ({ head: statusHead, rows }),
@@ -195,6 +202,7 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
   for (const { endpoint, error } of failure) {
     io.writeError(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
   }
+
   const rows = found.map(({ endpoint, message }) => [endpoint, String(message.number("hash"))]);
   await call.print({
     simple: () => rows.map((row) => row.join(", ")),
@@ -208,6 +216,7 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
       ]),
     json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, HashKV: message })),
   });
+
   const last = failure.at(-1);
   if (last !== undefined) throw last.error;
 });
@@ -223,6 +232,7 @@ async function callEach(
   callOne: (endpoint: string) => Promise<MethodResult>,
 ): Promise<EndpointResults> {
   const responses = await Promise.allSettled(endpoints.map(callOne));
+
   const found: EndpointResult[] = [];
   const failure: { endpoint: string; error: EtcdError }[] = [];
   for (const [i, encoded] of responses.entries()) {

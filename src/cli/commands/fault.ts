@@ -139,6 +139,7 @@ async function execute(
   const local = dataDir === undefined ? undefined : { dataDir, given };
   const settings = await settingsOf(call.globals(), { ...call, local });
   const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = settings;
+
   const urlsOf = (addresses: readonly string[]): string[] =>
     addresses.map((text) => {
       const endpoint = parseEndpoint(text, isSecure);
@@ -147,6 +148,7 @@ async function execute(
       }
       return `${endpoint.origin.replace(/^http/, "ws")}/ui/ws`;
     });
+
   async function request(
     addresses: readonly string[],
     body?: DashboardAction,
@@ -157,13 +159,9 @@ async function execute(
     );
     try {
       const message = utf8Bytes(JSON.stringify(body ?? {}));
-      return JSON.parse(
-        utf8Text(
-          await channel.unary(inspectPath(body ? "Order" : "Harm"), message, {
-            timeoutMs: commandTimeoutMs,
-          }),
-        ),
-      );
+      const path = inspectPath(body ? "Order" : "Harm");
+      const response = await channel.unary(path, message, { timeoutMs: commandTimeoutMs });
+      return JSON.parse(utf8Text(response));
     } catch (cause) {
       if (!(cause instanceof CallError) || cause.reason !== "unavailable") throw cause;
       throw new Failure(
@@ -175,16 +173,16 @@ async function execute(
       channel.close();
     }
   }
+
   const isDefault = !local && !given.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
   const known = isDefault ? [...endpoints, ...otherDevEndpoints] : endpoints;
-  let active = await request(known);
-  if (order !== undefined) {
-    const resolved = withIds(order, active);
-    const others = endpointsFor(resolved, active, urlsOf(known)[0] ?? "");
-    const addresses = others ? [await confirmed({ ...settings, endpoints: known }, others)] : known;
-    active = await request(addresses, resolved);
-  }
-  return active;
+  const active = await request(known);
+  if (order === undefined) return active;
+
+  const resolved = withIds(order, active);
+  const others = endpointsFor(resolved, active, urlsOf(known)[0] ?? "");
+  const addresses = others ? [await confirmed({ ...settings, endpoints: known }, others)] : known;
+  return await request(addresses, resolved);
 }
 
 /** @returns one of the URLs that leads to the cluster of the settings. */
@@ -213,10 +211,12 @@ function withIds(order: DashboardAction, { members = [] }: ActiveFaults): Dashbo
       text === "leader" ? isLeader : text === id || text === name,
     );
     if (found !== undefined && other === undefined) return found.id;
+
     const problem =
       text === "leader" ? "there is no single leader" : `unknown member ${JSON.stringify(text)}`;
     throw badArguments(`${problem}; expected one of ${members.map(({ name }) => name).join(", ")}`);
   }
+
   if (!("member" in order)) return order;
   return {
     ...order,
@@ -232,6 +232,7 @@ function endpointsFor(
   url: string,
 ): readonly string[] | undefined {
   if (order.kind !== "kill" && order.kind !== "pause") return undefined;
+
   const { protocol, hostname } = new URL(url.replace(/^ws/, "http"));
   const others = members.filter(({ id }) => ![order.member, ...down, ...paused].includes(id));
   if (others.length === 0) throw new Failure(`fault ${order.kind} requires another running member`);

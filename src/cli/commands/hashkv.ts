@@ -18,6 +18,7 @@ export const hashkv = command(flags, async ({ words, flags: { rev }, print }) =>
   const { hash, revision, compacted } = await withDatabase(path, (database) =>
     hashOf(database, rev),
   );
+
   await print({
     simple: () => [`${hash}, ${revision}, ${compacted}`],
     table: () => ({
@@ -51,6 +52,7 @@ function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
   if (wanted > 0 && wanted < compacted) {
     throw new Failure("mvcc: required revision has been compacted");
   }
+
   const upTo = wanted > 0 ? wanted : Number.POSITIVE_INFINITY;
   const present = compacted > 0 ? valuesAt(database, upTo) : new Set<string>();
   const swept = sweptRevision === compacted ? undefined : valuesAt(database, compacted);
@@ -61,14 +63,17 @@ function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
     if (swept?.has(revision) === false) return false;
     return present.size === 0 || present.has(revision);
   };
+
   const name = Buffer.from("key");
   let hash = crc32c(name);
   const last = database.revision;
   for (const change of database.changes()) {
     const { key, value, revision } = change;
     if (revision > upTo || !counts(change)) continue;
-    hash = crc32c(value, 0, value.length, crc32c(key, 0, key.length, hash));
+    hash = crc32c(key, 0, key.length, hash);
+    hash = crc32c(value, 0, value.length, hash);
   }
+
   if (wanted > last) throw new Failure("mvcc: required revision is a future revision");
   return { hash, revision: wanted > 0 ? wanted : last, compacted };
 }

@@ -20,6 +20,7 @@ export const alarmDisarm = alarmCommand("disarm", AlarmAction.deactivate);
 function alarmCommand(name: string, action: number): Command {
   return command({}, async ({ words, ...call }) => {
     if (words.length > 0) throw badArguments(`alarm ${name} command accepts no arguments`);
+
     const cluster = await call.cluster();
     const path = "/etcdserverpb.Maintenance/Alarm";
     const { message, encoded } = await callMethod(cluster, path);
@@ -27,9 +28,11 @@ function alarmCommand(name: string, action: number): Command {
       memberID: alarm.id("memberID"),
       alarm: alarm.number("alarm"),
     }));
+
     if (action === AlarmAction.deactivate) {
       for (const alarm of raised) await callMethod(cluster, path, { action, ...alarm });
     }
+
     const alarms = raised.map(({ memberID, alarm }) => ({
       id: memberID,
       type: alarmTypes[alarm] ?? `${alarm}`,
@@ -64,6 +67,7 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
     const { defragDirectory } = await import("./offlineDefrag.ts");
     return defragDirectory(flags["data-dir"], io);
   }
+
   const cluster = await call.cluster();
   let failures = 0;
   // One member at a time, since a member may not respond during a defragmentation.
@@ -95,12 +99,14 @@ export const moveLeader = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "move-leader command needs 1 argument");
   const targetID = await resolveMember(call, text, badArguments);
   const cluster = await call.cluster();
+
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);
     try {
       const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
       const leader = message.id("leader");
       if (headerOf(message).memberId !== leader) continue;
+
       const { encoded } = await callMethod(member, "/etcdserverpb.Maintenance/MoveLeader", {
         targetID,
       });

@@ -28,23 +28,19 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
     const hint = urls.map((url) => `, did you mean --peer-urls=${url}`).join("");
     throw badArguments(`too many arguments${hint}`);
   }
+
   const peerURLs = peerUrlsOf(flags["peer-urls"]);
   const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Cluster/MemberAdd",
-    {
-      peerURLs,
-      isLearner: flags.learner,
-    },
+    { peerURLs, isLearner: flags.learner },
   );
+
   const id = message.part("member")?.id("ID") ?? 0n;
-  const initial = message
-    .parts("members")
-    .flatMap((member) =>
-      member
-        .texts("peerURLs")
-        .map((url) => `${member.id("ID") === id ? name : member.text("name")}=${url}`),
-    );
+  const initial = message.parts("members").flatMap((member) => {
+    const memberName = member.id("ID") === id ? name : member.text("name");
+    return member.texts("peerURLs").map((url) => `${memberName}=${url}`);
+  });
   await call.print({
     encoded,
     simple: () => [
@@ -69,6 +65,7 @@ export const promote = command({}, async (call) =>
 
 export const remove = command({}, async (call) => {
   await change(call, "MemberRemove", { ID: await memberIdOf(call) });
+
   const { cacert } = call.globals();
   const isLocal = (await call.memberDirectory()) !== undefined;
   if (!isLocal && cacert === "") return;
@@ -91,6 +88,7 @@ async function change(
 ): Promise<void> {
   const cluster = await call.cluster();
   const { message, encoded } = await callMethod(cluster, `/etcdserverpb.Cluster/${method}`, fields);
+
   const clusterId = padded(headerOf(message).clusterId);
   const line = `Member ${padded(fields.ID)} ${outcomes[method]} cluster ${clusterId}`;
   await call.print({ encoded, simple: () => [line] });
@@ -108,10 +106,9 @@ export const list = command(listFlags, async ({ flags, ...call }) => {
   const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Cluster/MemberList",
-    {
-      linearizable: flags.consistency !== "s",
-    },
+    { linearizable: flags.consistency !== "s" },
   );
+
   await call.print({
     encoded,
     ...membersReport(message),
@@ -130,6 +127,7 @@ function membersReport(message: Message): Report {
       member.texts("clientURLs").join(),
       String(member.flag("isLearner")),
     ]);
+
   return {
     simple: () => rows.map((row) => row.join(", ")),
     table: () => ({

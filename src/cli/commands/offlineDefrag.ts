@@ -1,4 +1,4 @@
-// defrag --data-dir: gives the free pages of a stopped member back to the disk.
+// The command defrag --data-dir: returns the free pages of a stopped member to the disk.
 
 import { isError } from "../../base/builtins.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
@@ -38,6 +38,7 @@ export async function defragDirectory(dataDir: string, io: CommandIo): Promise<v
       error instanceof EngineFault ||
       (isError(error) && "syscall" in error);
     if (!isOfFiles) throw error;
+
     const message = `Failed to defragment etcd data[${dataDir}] (${error.message})`;
     throw new Failure(message, undefined, { cause: error });
   }

@@ -37,12 +37,14 @@ export const set = command(limitFlags, async (call) => {
   if (!given.has("bytes") && !given.has("keys")) {
     throw badArguments("quota set requires --bytes or --keys");
   }
+
   const { bytes, keys } = call.flags;
   const wanted = { ...(given.has("bytes") && { bytes }), ...(given.has("keys") && { keys }) };
   const limits = checked(
     () => limitsOf(wanted),
     (message) => `--${message}`,
   );
+
   await print(call, await change(call, "set", { prefix, ...limits }));
 });
 
@@ -61,9 +63,8 @@ async function change(
   fields: QuotaRequest,
 ): Promise<QuotaList> {
   const request = quotaRequest.encode(new Writer(), fields);
-  return parsed(
-    quotaResponse.decode(await callConfig(await call.cluster(), quotaPaths[action], request)),
-  );
+  const response = await callConfig(await call.cluster(), quotaPaths[action], request);
+  return parsed(quotaResponse.decode(response));
 }
 
 async function print(call: QuotaCall, { quotas, warnings }: QuotaList): Promise<void> {

@@ -37,15 +37,16 @@ const saveFlags = {
 export const save = command(saveFlags, async ({ words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot save expects one argument");
   const { given } = call.line;
-  // Only the flag selects a directory's files. A variable must not replace a live snapshot with old
-  // data.
+  // Only the flag selects local files, so a variable cannot replace a live snapshot with old data.
   const dataDir = connectionFlags.some((flag) => given.has(flag)) ? "" : given.get("data-dir");
   const walDir = call.flags["wal-dir"] || undefined;
   if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
+
   if (dataDir) {
     const { saveStopped } = await import("./snapshotStopped.ts");
     if (await saveStopped(path, { dataDir, walDir }, io)) return;
   }
+
   const cluster = await call.cluster();
   if (cluster.endpoints.length === 1) {
     await saveFrom(cluster, path, io);
@@ -93,6 +94,7 @@ async function receive(
   let bytes = 0;
   let unwritten: Uint8Array[] = [];
   let writtenBytes = 0;
+
   const write = async (): Promise<void> => {
     const held = Buffer.concat([last, ...unwritten]);
     await file.writeFile(held.subarray(last.length));
@@ -101,6 +103,7 @@ async function receive(
     unwritten = [];
     writtenBytes = bytes;
   };
+
   for await (const part of parts) {
     const message = Message.decode("etcdserverpb.SnapshotResponse", part);
     const blob = message.bytes("blob");
@@ -110,6 +113,7 @@ async function receive(
     progress.showBytes(bytes, bytes + message.number("remaining_bytes"));
   }
   await write();
+
   if (!equalBytes(hash.digest(), last)) {
     throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
   }
@@ -119,6 +123,7 @@ export const status = command({}, async ({ tool, words, io, ...call }) => {
   if (tool === "etcdctl") {
     io.writeError("Deprecated: Use `etcdutl snapshot status` instead.\n");
   }
+
   const path = onlyArgument(words, "snapshot status requires exactly one argument");
   const { hash, revision, rows, bytes } = await statusOf(path);
   await call.print({
@@ -154,6 +159,7 @@ function statusOf(path: string): Promise<FileStatus> {
     const add = (bytes: Uint8Array): void => {
       hash = crc32c(bytes, 0, bytes.length, hash);
     };
+
     for (const bucket of database.file.buckets()) {
       add(bucket.name);
       for (const { key, value } of bucket.rows) {
@@ -162,6 +168,7 @@ function statusOf(path: string): Promise<FileStatus> {
         rows++;
       }
     }
+
     return {
       hash,
       revision: database.lastChange()?.revision ?? 0,
@@ -185,6 +192,7 @@ export async function withDatabase<T>(
   } catch (error) {
     throw new Failure(systemText(error).replace(/^open/, "stat"), undefined, { cause: error });
   }
+
   try {
     const database = new EtcdDatabase(file);
     await file.checkIntegrity();

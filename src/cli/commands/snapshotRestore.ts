@@ -1,4 +1,4 @@
-// snapshot restore: the data directory of a member of a new cluster, from a file.
+// The command snapshot restore: creates the data directory of a new cluster's member from a file.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isError } from "../../base/builtins.ts";
@@ -69,15 +69,17 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   if (tool === "etcdctl") {
     io.writeError("Deprecated: Use `etcdutl snapshot restore` instead.\n");
   }
+
   const dataDir = wanted["data-dir"] || (tool === "etcdctl" ? `${wanted.name}.etcd` : "");
   if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
   const file = onlyArgument(words, "snapshot restore requires exactly one argument");
   const bumpRevision = bumpOf({ tool, flags: wanted, line });
   const walDir = wanted["wal-dir"] || undefined;
+
   const progress = new ProgressLine(io, "restore");
   try {
     const hasKeys = existsSync(join(dataDir, pkiName));
-    const stored = hasKeys && (await withStoredMember(dataDir, wanted, line.given));
+    const stored = hasKeys ? await withStoredMember(dataDir, wanted, line.given) : undefined;
     const cluster = clusterOf({ ...wanted, ...stored });
     if (!isFree(dataDir)) {
       throw new Failure(`data-dir ${quoted(dataDir)} not empty or could not be read`);
@@ -85,6 +87,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     if (walDir !== undefined && existsSync(walDir)) {
       throw new Failure(`wal-dir ${quoted(walDir)} exists`);
     }
+
     const revision = await restoreSnapshot({
       ...cluster,
       file,
@@ -99,6 +102,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
       },
     });
     progress.end();
+
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
     const misplaced = isImage(io.environment) && outsideVolume(thisContainer(), dataDir);
     if (misplaced) io.writeError(`Warning: ${misplaced}`);
@@ -127,6 +131,7 @@ function bumpOf({
   const bump = given["bump-revision"];
   const isBumped = isAuto || bump > 0;
   const isMarked = isOurs && !line.given.has("mark-compacted") ? isBumped : given["mark-compacted"];
+
   if (bump < 0) throw new UsageError(`--bump-revision must not be negative, got ${bump}`);
   if (isBumped !== isMarked) {
     throw badArguments("--mark-compacted required if --revision-bump > 0");
@@ -145,6 +150,7 @@ function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: M
     members.map((member) => ({ name: member.name, peerUrls: texts(member.peerUrls) })),
     given["initial-cluster-token"],
   );
+
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined) {
     throw new ConfigError(`--initial-cluster must contain the member ${quoted(name)}`);
@@ -163,6 +169,7 @@ function isFree(directory: string): boolean {
 
 function failureOf(error: unknown, dataDir: string): unknown {
   if (error instanceof Failure || !isError(error)) return error;
+
   const isOwn = [
     BoltFileError,
     ConfigError,

@@ -38,12 +38,14 @@ export async function saveStopped(
   if (mayConnect && (!isInUse(dataDir) || (await isLocked(dataDir).catch(() => true)))) {
     return false;
   }
+
   try {
     const found = await inspectDataDir(dataDir);
     if (found.kind !== "ours" || !found.complete) {
       throw new Failure(`--data-dir must contain the data of a member; ${dataDir} has none`);
     }
     if (await isLocked(dataDir)) throw new DataDirError({ kind: "inUse", directory: dataDir });
+
     const source = { dataDir, walDir, marker: found.marker };
     const contents = await writeSnapshotFile(path, io, writerOf(path, source, io.interrupted()));
     for (const text of describe(contents)) io.writeError(wrap(escapeControls(text)));
@@ -79,6 +81,7 @@ const writerOf =
         progress.showBytes(done, total);
       },
     }).finally(() => rm(scratch, { recursive: true, force: true }));
+
     await file.writeFile(hash.digest());
     return contents;
   };
@@ -96,12 +99,14 @@ function failureOf(cause: unknown, dataDir: string): unknown {
     const hint = cause.message.includes("EACCES") ? "; run this as root or as its owner" : "";
     return new Failure(cause.message + hint, undefined, { cause });
   }
+
   const isOfFiles =
     cause instanceof LogFault ||
     cause instanceof EngineFault ||
     cause instanceof IncompleteError ||
     cause instanceof RestoreMismatchError;
   if (!isOfFiles) return cause;
+
   const isLogMissing = cause instanceof LogFault && cause.failure.kind === "missing";
   const hint = isLogMissing ? "; mount its disk, or pass its location in --wal-dir" : "";
   return new Failure(`cannot save ${dataDir}: ${cause.message}${hint}`, undefined, { cause });

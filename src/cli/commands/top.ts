@@ -60,6 +60,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
   const isJson = call.globals()["write-out"] === "json";
   const isScreen = io.isTerminal && !isJson && !flags.once;
   const everyMs = Math.max(intervalMsMin, flags.interval);
+
   const cluster = await call.cluster();
   const members = new Members(cluster);
   let hot: HotPrefixes | undefined;
@@ -71,11 +72,18 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     const rows = await members.read(shown);
     const loads = rows.flatMap(({ status }) => status?.load ?? []);
     const load = loads.length > 0 ? mergeLoad(loads) : undefined;
+
     const needsWatch = shown.watchesPrefixes && load === undefined;
-    if (!needsWatch) hot?.close();
-    hot = needsWatch ? (hot ?? new HotPrefixes(new Client(cluster.channel))) : undefined;
+    if (needsWatch) {
+      hot ??= new HotPrefixes(new Client(cluster.channel));
+    } else {
+      hot?.close();
+      hot = undefined;
+    }
+
     view = { rows, alarms: await alarmsOf(cluster), load, prefixes: hot?.rates() };
   };
+
   const draw = (): void => {
     if (view === undefined) return;
     const width = io.columns || Number.POSITIVE_INFINITY;
@@ -83,6 +91,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     else if (isScreen) io.write(screenText(view, shown, { width, height: io.rows || Infinity }));
     else io.write(`${screenLines(view, shown.sortBy, { width, height: Infinity }).join("\n")}\n\n`);
   };
+
   const stopKeys = isScreen
     ? io.onKey((key) => {
         if (key === "q" || key === "\x03") end.abort();
@@ -108,6 +117,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
     hot?.close();
     members.close();
   }
+
   if (view?.rows.every(({ status }) => status === undefined)) {
     throw new Failure(`no member is reachable at ${cluster.endpoints.join(", ")}`);
   }
@@ -129,12 +139,14 @@ function choicesOf(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMember
       `--sort must be one of ${sortNames.slice(1).join(", ")}, got "${flags.sort}"`,
     );
   }
+
   const groupBy = clientGroupings.find((name) => name === flags["group-by"]);
   if (groupBy === undefined) {
     throw badArguments(
       `--group-by must be one of ${clientGroupings.join(", ")}, got "${flags["group-by"]}"`,
     );
   }
+
   if (flags.depth < 1) throw badArguments(`--depth must be at least 1, got ${flags.depth}`);
   return { sortBy, groupBy, depth: flags.depth, watchesPrefixes: flags.prefixes };
 }
@@ -142,6 +154,7 @@ function choicesOf(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMember
 function choose(shown: Choices, key: string): void {
   const after = <Name>(names: readonly Name[], name: Name): Name =>
     names[(names.indexOf(name) + 1) % names.length] ?? name;
+
   if (key === "s") shown.sortBy = after(sortNames, shown.sortBy);
   else if (key === "g") shown.groupBy = after(clientGroupings, shown.groupBy);
   else if (key === "+") shown.depth++;
@@ -153,13 +166,16 @@ function choose(shown: Choices, key: string): void {
 function screenText(view: View, shown: Choices, { width, height }: Size): string {
   const { sortBy, groupBy, depth, hasMembers } = shown;
   const loadKeys = `g group (${groupBy})   +/- depth (${depth})   m members`;
-  const keys = `s sort${sortBy && ` (${sortBy})`}   ${view.load ? loadKeys : "p prefixes"}   q quit`;
+  const sortKey = sortBy === "" ? "s sort" : `s sort (${sortBy})`;
+  const keys = `${sortKey}   ${view.load ? loadKeys : "p prefixes"}   q quit`;
+
   const size = { width, height: height - 1 };
   const lines =
     hasMembers || view.load === undefined
       ? screenLines(view, sortBy, size)
       : loadLines(sortedLoad(view.load, sortBy), size).slice(1);
-  return `${clearScreen}${[...[...lines, ""].slice(0, size.height), keys].join("\r\n")}`;
+  const visibleLines = [...lines, ""].slice(0, size.height);
+  return clearScreen + [...visibleLines, keys].join("\r\n");
 }
 
 /** Keeps a connection to each member, since a new one costs it a TLS handshake and a login. */
@@ -182,6 +198,7 @@ class Members {
     for (const endpoint of known) {
       if (!endpoints.includes(endpoint)) this.#disconnect(endpoint);
     }
+
     this.#rows = await Promise.all(endpoints.map((at) => this.#readRow(at, { depth, groupBy })));
     return this.#rows;
   }
@@ -193,6 +210,7 @@ class Members {
   async #readRow(endpoint: string, request: LoadRequest): Promise<Row> {
     const member = this.#connections.get(endpoint) ?? this.#cluster.at(endpoint);
     this.#connections.set(endpoint, member);
+
     try {
       const status = await readStatus(member, endpoint, request);
       const last = this.#rows.find((row) => row.endpoint === endpoint)?.status;

@@ -20,6 +20,7 @@ export const ui = command(uiFlags, async ({ flags: { port, write }, words, io, .
     throw badArguments(`ui takes no arguments, got "${words[0]}"; use --endpoints`);
   }
   if (port < 0 || port > 65_535) throw badArguments(`--port must be 0 to 65535, got ${port}`);
+
   const locator = new MemberLocator(await call.cluster());
   const server = new DashboardServer((id) => forwardedMethods(locator, { id, mayWrite: write }));
   try {
@@ -27,6 +28,7 @@ export const ui = command(uiFlags, async ({ flags: { port, write }, words, io, .
     const url = await server.listen(port).catch((cause: Error) => {
       throw new Failure(`cannot use --port ${port}: ${cause.message}`, undefined, { cause });
     });
+
     const interrupted = io.interrupted();
     io.writeError(
       `Anyone with this URL can ${write ? "read and write" : "read"} with your credentials. Ctrl-C stops.`,

@@ -14,8 +14,10 @@ import { badArguments } from "../../failure.ts";
  */
 export const enable = command({}, async ({ words, io, ...call }) => {
   if (words.length > 0) throw badArguments("auth enable command does not accept any arguments");
+
   const cluster = await call.cluster();
   const warning = call.tool === "quorlet" ? await lockoutWarning(call) : undefined;
+
   try {
     await callMethod(cluster, "/etcdserverpb.Auth/AuthEnable");
   } catch (error) {
@@ -24,6 +26,7 @@ export const enable = command({}, async ({ words, io, ...call }) => {
     await callMethod(cluster, "/etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
     await callMethod(cluster, "/etcdserverpb.Auth/AuthEnable");
   }
+
   io.write("Authentication Enabled\n");
   if (warning !== undefined) io.writeError(warning);
 });
@@ -32,10 +35,12 @@ export const enable = command({}, async ({ words, io, ...call }) => {
 async function lockoutWarning(call: Omit<Call, "words" | "io">): Promise<string | undefined> {
   const { cert, user } = call.globals();
   if (cert === "" || user !== "" || call.line.given.has("data-dir")) return undefined;
+
   const name = await readFile(cert)
     .then((bytes) => commonNameIn(new X509Certificate(bytes)))
     .catch(() => undefined);
   if (name === undefined) return undefined;
+
   const isMissing = await callMethod(await call.cluster(), "/etcdserverpb.Auth/UserGet", {
     name,
   }).then(
@@ -43,6 +48,7 @@ async function lockoutWarning(call: Omit<Call, "words" | "io">): Promise<string 
     (error) => error instanceof EtcdError && error.message === errUserNotFound.message,
   );
   if (!isMissing) return undefined;
+
   const word = shellWord(escapeControls(name));
   return [
     `Warning: your certificate is for the user ${word}, who does not exist,`,
@@ -61,10 +67,12 @@ export const disable = command({}, async ({ words, io, ...call }) => {
 
 export const status = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("auth status command does not accept any arguments");
+
   const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Auth/AuthStatus",
   );
+
   await call.print({
     encoded,
     simple: () => [

@@ -36,10 +36,12 @@ export const get = command({}, async ({ words, ...call }) => {
 
 export const list = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("role list command requires no arguments");
+
   const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Auth/RoleList",
   );
+
   const roles = message.texts("roles");
   await call.print({
     encoded,
@@ -60,6 +62,7 @@ export const grantPermission = command(rangeFlags, async ({ flags, words, ...cal
   }
   const permType = permissionTypes[type.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
+
   const { key, rangeEnd } = rangeOf(keys, flags);
   const perm = { permType, key, range_end: rangeEnd };
   await changeAuth(call, "RoleGrantPermission", { name, perm }, `Role ${name} updated`);
@@ -72,10 +75,12 @@ export const revokePermission = command(rangeFlags, async ({ flags, words, ...ca
       "role revoke-permission command requires role name and key [endkey] as its argument",
     );
   }
+
   const { key, rangeEnd } = rangeOf(keys, flags);
   const end = stringOf(rangeEnd);
   const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
-  const confirmation = `Permission of ${end === "" ? `key ${keys[0]}` : `range ${range}`} is revoked from role ${role}`;
+  const subject = end === "" ? `key ${keys[0]}` : `range ${range}`;
+  const confirmation = `Permission of ${subject} is revoked from role ${role}`;
   await changeAuth(call, "RoleRevokePermission", { role, key, range_end: rangeEnd }, confirmation);
 });
 
@@ -90,11 +95,13 @@ function rangeOf(
   }
   // An empty key means the first possible one.
   if (key === "") return { key: zeroByte, rangeEnd: prefix || isFromKey ? zeroByte : emptyBytes };
+
   const bytes = bytesOf(key);
   if (end === undefined) {
     if (prefix) return { key: bytes, rangeEnd: prefixEnd(bytes) };
     return { key: bytes, rangeEnd: isFromKey ? zeroByte : emptyBytes };
   }
+
   if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
   if (isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
   return { key: bytes, rangeEnd: bytesOf(end) };

@@ -27,15 +27,20 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
   const typed = onlyArgument(words, "user add command requires user name as its argument");
   const given = flags["new-user-password"];
   const noPassword = flags["no-password"];
+
+  // Unless a flag decides the password, the argument may have the form NAME:PASSWORD.
   const at = noPassword || given !== "" ? -1 : typed.indexOf(":");
   const name = at === -1 ? typed : typed.slice(0, at);
   if (at === 0) throw badArguments("empty user name is not allowed");
+
   let password = at === -1 ? given : typed.slice(at + 1);
   if (!noPassword && at === -1 && given === "") {
     password = await readPassword(name, flags.interactive, io);
   }
+
   const options = { no_password: noPassword };
   await changeAuth(call, "UserAdd", { name, password, options }, `User ${name} created`);
+
   const warning = await certificateWarning({ ...call, io }, name, "now identify this user");
   if (warning !== undefined) io.writeError(warning);
 });
@@ -51,11 +56,13 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
     const [word = ""] = /\P{White_Space}+/u.exec((await io.readLine()) ?? "") ?? [];
     return requireUtf8("the password", word);
   }
+
   const promptFor = async (prompt: string): Promise<string> => {
     const typed = await io.promptSecret(prompt);
     if (typed === undefined) throw badArguments("failed to ask password: EOF");
     return requireUtf8("the password", typed);
   };
+
   const password = await promptFor(`Password of ${name}: `);
   if (password === "") throw badArguments("empty password");
   const again = await promptFor(`Type password of ${name} again for confirmation: `);
@@ -83,6 +90,7 @@ export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
   const cluster = await call.cluster();
   const { message, encoded } = await callMethod(cluster, "/etcdserverpb.Auth/UserGet", { name });
   const roles = message.texts("roles");
+
   if (!flags.detail) {
     await call.print({
       encoded,
@@ -90,6 +98,7 @@ export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
     });
     return;
   }
+
   io.write(`User: ${name}\n`);
   for (const role of roles) {
     io.write("\n");

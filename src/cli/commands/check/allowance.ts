@@ -30,13 +30,13 @@ export type LimitName = keyof typeof limits;
 export const limitNames = Object.keys(limits) as readonly LimitName[];
 
 export interface Allowance {
-  /** In the order of `resources`. */
+  /** The amounts spent so far, in the order of `resources`. */
   readonly spent: BigInt64Array;
   /** The most that may be spent in all, in the order of `limitNames`. One thread writes them. */
   readonly ceilings: Float64Array;
 }
 
-/** Starts the reason for each write that was not sent. */
+/** The prefix of the error message for a write that was not sent. */
 export const limitReached = "stopped to stay safely within";
 
 const checks = Object.values(limits).map(({ resource, text, remedy }, at) => ({
@@ -61,13 +61,14 @@ export function record({ spent }: Allowance, write: Footprint): void {
   });
 }
 
-/** Counts a write if it fits. @returns otherwise the reason why it must not be sent. */
+/** Counts a write if it fits. Otherwise, returns the reason why it must not be sent. */
 export function spend(allowance: Allowance, write: Footprint): string | undefined {
   for (const { at, resource, counter, reason } of checks) {
     const ceiling = allowance.ceilings[at] ?? Infinity;
     if (ceiling === Infinity || write[resource] <= 0) continue;
     if (Number(Atomics.load(allowance.spent, counter)) + write[resource] > ceiling) return reason;
   }
+
   record(allowance, write);
   return undefined;
 }

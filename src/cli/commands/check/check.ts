@@ -52,7 +52,7 @@ const scaleFlags = {
   },
 } as const satisfies FlagTable;
 
-/** Pairs and clients. */
+/** The number of keys and of clients for each load. */
 const scales: Readonly<Record<LoadName, { readonly total: number; readonly clients: number }>> = {
   s: { total: 10_000, clients: 50 },
   m: { total: 100_000, clients: 200 },
@@ -60,7 +60,7 @@ const scales: Readonly<Record<LoadName, { readonly total: number; readonly clien
   xl: { total: 3_000_000, clients: 1_000 },
 };
 
-/** Counts as part of the key, so that the sizes are those of etcdctl. */
+/** The run's ID counts as part of the key, so that the sizes are those of etcdctl. */
 const runIdBytes = 12;
 const perfBytes = { key: 256, value: 1_024 };
 const scaleBytes = { key: 512, value: 512 };
@@ -68,6 +68,7 @@ const scaleBytes = { key: 512, value: 512 };
 export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   const { rate, clients } = perfLoads[loadOf(flags.load)];
   const opened = await open(call, flags.prefix);
+
   const total = rate * Math.max(1, flags.seconds);
   const measured = await runLoad(opened, io, flags["auto-compact"], {
     rate,
@@ -78,6 +79,7 @@ export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   });
   await cleanUp(opened, flags);
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
+
   const lines = perfLines(measured, rate);
   io.write(`${lines.join("\n")}\n`);
   if (lines.at(-1) !== "PASS") throw new Failure("", ExitCode.error);
@@ -87,6 +89,7 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   const { total, clients } = scales[loadOf(flags.load)];
   const opened = await open(call, flags.prefix);
   const before = await memoryOf(opened.cluster, "before");
+
   const size = scaleBytes.key + scaleBytes.value;
   io.write(
     `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
@@ -99,6 +102,7 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   });
   const after = await memoryOf(opened.cluster, "after").finally(() => cleanUp(opened, flags));
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
+
   const failures = errorLines(errors);
   const used = ((after - before) / 2 ** 20).toFixed(2);
   const lines =
@@ -139,6 +143,7 @@ async function open(
       prefix: `${prefix}${randomUUID().slice(-runIdBytes)}`,
     };
   }
+
   const del = call.commandText("del", "--prefix", prefix);
   throw new Failure(
     `prefix ${quoted(prefix)} has keys. Delete with ${del} first`,
@@ -165,14 +170,17 @@ async function runLoad(
     call: async (endpoint, path) => (await callMethod(memberAt(endpoint), path)).message,
     metrics: async (url) => (await memberAt(url).page("/metrics"))?.text,
   };
+
   const guard = new LoadGuard(guarded, { prefix: bytesOf(prefix), mayCompact }, "--auto-compact");
   const progress = new ProgressLine(io, "check");
   try {
     for (const note of await guard.start()) io.writeError(note);
+
     const put = putFootprint(bytesOf(prefix).length + keyBytes, value.length, true);
     const { rejection, available } = await guard.admit(times(total, put));
     if (rejection !== undefined) throw new Failure(`the check ${rejection}`);
     io.writeError(`The check writes about ${sizeText(total * put.storeBytes)}; ${available}.`);
+
     const admitPut = (): string | undefined => spend(guard.allowance, put);
     const onPut = (done: number): void => progress.show(`${done} of ${total} puts`);
     return await putAll(client, { ...load, prefix, signal: io.interrupted(), admitPut, onPut });
@@ -192,6 +200,7 @@ async function cleanUp(
     const revision = BigInt(header.revision);
     await callMethod(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
   }
+
   if (!flags["auto-defrag"]) return;
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);

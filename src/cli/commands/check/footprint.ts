@@ -37,8 +37,9 @@ export const noFootprint = footprintOf(() => 0);
 export const plus = (a: Footprint, b: Footprint): Footprint =>
   footprintOf((name) => a[name] + b[name]);
 
+/** Zero stays zero, even if `count` is infinite. */
 export const times = (count: number, each: Footprint): Footprint =>
-  footprintOf((name) => each[name] && count * each[name]);
+  footprintOf((name) => (each[name] === 0 ? 0 : count * each[name]));
 
 export function putFootprint(keyBytes: number, valueBytes: number, isNewKey: boolean): Footprint {
   const bytes = chargeOf(keyBytes, valueBytes, isNewKey);
@@ -47,7 +48,7 @@ export function putFootprint(keyBytes: number, valueBytes: number, isNewKey: boo
     prefixBytes: bytes,
     indexBytes: indexedChangeBytes + (isNewKey ? slotBytes + keyBytes + attachmentBytes : 0),
     deletionBytes: isNewKey ? chargeOf(keyBytes, 0, false) : 0,
-    keys: Number(isNewKey),
+    keys: isNewKey ? 1 : 0,
     revisions: 1,
   };
 }

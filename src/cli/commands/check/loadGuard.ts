@@ -1,5 +1,5 @@
 // Keeps a load test below every threshold of a cluster that holds the user's data. It checks the
-// plan beforehand, and then lets the allowance follow the members, which also limits a run of
+// plan beforehand, and then polls the members to update the allowance, which also limits a run of
 // unknown size.
 import { minOf } from "../../../base/collections/extremes.ts";
 import { sizeText } from "../../../base/text/sizeText.ts";
@@ -25,7 +25,7 @@ export interface GuardedCluster {
 }
 
 export interface Admission {
-  /** If the plan does not fit, the reason, which continues "the run". */
+  /** Why the plan does not fit, if so. It completes a sentence that starts with "the run". */
   readonly rejection: string | undefined;
   /** A clause about the limit that the plan comes closest to. */
   readonly available: string;
@@ -41,11 +41,12 @@ export class LoadGuard implements Disposable {
   readonly #cluster: GuardedCluster;
   readonly #scope: LoadScope;
   readonly #compactFlag: string;
+
   readonly #members: MemberCeilings[];
   readonly #updates = new Map<MemberCeilings, Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param compactFlag sets `scope.mayCompact`. */
+  /** @param compactFlag the name of the flag that sets `scope.mayCompact`, for messages. */
   constructor(cluster: GuardedCluster, scope: LoadScope, compactFlag: string) {
     this.#cluster = cluster;
     this.#scope = scope;
@@ -65,9 +66,11 @@ export class LoadGuard implements Disposable {
     await this.#refresh();
     const pages = this.#members.map(({ reading }) => reading.metrics);
     const unread = await this.#addOtherMembers();
+
     this.#timer = setInterval(() => {
       for (const member of this.#members) void this.#update(member, false);
     }, pollMs).unref();
+
     const notes: string[] = [];
     if (unread.length > 0) {
       notes.push(
@@ -82,7 +85,7 @@ export class LoadGuard implements Disposable {
     return notes;
   }
 
-  /** What may still be written. */
+  /** Returns the amounts that may still be written. */
   async free(): Promise<Footprint> {
     await this.#refresh();
     return footprintOf((resource) =>
@@ -96,17 +99,19 @@ export class LoadGuard implements Disposable {
 
   async admit(plan: Footprint): Promise<Admission> {
     await this.#refresh();
+
     const [closest] = limitNames
       .map((name) => {
         const needed = plan[limits[name].resource];
         const free = this.#freeOf(name);
-        return { name, needed, free, share: needed && needed / free };
+        return { name, needed, free, share: needed === 0 ? 0 : needed / free };
       })
       .filter(({ free }) => free < Infinity)
       .sort((a, b) => b.share - a.share || a.free - b.free);
     if (closest === undefined) {
       return { rejection: undefined, available: "the cluster reports no quota" };
     }
+
     const { name, needed, free } = closest;
     const { resource, text, remedy } = limits[name];
     const available = `${amountText(free, resource)} can safely be used within ${text}`;
@@ -137,7 +142,7 @@ export class LoadGuard implements Disposable {
     );
   }
 
-  /** One at a time for each member, so that a member that hangs does not delay the others. */
+  /** Runs one update at a time per member, so that one that hangs does not delay the others. */
   #update(member: MemberCeilings, mustScrape: boolean): Promise<void> {
     const update =
       this.#updates.get(member) ??
@@ -150,8 +155,8 @@ export class LoadGuard implements Disposable {
   }
 
   /**
-   * A member that is no endpoint may have lower limits.
-   * @returns those without readable metrics.
+   * Adds the members that are not among the endpoints, because they may have lower limits.
+   * @returns the members without readable metrics.
    */
   async #addOtherMembers(): Promise<readonly string[]> {
     const { endpoints, call, metrics } = this.#cluster;
@@ -161,16 +166,18 @@ export class LoadGuard implements Disposable {
     if (list === undefined) {
       return endpoints.filter((_, at) => !this.#members[at]?.reading.metrics.size);
     }
+
     const unread = list.parts("members").map(async (member) => {
       const id = member.id("ID").toString(16);
       const series = `etcd_server_id{server_id="${id}"}`;
       if (this.#members.some(({ reading }) => reading.metrics.has(series))) return [];
+
       for (const url of member.texts("clientURLs")) {
         const source = {
           call: () => Promise.resolve(undefined),
           metrics: () => metrics(url).catch(() => undefined),
         };
-        // From here, an advertised URL may lead to another server.
+        // From this machine, an advertised URL may lead to another server.
         if (!(await source.metrics())?.includes(series)) continue;
         this.#members.push(new MemberCeilings(source, this.#scope, this.allowance));
         return [];

@@ -1,5 +1,4 @@
-// Follows the headroom of one member, and converts it into the most that a load test may spend in
-// all.
+// Tracks one member's headroom, and converts it into the total that a load test may spend.
 import type { Message } from "../../message.ts";
 import { metricValues } from "../../metrics/metricValues.ts";
 import { type Allowance, type LimitName, limits, spentOf } from "./allowance.ts";
@@ -19,22 +18,25 @@ export interface MemberSource {
  * of a prefix, which other clients can fill quickly.
  */
 const scrapeAfter = { ms: 10_000, shortMs: 1_000, share: 1 / 8 };
-/** A member's numbers may lack the writes of this time. */
+/** A member's numbers may not yet include writes that are more recent than this. */
 const lagMs = 1_000;
 
 export class MemberCeilings {
   /** A member that does not respond keeps its ceilings. */
   readonly ceilings = new Map<LimitName, number>();
   reading: Reading = { metrics: new Map() };
-  /** Whether it has been asked, and nothing is known about it. */
+  /** Whether the member has been polled, and nothing is known about it. */
   isUnreachable = false;
+
   readonly #source: MemberSource;
   readonly #scope: LoadScope;
   readonly #allowance: Allowance;
+
   #scraped = { ms: -Infinity, spent: noFootprint };
   #scrapedHeadroom: Headroom = new Map();
-  /** What was spent at recent polls, and at the last one that is older than the lag. */
+  /** What had been spent at each poll within the last `lagMs`. */
   readonly #recent: { readonly ms: number; readonly spent: Footprint }[] = [];
+  /** What had been spent at the last poll before those. */
   #settled = noFootprint;
 
   constructor(source: MemberSource, scope: LoadScope, allowance: Allowance) {
@@ -50,17 +52,21 @@ export class MemberCeilings {
       this.#settled = this.#recent.shift()?.spent ?? spent;
     }
     const settled = beforeDeletion(this.#settled);
+
     const [status, hasScraped] = await Promise.all([
       // etcd may require the role root for the status.
       this.#source.call("/etcdserverpb.Maintenance/Status"),
-      mustScrape && this.#scrape(ms, spent),
+      mustScrape ? this.#scrape(ms, spent) : false,
     ]);
-    const isFresh = mustScrape
-      ? hasScraped
-      : this.#isScrapeDue(ms, spent, status) && (await this.#scrape(ms, spent));
+    let isFresh = hasScraped;
+    if (!mustScrape && this.#isScrapeDue(ms, spent, status)) {
+      isFresh = await this.#scrape(ms, spent);
+    }
+
     const { metrics, quotas } = this.reading;
     this.isUnreachable = status === undefined && metrics.size === 0 && quotas === undefined;
     this.reading = { ...this.reading, status };
+
     const headroom = headroomOf(this.reading, this.#scope);
     const sent = beforeDeletion(spentOf(this.#allowance));
     for (const [name, free] of headroom) {
@@ -68,6 +74,7 @@ export class MemberCeilings {
       const previous = this.ceilings.get(name);
       // The share of the history applies to the whole command.
       if (name === "retention" && previous !== undefined) continue;
+
       // The member has counted at most what was sent, and at least what has settled, unless it is
       // stalled.
       const most = sent[resource] + free;
@@ -84,20 +91,20 @@ export class MemberCeilings {
     const hasPrefixQuota = this.ceilings.has("prefixBytes") || this.ceilings.has("prefixKeys");
     const intervalMs =
       hasPrefixQuota || status === undefined ? scrapeAfter.shortMs : scrapeAfter.ms;
-    return (
-      ms - this.#scraped.ms >= intervalMs ||
-      [...this.ceilings].some(([name, ceiling]) => {
-        const { resource } = limits[name];
-        const before = this.#scraped.spent[resource];
-        return spent[resource] - before > Math.max(0, scrapeAfter.share * (ceiling - before));
-      })
-    );
+    if (ms - this.#scraped.ms >= intervalMs) return true;
+
+    return [...this.ceilings].some(([name, ceiling]) => {
+      const { resource } = limits[name];
+      const before = this.#scraped.spent[resource];
+      return spent[resource] - before > Math.max(0, scrapeAfter.share * (ceiling - before));
+    });
   }
 
   /** @returns false if the previous page has to be kept. */
   async #scrape(ms: number, spent: Footprint): Promise<boolean> {
     const metrics = metricValues(await this.#source.metrics());
     if (metrics.size === 0 && this.reading.metrics.size > 0) return false;
+
     const quotas = metrics.size > 0 ? undefined : await this.#source.call("/quorlet.Quota/List");
     this.reading = { metrics, quotas };
     this.#scraped = { ms, spent };

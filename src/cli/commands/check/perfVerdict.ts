@@ -1,6 +1,6 @@
 // The workloads, thresholds and output of `etcdctl check perf`.
 
-/** Writes per second and clients. */
+/** The writes per second and the number of clients for each load. */
 export const perfLoads = {
   s: { rate: 150, clients: 50 },
   m: { rate: 1_000, clients: 200 },
@@ -45,6 +45,7 @@ export function perfLines(
   const stddevSec = latencyMs.stddev / 1000;
   const isFast = perSec / rate > throughputShareMin;
   const isEven = slowestSec <= slowestSecMax && stddevSec <= stddevSecMax;
+
   return [
     ...errorLines(errors),
     isFast

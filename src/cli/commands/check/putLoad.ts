@@ -34,19 +34,24 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   let squares = 0;
   let max = 0;
   let failingSinceMs: number | undefined;
+
   const fail = (reason: string): void => {
     errors[reason] = (errors[reason] ?? 0) + 1;
     failingSinceMs ??= performance.now();
     if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) next = total;
   };
+
   const call = async (): Promise<void> => {
     while (next < total && !signal.aborted) {
-      const index = next++;
+      const index = next;
+      next++;
       const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
       const earlyMs = dueMs - performance.now();
       if (earlyMs > 1) await pause(earlyMs, undefined);
+
       const rejection = admitPut();
       if (rejection !== undefined) return fail(rejection);
+
       const sentMs = performance.now();
       try {
         await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);
@@ -55,13 +60,16 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
         if (!(error instanceof EtcdError)) throw error;
         fail(error.message);
       }
+
       const ms = performance.now() - sentMs;
       sumMs += ms;
       squares += ms * ms;
       max = Math.max(max, ms);
-      onPut(++done);
+      done++;
+      onPut(done);
     }
   };
+
   await Promise.all(Array.from({ length: clients }, call));
   const count = Math.max(1, done);
   const mean = sumMs / count;

@@ -9,7 +9,7 @@ import { labelValue, type MetricValues } from "../../metrics/metricValues.ts";
 import type { LimitName } from "./allowance.ts";
 
 export interface LoadScope {
-  /** Starts every key of the load. Its end is random, so no quota lies within it. */
+  /** The prefix of all keys of the load. Its end is random, so no quota lies within it. */
   readonly prefix: Uint8Array;
   /** Whether the user accepts the loss of the cluster's history. */
   readonly mayCompact: boolean;
@@ -17,13 +17,13 @@ export interface LoadScope {
 
 export interface Reading {
   readonly status?: Message | undefined;
-  /** Empty if the page is not available. */
+  /** The values of /metrics. The map is empty if that page is not available. */
   readonly metrics: MetricValues;
   /** The response of Quota/List, which omits the prefixes that the user cannot read completely. */
   readonly quotas?: Message | undefined;
 }
 
-/** Negative beyond a limit. A limit that does not exist or is unknown has no entry. */
+/** The amount left within each known limit. It is negative if the limit is exceeded. */
 export type Headroom = ReadonlyMap<LimitName, number>;
 
 /** The share of each threshold that is left to the other clients. */
@@ -50,6 +50,7 @@ export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope):
   );
   const indexBytesMax = metric('quorlet_memory_limit_bytes{share="index"}');
   const ofPrefix = prefixQuotaOf(reading, prefix);
+
   const headroom = new Map<LimitName, number>([
     ["storage", below(share * quota, usedBytes)],
     [
@@ -62,6 +63,7 @@ export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope):
   ]);
   // etcd's quota includes free pages, and a large value may not fit into them.
   if (isEtcd(metrics) && below(quota, fileBytes) < 0) headroom.set("file", below(quota, fileBytes));
+
   const diskBytes = metrics.get('quorlet_disk_available_bytes{directory="store"}');
   if (diskBytes !== undefined || metrics.has("quorlet_in_memory_info")) {
     const capacity = Math.max(
@@ -73,6 +75,7 @@ export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope):
       below(shortShare * capacity, usedBytes) / (diskBytes ? copiesOnDisk : 1),
     );
   }
+
   return new Map([...headroom].filter(([, free]) => free < Infinity));
 }
 
@@ -92,6 +95,7 @@ function prefixQuotaOf(
     compareBytes(start, prefix.subarray(0, start.length)) === 0;
   const listed = quotas?.parts("quotas").find((quota) => covers(quota.bytes("prefix")));
   if (listed !== undefined) return (field) => listed.number(field);
+
   const starts = new Set(Array.from(prefix, (_, at) => keyText(prefix.subarray(0, at + 1))));
   const label = labelsOf(metrics, 'quorlet_prefix_quota_used_keys{prefix="').find((text) =>
     starts.has(labelValue(text)),
@@ -101,13 +105,15 @@ function prefixQuotaOf(
 }
 
 /**
- * With a retention by count. Once the history has that length, each write of any client displaces a
- * revision, so a load test may still displace a small share.
+ * Returns how many revisions a load test may add if history is retained by count. Once the history
+ * has that length, each write of any client displaces a revision, so a load test may still displace
+ * a small share.
  */
 function revisionsLeft(metrics: MetricValues): number {
   const setting = (flag: string) =>
     labelsOf(metrics, `quorlet_setting_info{flag="${flag}",value="`)[0];
   if (setting("auto-compaction-mode") !== "revision") return Infinity;
+
   const retained = Number(setting("auto-compaction-retention"));
   const revision = (kind: string): number =>
     metrics.get(`etcd_debugging_mvcc_${kind}_revision`) ?? 0;

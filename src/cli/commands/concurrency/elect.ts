@@ -24,12 +24,14 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
   if (name === undefined || words.length > 2) {
     throw badArguments("elect takes one election name argument and an optional proposal argument");
   }
+
   if (proposal === undefined) {
     if (!flags.listen) throw badArguments("no proposal argument but -l not set");
     await observe(name, { ...call, io });
     return;
   }
   if (flags.listen) throw badArguments("proposal given but -l is set");
+
   const client = await call.client();
   const signal = io.interrupted();
   const leadership = await client
@@ -49,16 +51,15 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
   let printedRevision = 0;
   const path = "/v3electionpb.Election/Observe";
   const request = encode("v3electionpb.LeaderRequest", { name: bytesOf(name) });
+
   const listen = async (): Promise<never> => {
-    for await (const bytes of messagesOf(channel, {
-      path,
-      request,
-      options: { signal, followsLeader: true },
-    })) {
-      // The leader's pair is in the same field as the pairs of a range.
+    const options = { signal, followsLeader: true };
+    for await (const bytes of messagesOf(channel, { path, request, options })) {
+      // The leader's key-value has the same field number as the key-values of a range.
       const response = parsed(decodeRangeResponse(bytes));
       const revision = response.kvs[0]?.modRevision ?? 0;
       if (revision <= printedRevision) continue;
+
       printedRevision = revision;
       await call.print({
         ...rangeReport(response, call.globals()),
@@ -67,6 +68,7 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
     }
     throw errStreamEnded;
   };
+
   await retryTransient(listen, signal).catch((error: unknown) => {
     if (!signal.aborted) throw error;
   });

@@ -17,6 +17,7 @@ export async function showHeld(
   const bytes = await cluster.call("/etcdserverpb.KV/Range", message);
   const response = parsed(decodeRangeResponse(bytes));
   if (response.kvs.length === 0) throw new Failure("lock lost on init");
+
   await call.print({
     ...rangeReport(response, call.globals()),
     encoded: { type: "etcdserverpb.RangeResponse", bytes },

@@ -39,10 +39,12 @@ const send = (
 export const grant = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "lease grant command needs TTL argument");
   const ttl = parseInt64(text, 10, (reason) => badArguments(`bad TTL (${reason})`));
+
   const request = encodeLeaseGrantRequest(new Writer(), { ttlSec: Number(ttl), id: LeaseId(0n) });
   const bytes = await send(await call.cluster(), "Grant", request).catch(failedTo("grant"));
   const response = parsed(decodeLeaseTtlResponse(bytes));
   const { header, id, ttlSec } = response;
+
   await call.print({
     ...ttlReport(response),
     simple: () => [`lease ${leaseIdText(id)} granted with TTL(${ttlSec}s)`],
@@ -62,6 +64,7 @@ export const revoke = command(revokeFlags, async ({ flags, words, ...call }) => 
   if (call.line.given.has("empty-ttl")) {
     if (words.length > 0) throw badArguments("lease revoke --empty-ttl takes no lease ID");
     if (flags["empty-ttl"] < 1) throw badArguments("--empty-ttl must be at least 1");
+
     const cluster = await call.cluster();
     const revoked = await revokeEmpty(cluster, flags["empty-ttl"]).catch(failedTo("revoke"));
     return await call.print({
@@ -69,6 +72,7 @@ export const revoke = command(revokeFlags, async ({ flags, words, ...call }) => 
       json: () => ({ revoked }),
     });
   }
+
   const id = onlyLease(words, "lease revoke command needs 1 argument");
   const request = encodeLeaseIdRequest(new Writer(), { id });
   const bytes = await send(await call.cluster(), "Revoke", request).catch(failedTo("revoke"));
@@ -86,11 +90,13 @@ async function revokeEmpty(cluster: ClusterConnection, ttlSecMin: number): Promi
   const listed = parsed(decodeLeaseLeasesResponse(await send(cluster, "Leases", emptyBytes)));
   const ids = listed.leases.values();
   let count = 0;
+
   const work = async (): Promise<void> => {
     for (const id of ids) {
       const query = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: true });
       const lease = parsed(decodeLeaseTimeToLiveResponse(await send(cluster, "TimeToLive", query)));
       if (lease.keys.length > 0 || lease.grantedTtlSec < ttlSecMin) continue;
+
       try {
         await send(cluster, "Revoke", encodeLeaseIdRequest(new Writer(), { id }));
         count++;
@@ -99,6 +105,7 @@ async function revokeEmpty(cluster: ClusterConnection, ttlSecMin: number): Promi
       }
     }
   };
+
   await Promise.all(Array.from({ length: revocationsAtOnce }, work));
   return count;
 }
@@ -112,6 +119,7 @@ export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...cal
   const request = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: flags.keys });
   const bytes = await send(await call.cluster(), "TimeToLive", request).catch(badConnection);
   const { header, ttlSec, grantedTtlSec, keys } = parsed(decodeLeaseTimeToLiveResponse(bytes));
+
   await call.print({
     simple: () => {
       if (ttlSec === -1 && grantedTtlSec === 0) return [`lease ${leaseIdText(id)} already expired`];
@@ -166,12 +174,14 @@ export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call 
       encoded: headerOf(bytes),
     });
   };
+
   if (flags.once) {
     const request = encodeLeaseIdRequest(new Writer(), { id });
     const bytes = await send(cluster, "KeepAlive", request).catch(badConnection);
     if (parsed(decodeLeaseTtlResponse(bytes)).ttlSec > 0) return await show(bytes);
     throw new Failure("etcdserver: requested lease not found", ExitCode.badConnection);
   }
+
   await keepUntilLost(await cluster.connect(), id, show);
   if (call.globals()["write-out"] === "simple") {
     await call.print({ simple: () => [`lease ${leaseIdText(id)} expired or revoked.`] });
@@ -187,6 +197,7 @@ async function keepUntilLost(
   const keeper = new LeaseKeeper(channel, (response) => {
     show(response).catch((error: unknown) => failed.abort(error));
   });
+
   try {
     // Renew first, since a lease in its last second cannot be adopted.
     if ((await keeper.renewOnce(id, undefined)) <= 0) return;

@@ -20,9 +20,11 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
   if (name === undefined) {
     throw badArguments("lock takes a lock name argument and an optional command to execute");
   }
+
   const client = await call.client();
   const interrupted = io.interrupted();
   const held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
+
   await whileHeld(call, held, async () => {
     if (program !== undefined) {
       const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
@@ -31,11 +33,13 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
         io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
       if (held.lost.aborted) warn();
       held.lost.addEventListener("abort", warn);
+
       await call
         .execute([program, ...args], variables)
         .finally(() => held.lost.removeEventListener("abort", warn));
       return;
     }
+
     await showHeld(call, held.key);
     await firstOf(interrupted, held.lost);
     if (!interrupted.aborted) throw new Failure("session expired");

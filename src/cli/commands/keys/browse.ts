@@ -29,6 +29,7 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
   const prefix = bytesOf(words[0] ?? "");
   const separator = bytesOf(flags.separator);
   const client = await connected(call);
+
   let { key, rangeEnd } = rangeOf({ prefix });
   let revision = 0;
   for (;;) {
@@ -37,10 +38,12 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
       { revision, keysOnly: true, limit: pageSize },
     );
     revision ||= page.header.revision;
+
     const entries = page.pairs.map((pair) => entryOf(pair.key, prefix.length, separator));
     await call.print({
       simple: () => [...new Set(entries.map(({ name }) => quotedIfNeeded(name)))],
     });
+
     const last = entries.at(-1);
     if (!page.more || last === undefined) return;
     // Skip the remaining keys of a group.
@@ -55,7 +58,8 @@ function entryOf(
   separator: Uint8Array,
 ): { readonly name: Uint8Array; readonly isGroup: boolean } {
   const at = separator.length === 0 ? -1 : Buffer.from(key).indexOf(separator, from);
-  return { name: at < 0 ? key : key.subarray(0, at + separator.length), isGroup: at >= 0 };
+  if (at < 0) return { name: key, isGroup: false };
+  return { name: key.subarray(0, at + separator.length), isGroup: true };
 }
 
 function quotedIfNeeded(name: Uint8Array): string {
@@ -70,12 +74,15 @@ const historyFlags = {
 export const history = command(historyFlags, async ({ flags: { limit }, words, io, ...call }) => {
   const key = bytesOf(onlyArgument(words, "history needs one key"));
   if (limit < 0) throw badArguments(`--limit must not be negative, got ${limit}`);
+
   const { "command-timeout": timeoutMs, "write-out": format } = call.globals();
-  const events = await (await connected(call)).history(key, {
+  const client = await connected(call);
+  const events = await client.history(key, {
     timeoutMs,
     ...(limit > 0 && { limit }),
   });
   if (format === "json") return io.write(`${JSON.stringify(events)}\n`);
+
   const rows = events.map(({ kind, pair, time }) => [
     `${pair.modRevision}`,
     kind,
@@ -86,6 +93,7 @@ export const history = command(historyFlags, async ({ flags: { limit }, words, i
     simple: () => rows.map((row) => row.filter((cell) => cell !== "").join(" ")),
     table: () => ({ head: ["REVISION", "CHANGE", "VALUE", "TIME"], rows }),
   });
+
   const unknown = events.filter(({ time }) => time === undefined).length;
   if (unknown > 0) {
     io.writeError(`The server knows no time for ${unknown} of ${events.length} changes.`);

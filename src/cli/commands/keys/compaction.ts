@@ -28,18 +28,22 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
     else await callWithProgress(cluster, { ...call, io }, { kind: "compaction", ...request });
     io.write(`compacted revision ${revision}\n`);
   };
+
   if (!call.line.given.has("to-time")) {
     if (dryRun) throw badArguments("--dry-run requires --to-time");
     return await compact(revisionOf(words, call.tool));
   }
+
   if (words.length > 0) throw badArguments("a revision and --to-time must not be combined");
   // Two cutoffs in one line are a mistake, and a compaction cannot be undone.
   if (call.line.repeated.has("to-time")) throw badArguments("--to-time must be given only once");
+
   const { revision, summary } = await resolveTime(call, await cutoffOf(call, flags["to-time"]));
   io.writeError(summary);
   if (dryRun) {
     return io.write(`would compact revision ${revision} (dry run: nothing was changed)\n`);
   }
+
   // A scheduled compaction of an idle cluster selects the same revision again.
   await compact(BigInt(revision)).catch((error) => {
     if (!(error instanceof EtcdError && error.message === errCompacted.message)) throw error;

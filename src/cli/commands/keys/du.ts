@@ -49,7 +49,9 @@ type DuCall = Call<typeof duFlags>;
 export const du = command(duFlags, async (call) => {
   const { io, line } = call;
   const request = requestOf(call);
-  const report = await (line.given.has("from-snapshot") ? fromFile : fromCluster)(call, request);
+  const readUsage = line.given.has("from-snapshot") ? fromFile : fromCluster;
+  const report = await readUsage(call, request);
+
   if (report.isPartial) io.writeError("Only the keys that this user may read were counted.");
   await call.print({
     simple: () => usageLines(report, io.isTerminal ? io.columns : undefined),
@@ -64,6 +66,7 @@ function requestOf({ words, flags }: DuCall): UsageRequest {
   if (consistency !== "l" && consistency !== "s") {
     throw badArguments(`--consistency must be l or s, got ${quoted(consistency)}`);
   }
+
   const options = {
     depth,
     limit,
@@ -79,8 +82,10 @@ function requestOf({ words, flags }: DuCall): UsageRequest {
 }
 
 async function fromCluster(call: DuCall, request: UsageRequest): Promise<UsageReport> {
-  const report = await reportIn((await call.cluster()).download(usagePath, encodeUsage(request)));
+  const cluster = await call.cluster();
+  const report = await reportIn(cluster.download(usagePath, encodeUsage(request)));
   if (report !== undefined) return report;
+
   call.io.writeError(
     "This server cannot count for du, so du reads all values and shows no history.\nTo include the history, save a snapshot and use --from-snapshot.",
   );

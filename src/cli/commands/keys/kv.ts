@@ -88,17 +88,20 @@ export const get = command(getCommandFlags, async ({ flags, words, ...call }) =>
   if (flags["count-only"] && format !== "fields") {
     throw badArguments("--count-only is only for `--write-out=fields`");
   }
+
   if (call.line.given.has("at")) {
     if (call.line.given.has("rev")) throw badArguments("--at and --rev must not be combined");
     const { revision, summary } = await resolveTimeFlag(call, "at", flags.at);
     call.io.writeError(summary);
     request = { ...request, revision };
   }
+
   const cluster = await call.cluster();
   const message = encodeRangeRequest(new Writer(), request);
   // etcd 3.7 sorts each part of a stream separately, and Quorlet up to 0.11.0 ignores the target.
   const isStream = flags.stream && request.sortTarget === SortTarget.key;
   const bytes = await readRange(cluster, message, isStream);
+
   const valueOnly = flags["print-value-only"];
   if (valueOnly && format !== "simple") {
     throw badArguments("print-value-only is only for `--write-out=simple`");
@@ -134,6 +137,7 @@ export const put = command(putCommandFlags, async ({ flags, words, io, ...call }
   const leased = call.line.given.has("ttl")
     ? await withTtlLease(cluster, request, flags.ttl)
     : request;
+
   const message = encodePutRequest(new Writer(), leased);
   const bytes = await cluster.call("/etcdserverpb.KV/Put", message);
   await call.print({
@@ -146,6 +150,7 @@ export const del = command(delFlags, async ({ flags, words, io, ...call }) => {
   const request = deleteRequest(flags, words);
   const cluster = await call.cluster();
   if (words.length === 2 && !flags.range && call.tool === "etcdctl") io.writeError(rangeWarning);
+
   const message = encodeDeleteRangeRequest(new Writer(), request);
   const bytes = await cluster.call("/etcdserverpb.KV/DeleteRange", message);
   const response = parsed(decodeDeleteRangeResponse(bytes));
@@ -153,6 +158,7 @@ export const del = command(delFlags, async ({ flags, words, io, ...call }) => {
     ...deletedReport(response, call.globals()),
     encoded: { type: "etcdserverpb.DeleteRangeResponse", bytes },
   });
+
   // The user may have meant two keys, or the key may be an unset variable.
   const maybeUnintended = !flags.range && (Boolean(words[1]) || words[0] === "");
   if (maybeUnintended && call.tool === "quorlet" && response.deleted > 0) {
@@ -195,6 +201,7 @@ export function getRequest(
       "`--keys-only` and `--count-only` cannot be set at the same time, choose one",
     );
   }
+
   const { consistency, order, "sort-by": target } = flags;
   if (consistency !== "l" && consistency !== "s") {
     throw badFeature(`unknown consistency flag ${quoted(consistency)}`);
@@ -203,6 +210,7 @@ export function getRequest(
   if (sortOrder === undefined) throw badFeature(`bad sort order ${order}`);
   const sortTarget = targets[target.toUpperCase()];
   if (sortTarget === undefined) throw badFeature(`bad sort target ${target}`);
+
   return {
     ...range,
     limit: flags.limit,
@@ -232,11 +240,13 @@ export async function putRequest(
   if (ignoreValue && typed !== undefined) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
+
   let value: Uint8Array = typed === undefined ? emptyBytes : bytesOf(typed);
   if (typed === undefined && !ignoreValue) {
     value = await wholeInput(input);
     if (value.length === 0) throw badArguments(needs);
   }
+
   return {
     key: bytesOf(key),
     value,
@@ -269,6 +279,7 @@ function rangeOf(
   if (flags.prefix && isFromKey) {
     throw badArguments("`--prefix` and `--from-key` cannot be set at the same time, choose one");
   }
+
   if (!flags.prefix && !isFromKey) {
     return { key: bytesOf(key), rangeEnd: end === undefined ? emptyBytes : bytesOf(end) };
   }
@@ -277,6 +288,7 @@ function rangeOf(
       "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
     );
   }
+
   if (key === "") return { key: zeroByte, rangeEnd: zeroByte };
   return { key: bytesOf(key), rangeEnd: isFromKey ? zeroByte : prefixEnd(bytesOf(key)) };
 }

@@ -47,6 +47,7 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
       "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
     );
   }
+
   const destination = await call.client({
     ...call.globals(),
     endpoints: [endpoint],
@@ -61,6 +62,7 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
     password: flags["dest-password"],
   });
   const source = await call.client();
+
   const from = bytesOf(flags.prefix);
   const to = flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix;
   if (to.startsWith(flags.prefix) && (await isSameCluster(source, destination))) {
@@ -68,13 +70,17 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
       `${endpoint} is the source cluster, so each copied key would be copied again without end; use another destination, or a --dest-prefix outside --prefix`,
     );
   }
+
   const moved = (key: Uint8Array): Uint8Array =>
     joinBytes([bytesOf(to), key.subarray(from.length)]);
   const range = flags.prefix === "" ? ({ all: true } as const) : { prefix: from };
 
   let total = 0;
   const progress = new ProgressLine(io, "mirror");
-  const timer = setInterval(() => io.isTerminal || io.write(`${total}\n`), reportIntervalMs);
+  const timer = setInterval(() => {
+    if (!io.isTerminal) io.write(`${total}\n`);
+  }, reportIntervalMs);
+
   const write = async (events: readonly WatchEvent[]): Promise<void> => {
     const most = Math.max(1, flags["max-txn-ops"]);
     for (let at = 0; at < events.length; at += most) {
@@ -91,6 +97,7 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
       progress.show(`${total} keys written`);
     }
   };
+
   try {
     let next = flags.rev;
     if (next === 0) {
@@ -99,6 +106,7 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
         await write(pairs.map((pair) => ({ kind: "put", pair, previous: undefined })));
       }
     }
+
     for await (const { events } of source.watch(range, { from: next }).batches()) {
       await write(events);
     }

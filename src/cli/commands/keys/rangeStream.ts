@@ -21,6 +21,7 @@ export async function rangeInParts(
     if (isUnimplemented(error)) return undefined;
     throw error;
   }
+
   // Concatenating protobuf messages merges them: lists are appended, and the last header applies.
   return joinBytes(parts);
 }

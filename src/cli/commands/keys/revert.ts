@@ -42,15 +42,16 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   if (!isByTime && flags["to-revision"] < 1) {
     throw badArguments(`--to-revision must be at least 1, got ${flags["to-revision"]}`);
   }
+
   const dryRun = flags["dry-run"];
-  // Refuses other formats before anything is written.
+  // Printing nothing rejects an unsupported format before any key is written.
   await call.print({ simple: () => [] });
   const at = isByTime ? await resolveTimeFlag(call, "to-time", flags["to-time"]) : undefined;
   if (at !== undefined) io.writeError(at.summary);
   const revision = at?.revision ?? flags["to-revision"];
+
   const range = { prefix: bytesOf(flags.prefix) };
-  // The typed client would wait for a cluster that does not respond. This call ends with the
-  // reason.
+  // The typed client would wait for an unresponsive cluster. This call fails with the reason.
   const { key, rangeEnd } = rangeOf(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };
   await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);
@@ -65,6 +66,7 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
     lines.push(lineFor(change));
     progress.show(`${lines.length} keys`);
   };
+
   let failure: unknown;
   try {
     const includeLeased = flags["include-leased"];
@@ -76,7 +78,8 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
     failure = signal.aborted ? new Failure("interrupted", interrupted, { cause: error }) : error;
   }
   progress.end();
-  // Printed at the end, since the process exits when the reader of its output does, as `head`.
+
+  // The lines are printed last, because the process exits when a reader such as `head` does.
   if (failure === undefined || lines.length > 0) {
     io.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
   }
@@ -96,6 +99,7 @@ function lineFor(change: RevertChange): string {
       lostLease === undefined ? "" : ` without lease ${hexId(lostLease)}, which is gone`;
     return `put ${key} ${shownValue(pair.value)}${without}`;
   }
+
   const { pair } = change;
   return `keep ${key} ${pair === undefined ? "deleted" : shownValue(pair.value)}, written meanwhile`;
 }
@@ -104,6 +108,7 @@ function sumOf(
   { put, delete: deleted, kept, skipped }: Readonly<Record<RevertChange["kind"], number>>,
   dryRun: boolean,
 ): string {
-  const sum = `${put} put back, ${deleted} deleted, ${kept} kept${skipped > 0 ? `, ${skipped} skipped` : ""}`;
+  let sum = `${put} put back, ${deleted} deleted, ${kept} kept`;
+  if (skipped > 0) sum += `, ${skipped} skipped`;
   return dryRun ? `${sum} (dry run: nothing was written)` : sum;
 }

@@ -40,16 +40,19 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   const sources = ["at", "rev", "from-snapshot"].filter((name) => call.line.given.has(name));
   if (sources.length > 1) throw badArguments(`--${sources.join(" and --")} must not be combined`);
   if (flags.rev < 0) throw badArguments(`--rev must not be negative, got ${flags.rev}`);
+
   if (call.line.given.has("from-snapshot")) {
     const { withSnapshot } = await import("../../import/snapshot.ts");
     return await withSnapshot(flags["from-snapshot"], io.writeError, (snapshot) =>
       print(linesOf(snapshot.current(prefix))),
     );
   }
+
   const timeoutMs = call.globals()["command-timeout"];
   const at = call.line.given.has("at") ? await resolveTimeFlag(call, "at", flags.at) : undefined;
   if (at !== undefined) io.writeError(at.summary);
   const revision = at?.revision ?? flags.rev;
+
   await (await call.cluster()).connect(timeoutMs);
   try {
     await print(exportLines(await call.client(), prefix, { timeoutMs, revision }));
@@ -71,6 +74,7 @@ async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Pro
   for await (const { line, isLeased } of lines) {
     if (isLeased && skipLeased) continue;
     if (isLeased) leased++;
+
     output += line;
     if (output.length < outputCharactersMax) continue;
     io.write(output);
@@ -78,6 +82,7 @@ async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Pro
     await io.drained?.();
   }
   io.write(output);
+
   if (leased > 0) {
     io.writeError(`Warning: ${leasedWarning(leased)} To leave them out, pass --skip-leased.`);
   }
@@ -109,14 +114,17 @@ export const importKeys = command(importFlags, async ({ flags, words, io, ...cal
   // An unset variable in a script must not make the keys replace those outside the prefix.
   if (given.get("prefix") === "") throw badArguments("--prefix must not be empty");
   if (repeated.has("prefix")) throw badArguments("--prefix must be given only once");
+
   const options = { force, skipLeased, format, prefix: bytesOf(flags.prefix) };
   const file = await readKeyFile(path === "-" ? io.input : path, options);
   for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
+
   await (await call.cluster()).connect(call.globals()["command-timeout"]);
   const { written, kept } = await importKeyFile(await call.client(), file, {
     overwrites,
     dryRunIo: dryRun ? io : undefined,
   });
+
   io.write(
     `${written} written, ${kept} skipped${dryRun ? " (dry run: nothing was written)" : ""}\n`,
   );

@@ -17,7 +17,8 @@ export async function withTtlLease(
   request: PutRequest,
   ttl: string,
 ): Promise<PutRequest> {
-  const ttlSec = Math.ceil((parseDuration(/^\d+$/.test(ttl) ? `${ttl}s` : ttl) ?? 0) / 1_000);
+  const duration = /^\d+$/.test(ttl) ? `${ttl}s` : ttl;
+  const ttlSec = Math.ceil((parseDuration(duration) ?? 0) / 1_000);
   if (!(Number.isSafeInteger(ttlSec) && ttlSec > 0)) {
     throw badArguments(
       `--ttl must be a positive number of seconds or a duration such as 5m, got ${quoted(ttl)}`,
@@ -26,6 +27,7 @@ export async function withTtlLease(
   if (request.lease !== 0n || request.ignoreLease) {
     throw badArguments("--ttl cannot be used with --lease or --ignore-lease");
   }
+
   const grant = encodeLeaseGrantRequest(new Writer(), { ttlSec, id: LeaseId(0n) });
   const { id } = parsed(
     decodeLeaseTtlResponse(await cluster.call("/etcdserverpb.Lease/LeaseGrant", grant)),

@@ -33,6 +33,7 @@ const flags = {
 export const txn = command(flags, async ({ flags, words, io, ...call }) => {
   if (words.length > 0) throw badArguments("txn command does not accept argument");
   const cluster = await call.cluster();
+
   const part = async <T>(title: string, read: (line: string) => T | Promise<T>): Promise<T[]> => {
     if (flags.interactive) io.write(`${title}:\n`);
     const found: T[] = [];
@@ -44,6 +45,7 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
       found.push(await read(trimSpace(line)));
     }
   };
+
   const compare = await part("compares", compareOf);
   const success = await part("success requests (get, put, del)", (line) =>
     operationOf(line, io.writeError),
@@ -51,6 +53,7 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
   const failure = await part("failure requests (get, put, del)", (line) =>
     operationOf(line, io.writeError),
   );
+
   const message = encodeTxnRequest(new Writer(), { compare, success, failure });
   const bytes = await cluster.call("/etcdserverpb.KV/Txn", message);
   await call.print({
@@ -87,6 +90,7 @@ const targets: Readonly<Record<string, keyof typeof CompareTarget>> = {
 function compareOf(line: string): Compare {
   const [, name, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   if (name === undefined || rest === undefined) throw invalid(`malformed comparison: ${line}`);
+
   const [, key = "", operator = "", text = ""] =
     /^\s*("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`)(?:\)(?:\s+([^\s"]\S*)(?:\s+("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`))?)?)?/s.exec(
       rest,
@@ -97,6 +101,7 @@ function compareOf(line: string): Compare {
     const got = `${name}(${quoted(keyBytes ?? emptyBytes)}) ${operator} ${quoted("")}`;
     throw invalid(`malformed comparison: ${line}; got ${got}`);
   }
+
   const target = Object.hasOwn(targets, name) ? targets[name] : undefined;
   if (target === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown target ${name})`);
@@ -105,6 +110,7 @@ function compareOf(line: string): Compare {
   if (result === undefined) {
     throw invalid(`malformed comparison: ${line} (unknown operator ${operator})`);
   }
+
   return {
     result,
     target: CompareTarget[target],
@@ -133,11 +139,13 @@ function operandOf(
 async function operationOf(line: string, warn: (text: string) => void): Promise<RequestOp> {
   const [name = "", ...args] = wordsOf(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
+
   const read = <Table extends FlagTable>(table: Table) => {
     const operation = parseLine(args, table);
     warnOfRepeated(operation, warn);
     return { values: valuesOf(table, operation.given), words: operation.words };
   };
+
   try {
     if (name === "get") {
       const { values, words } = read(getFlags);

@@ -2,14 +2,16 @@
 import type { Call } from "../../command.ts";
 import { quoted } from "../../output/goText.ts";
 
-/** @param revision that of the deletion. */
+/** @param revision the revision of the deletion. */
 export function undoAdvice(call: Pick<Call, "line" | "commandText">, revision: number): string {
   const [key = "", end] = call.line.words;
   const range = end === undefined ? "all keys" : `all keys from ${quoted(key)} to ${quoted(end)}`;
+
   const characters = Array.from(key);
   const others = Array.from(end ?? "");
   const common = characters.findIndex((character, i) => character !== others[i]);
   const prefix = common < 0 ? key : characters.slice(0, common).join("");
+
   const flags = [`--prefix=${prefix}`, `--to-revision=${revision - 1}`, "--dry-run"];
   return `Warning: this has deleted ${range}.\nTo see what a revert would restore, run:\n  ${call.commandText("revert", ...flags)}`;
 }

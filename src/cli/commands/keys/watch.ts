@@ -35,6 +35,7 @@ import { Message } from "../../message.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { quoted } from "../../output/goText.ts";
 import { keyValueFields, keyValueLines } from "../../output/keyValues.ts";
+import type { Line } from "../../output/report.ts";
 
 const watchFlags = {
   interactive: {
@@ -58,8 +59,10 @@ export const watch = command(watchFlags, async ({ flags, line, io, ...call }) =>
   if (key === "" && end !== "") {
     throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
   }
-  const named = key === "" ? [] : [key, ...(end === "" ? [] : [end])];
+
+  const named = [key, end].filter((word) => word !== "");
   if (flags.interactive) return await runInteractive(named, { ...call, io });
+
   const wanted = parseWatch(line, { flags, named });
   await new Watch(await call.cluster(), wanted, { ...call, io }).run();
   throw new Failure("watch is canceled by the server", ExitCode.interrupted);
@@ -83,11 +86,13 @@ function parseWatch(
   if (afterDashes?.length === 0) {
     throw badArguments("bad number of arguments (found separator --, but no commands)");
   }
+
   const program = afterDashes ?? [];
   const typed = words.slice(0, words.length - program.length);
   if (typed.length > 0 && named.length > 0) {
     throw badArguments("bad number of arguments (found conflicting environment key)");
   }
+
   const [key, end, ...more] = named.length > 0 ? named : typed;
   if (key === undefined || more.length > 0) throw badArguments("bad number of arguments");
   if (end !== undefined && flags.prefix) {
@@ -115,11 +120,12 @@ class Watch {
   readonly #cluster: ClusterConnection;
   readonly #wanted: WatchSpec;
   readonly #output: WatchOutput;
-  /** Once a member has taken the watch. */
+
+  /** The stream, once a member has created the watch. */
   #stream: ClientStream | undefined;
   #isProgressWanted = false;
   #noLeaderCount = 0;
-  /** Set once a message was too large. */
+  /** Whether to request fragments, because a message was too large. */
   #wantsFragments = false;
   #nextRevision: number;
 
@@ -144,6 +150,7 @@ class Watch {
           this.#wantsFragments = true;
           continue;
         }
+
         // As in etcdctl, the watch ends without a leader, but every endpoint is tried first.
         if (error.message === errNoLeader.message) this.#noLeaderCount++;
         if (!isTransient(error) || this.#noLeaderCount >= this.#cluster.endpoints.length) {
@@ -178,6 +185,7 @@ class Watch {
         stream = opened;
       },
     });
+
     for await (const bytes of responses) {
       const response = parsed(decodeWatchResponse(bytes));
       const { created, canceled, header, events } = response;
@@ -185,11 +193,13 @@ class Watch {
         channel.logInAgain();
         break;
       }
+
       // A revision is printed only when it is complete, so that no event is printed twice.
       if (response.fragment) {
         fragments.push(bytes);
         continue;
       }
+
       if (created && !canceled) {
         this.#noLeaderCount = 0;
         // Record the revision, so that changes during a lost connection are printed as well.
@@ -199,6 +209,7 @@ class Watch {
         this.#isProgressWanted = false;
         continue;
       }
+
       if (canceled) {
         this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
       } else {
@@ -217,22 +228,25 @@ class Watch {
     const { io, print, globals } = this.#output;
     const { header, events, canceled, compactRevision } = response;
     if (events.length === 0 && !canceled) io.write(`progress notify: ${header.revision}\n`);
+
     const style = globals();
     await print({
       simple: () =>
-        events.flatMap(({ type, kv, prevKv }) => [
-          nameOf(type),
-          ...(prevKv ? keyValueLines(prevKv, style) : []),
-          ...(kv ? keyValueLines(kv, style) : []),
-        ]),
-      fields: () => [
-        ...headerLines(header),
-        ...events.flatMap(({ type, kv, prevKv }) => [
-          `"Type" : ${nameOf(type)}`,
-          ...(prevKv ? keyValueFields(prevKv, "Prev") : []),
-          ...(kv ? keyValueFields(kv) : []),
-        ]),
-      ],
+        events.flatMap(({ type, kv, prevKv }) => {
+          const lines: Line[] = [nameOf(type)];
+          if (prevKv) lines.push(...keyValueLines(prevKv, style));
+          if (kv) lines.push(...keyValueLines(kv, style));
+          return lines;
+        }),
+      fields: () => {
+        const lines = [...headerLines(header)];
+        for (const { type, kv, prevKv } of events) {
+          lines.push(`"Type" : ${nameOf(type)}`);
+          if (prevKv) lines.push(...keyValueFields(prevKv, "Prev"));
+          if (kv) lines.push(...keyValueFields(kv));
+        }
+        return lines;
+      },
       json: () => {
         const message = Message.decode("etcdserverpb.WatchResponse", bytes);
         return {
@@ -245,6 +259,7 @@ class Watch {
       },
       encoded: { type: "etcdserverpb.WatchResponse", bytes },
     });
+
     const { program } = this.#wanted;
     if (program.length === 0) return;
     for (const { type, kv } of events) {
@@ -257,6 +272,7 @@ class Watch {
         })
         .catch((error: unknown) => error);
       if (!(failure instanceof Failure)) continue;
+
       const shown = program.map(quoted).join(" ");
       io.writeError(`command [${shown}] error (${failure.message})`);
       throw new Failure("", ExitCode.error);
@@ -283,11 +299,13 @@ async function runInteractive(
   const failure = new Promise<never>((_, reject) => {
     fail = reject;
   });
+
   for (;;) {
     const line = (await Promise.race([io.readLine(), failure]))?.replace(/\n$/, "");
     if (line === undefined) {
       throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
     }
+
     const [first, ...args] = wordsOf(line);
     if (first === undefined) {
       io.writeError(`Invalid command: ${line} (watch and progress supported)`);
