@@ -41,15 +41,18 @@ export interface ClusterSettings {
   readonly reloadTls?: (() => Promise<TlsOptions>) | undefined;
   /** Time without a response after which reads and streams move to another connection. */
   readonly idleTimeoutMs: number;
+
   readonly credentials: Credentials | undefined;
-  /** Replaces the credentials; "" if there is none. */
+  /** A token that replaces the credentials, or "" if there is none. */
   readonly token: string;
+
   /** Timeout of the first login. */
   readonly dialTimeoutMs: number;
   readonly commandTimeoutMs: number;
-  /** Limits of `call`; 0 or missing for none. */
+  /** The size limits of `call`. There is no limit if one is 0 or missing. */
   readonly requestBytesMax?: number;
   readonly responseBytesMax?: number;
+
   /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
   readonly hasDetailedErrors: boolean;
   /** Without detailed errors, receives the cause of a timeout if a proxy was ignored. */
@@ -76,23 +79,25 @@ export class ClusterConnection {
   readonly #explicit: ExplicitTimeouts;
   /** Invalid addresses map to undefined. */
   readonly #parsed: ReadonlyMap<string, Endpoint | undefined>;
+
   readonly #firstConnection: Promise<void>;
   #onConnected = (): void => {};
   #sockets: SocketChannel | undefined;
-  /** By endpoint: the error for a timeout, while a connection attempt is in progress. */
+  /** For each endpoint that is being dialled, the error to report if the attempt times out. */
   readonly #steps = new Map<string, string>();
   #channel: Channel | undefined;
   /** The channel's own timers do not keep the process running while it reconnects. */
   #keepRunning: NodeJS.Timeout | undefined;
+
   readonly #named: ClusterConnection;
   readonly #needsConfirmation: boolean;
   readonly #certificates: Certificates;
   #identity: ClusterIdentity | undefined;
   /** The connection of a confirmation that is in progress. */
   #probe: ClusterConnection | undefined;
-  /** Set while the URL leads to another cluster. */
+  /** The error for requests while the URL leads to another cluster. */
   #rejection: EtcdError | undefined;
-  /** Set while the outgoing proxy prevents the first connection by rejecting the login. */
+  /** The error while the outgoing proxy prevents the first connection by rejecting the login. */
   #proxyRejection: EtcdError | undefined;
 
   /** @throws {Failure} if there are no endpoints. */
@@ -101,6 +106,7 @@ export class ClusterConnection {
     if (endpoints.length === 0) {
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
     }
+
     this.#settings = settings;
     this.#named = from?.named ?? this;
     this.#needsConfirmation = from?.needsConfirmation ?? false;
@@ -181,15 +187,17 @@ export class ClusterConnection {
     return new EtcdError(StatusCode.failedPrecondition, message);
   }
 
-  /** It precedes every connection, because another cluster may take over a port at any time. */
+  /** Runs before every connection, because another cluster may take over a port at any time. */
   async #confirm(url: string, signal: AbortSignal): Promise<void> {
     const { ClusterIdentity, OtherClusterError } = await import("./clusterIdentity.ts");
     if (signal.aborted) return;
+
     const named = this.#named;
     named.#identity ??= new ClusterIdentity(named);
     const probe = this.anonymousAt(url);
     this.#probe = probe;
     signal.addEventListener("abort", () => probe.close());
+
     try {
       await named.#identity.confirm(probe, () => this.#derive(url, {}, false));
       this.#rejection = undefined;
@@ -218,6 +226,7 @@ export class ClusterConnection {
       });
       if (this.#rejection) throw this.#rejection;
       if (this.#proxyRejection) throw this.#proxyRejection;
+
       const loginMs = Math.min(
         this.#settings.dialTimeoutMs || timerMsMax,
         endMs - performance.now(),
@@ -242,10 +251,12 @@ export class ClusterConnection {
    */
   async call(path: string, message: Uint8Array, { isLong = false } = {}): Promise<Uint8Array> {
     checkSize("trying to send", message, this.#settings.requestBytesMax);
+
     const timeoutMs = this.#settings.commandTimeoutMs;
     const endMs = performance.now() + timeoutMs;
     const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - performance.now() });
     const channel = await this.connect(timeoutMs);
+
     const isUnlimited = isLong && this.#explicit.commandMs === undefined;
     let lastError: EtcdError | undefined;
     const response = await retryWithin(
@@ -258,11 +269,15 @@ export class ClusterConnection {
     ).catch((error) => {
       throw isLate(error) ? this.timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
     });
+
     checkSize("grpc: received", response, this.#settings.responseBytesMax);
     return response;
   }
 
-  /** Only if it had no effect. "No leader" is reported at once unless there is another endpoint. */
+  /**
+   * A write is retried only if it had no effect. "No leader" is reported at once unless there is
+   * another endpoint.
+   */
   #mayRetryWrite(error: EtcdError): boolean {
     if (error instanceof CallError) return !error.maybeApplied;
     return error.message === errNoLeader.message && this.endpoints.length > 1;
@@ -278,6 +293,7 @@ export class ClusterConnection {
     const channel = await this.connect(
       commandMs || dialMs || this.#settings.commandTimeoutMs || timerMsMax,
     );
+
     try {
       yield* messagesOf(channel, { path, request, options: { signal } });
     } catch (error) {
@@ -297,6 +313,7 @@ export class ClusterConnection {
     if (endpoint === undefined) return new Failure(this.connectionErrors);
     const tlsError = this.#tlsError();
     if (tlsError) return new Failure(tlsError.message);
+
     const { readPage } = await import("./page.ts");
     const tls = await this.#certificates.current();
     return await readPage(endpoint, path, { ...limits, tls, proxy: this.#settings.proxy });
@@ -315,6 +332,7 @@ export class ClusterConnection {
     if (tlsError) throw tlsError;
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
     if (valid.length === 0) throw this.timeoutError(commandTimeoutMs);
+
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
     const filter = finalUntilMemberResponds();
     const open = async (text: string, listener: TransportListener): Promise<void> => {
@@ -322,14 +340,18 @@ export class ClusterConnection {
         this.#parsed.get(text) ?? unreachable("not an endpoint");
       if (this.#needsConfirmation) await this.#confirm(text, listener.signal);
       const tls = await this.#certificates.current();
-      const onStep = (message: string): void => void this.#steps.set(text, message);
+      const onStep = (message: string): void => {
+        this.#steps.set(text, message);
+      };
       const route = { socketPath, tunnel, proxy: this.#settings.proxy };
       if (!listener.signal.aborted) {
         dialGrpc(origin, listener, { ...route, tls, timeoutMs, filter, onStep });
       }
     };
-    const dial: Dial = (text, listener) =>
-      void open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
+    const dial: Dial = (text, listener) => {
+      open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
+    };
+
     const { commandMs = 0 } = this.#explicit;
     const options = {
       retryForMs: commandTimeoutMs,
@@ -340,6 +362,7 @@ export class ClusterConnection {
     this.#sockets.onConnection(this.#onConnected);
     this.#watchProxyLogin(this.#sockets, valid);
     this.#keepRunning = setInterval(() => {}, timerMsMax);
+
     return credentials && token === ""
       ? new UserChannel(this.#sockets, credentials)
       : this.#sockets;
@@ -364,17 +387,23 @@ export class ClusterConnection {
   }
 
   #errors(options: { readonly isLate: boolean }): string {
-    const probe = this.#probe;
-    const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
-      const reason = endpoint
-        ? (probe ? probe.#errors(options) : "") ||
-          this.#sockets?.errors.get(text) ||
-          (options.isLate && this.#steps.get(text))
-        : "an endpoint must be host:port or an http, https, unix or unixs URL";
+    const reasons = [...this.#parsed.keys()].flatMap((text) => {
+      const reason = this.#endpointError(text, options);
       if (!reason) return [];
       return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
     });
     return reasons.join("; ");
+  }
+
+  #endpointError(text: string, options: { readonly isLate: boolean }): string | undefined {
+    if (this.#parsed.get(text) === undefined) {
+      return "an endpoint must be host:port or an http, https, unix or unixs URL";
+    }
+
+    const probeError = this.#probe ? this.#probe.#errors(options) : "";
+    const error = probeError || this.#sockets?.errors.get(text);
+    if (error) return error;
+    return options.isLate ? this.#steps.get(text) : undefined;
   }
 
   timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {

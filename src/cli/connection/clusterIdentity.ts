@@ -18,7 +18,7 @@ interface Server {
 }
 
 export interface ServerIds extends ClusterIds {
-  /** Hexadecimal. */
+  /** The member's ID in hexadecimal. */
   readonly memberId: string;
 }
 
@@ -36,7 +36,7 @@ export class OtherClusterError extends EtcdError {
 
 export class ClusterIdentity {
   readonly #named: Server;
-  /** Kept, because the named endpoints may fail while the other members are still in use. */
+  /** The IDs are cached, because the named endpoints may fail while other members are in use. */
   #known: Promise<readonly [ClusterIds, ...ClusterIds[]]> | undefined;
 
   constructor(named: Server) {
@@ -54,6 +54,7 @@ export class ClusterIdentity {
     });
     const [known, found] = await Promise.all([this.#known, identify(anonymous, withCredentials)]);
     if (known.some((ids) => !differ(ids, found))) return;
+
     // The endpoints may lead to several clusters, or to one that has been restored meanwhile.
     const results = await Promise.allSettled(
       this.#named.endpoints.map((endpoint) => identifyAndClose(this.#named.at(endpoint))),
@@ -87,7 +88,7 @@ const ifRejected =
 const identifyAndClose = (server: Server): Promise<ServerIds> =>
   identityOf(server).finally(() => server.close());
 
-/** Needs neither a user nor a quorum. */
+/** Fetches the server's IDs, which needs neither a user nor a quorum. */
 const identityOf = (server: Server): Promise<ServerIds> =>
   fromHello(server)
     .catch(ifRejected(() => fromStatus(server)))

@@ -39,12 +39,14 @@ export async function settingsOf(
       io.writeError(`${variableOf(name)}=${name === "http-proxy" ? withoutLogin(text) : text}`);
     }
   }
+
   const { endpoints, tls, own }: Access = local
     ? await localConnection(globals, local)
     : { endpoints: await endpointsOf(globals), tls: await tlsOf(globals) };
   const proxy = proxyOfFlag(globals["http-proxy"] || (own?.httpProxy ?? ""), io.environment);
   const isSecure = tls !== undefined;
   const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
+
   return {
     endpoints,
     isSecure,
@@ -71,6 +73,7 @@ async function localConnection(globals: Globals, { dataDir, given }: LocalFlags)
   if (dataDir === "") throw badArguments("--data-dir must not be empty");
   const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);
+
   const { localAccess } = await import("../setup/localAccess.ts");
   const access = await localAccess(dataDir);
   return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
@@ -97,8 +100,10 @@ async function credentialsOf(
 ): Promise<Credentials | undefined> {
   if (user === "") return undefined;
   if (password !== "") return { user, password };
+
   const at = user.indexOf(":");
   if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
+
   const typed = await io.promptSecret("Password: ");
   if (typed === undefined) throw badArguments("a password is required, but none was entered");
   return { user, password: requireUtf8("the password", typed) };

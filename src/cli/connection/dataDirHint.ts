@@ -26,6 +26,7 @@ export function dataDirHint(
   const dataDir = [environment.ETCD_DATA_DIR, serviceDataDir].find(
     (directory) => directory && existsSync(join(directory, pkiName)),
   );
+
   if (dataDir && (needsTls || isLocal)) {
     return `To connect to the member on this host, add --data-dir ${shellWord(dataDir)}`;
   }

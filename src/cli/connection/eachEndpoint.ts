@@ -1,4 +1,4 @@
-// For commands that call members one by one: the given endpoints, or all members of the cluster.
+// Lists the endpoints for commands that call members one by one: the given ones, or all members.
 
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import type { Message } from "../message.ts";
@@ -9,7 +9,7 @@ export const clusterFlag = {
   cluster: { kind: "bool", help: "use all members of the cluster as endpoints" },
 } as const satisfies FlagTable;
 
-/** For a command that checks addresses: with --cluster, the URLs that clients would discover. */
+/** Lists the addresses to check. With --cluster, they are the URLs that clients would discover. */
 export async function listCheckedEndpoints(
   cluster: ClusterConnection,
   { cluster: isAll }: { readonly cluster: boolean },
@@ -21,7 +21,7 @@ export async function listCheckedEndpoints(
   return advertisedUrls(cluster, message);
 }
 
-/** For a command about the members themselves, which may reach one through a port forward. */
+/** Lists addresses that reach the members from here, which may include a port forward. */
 export async function listMemberEndpoints(
   cluster: ClusterConnection,
   { cluster: isAll }: { readonly cluster: boolean },

@@ -26,6 +26,7 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
   if (cacert === "" && cert === "" && flags["insecure-transport"]) return undefined;
+
   const { readFile, stat } = await import("node:fs/promises");
   const textOf = async (path: string): Promise<string> => {
     try {
@@ -41,15 +42,16 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
     ...(cert !== "" && { cert: await textOf(cert), key: await textOf(key) }),
     ...(flags["insecure-skip-tls-verify"] && { rejectUnauthorized: false }),
   };
+
   try {
     if (cert !== "") createSecureContext({ ...tls, ca: [] });
   } catch (error) {
     // A renewal may have replaced the files between the two reads. A pipe can be read only once.
     const isFile = async (path: string): Promise<boolean> =>
       path === "" || (await stat(path)).isFile();
-    const isRenewed = mayRetry && errorCode(error) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH";
-    if (isRenewed && !(await Promise.all([cacert, cert, key].map(isFile))).includes(false)) {
-      return tlsOf(flags, false);
+    if (mayRetry && errorCode(error) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH") {
+      const areFiles = await Promise.all([cacert, cert, key].map(isFile));
+      if (areFiles.every(Boolean)) return tlsOf(flags, false);
     }
     throw new Failure(
       `${cert} and ${key} must contain a PEM certificate and its key: ${errorMessage(error)}`,
@@ -85,7 +87,7 @@ export interface Endpoint {
  * @returns undefined if the address is invalid.
  */
 export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | undefined {
-  // No regular expressions on the common path: compiling them would delay every command.
+  // The common path avoids regular expressions, because compiling them would delay every command.
   if (endpoint.startsWith("unix:") || endpoint.startsWith("unixs:")) {
     const path = endpoint.replace(/^unixs?:(\/\/)?/, "");
     return socketEndpoint(path, hasTls || endpoint.startsWith("unixs:"));
@@ -94,20 +96,25 @@ export function parseEndpoint(endpoint: string, hasTls: boolean): Endpoint | und
     const { origin } = new URL(innerUrl(endpoint));
     return { origin, isSecure: true, tunnel: tunnelTo("client", endpoint) };
   }
+
   const scheme = ["http://", "https://"].find((start) => endpoint.toLowerCase().startsWith(start));
   const rest = endpoint.slice(scheme?.length);
   const isSecure = scheme === undefined ? hasTls : scheme === "https://";
-  const url = `${isSecure ? "https" : "http"}://${rest.startsWith(":") && rest !== ":" ? "127.0.0.1" : ""}${rest}`;
+  const defaultHost = rest.startsWith(":") && rest !== ":" ? "127.0.0.1" : "";
+  const url = `${isSecure ? "https" : "http"}://${defaultHost}${rest}`;
   if (rest === "" || rest.includes("://") || !URL.canParse(url)) return undefined;
+
   const { origin } = new URL(url);
-  // The URL of a tunnel has a scheme.
-  return { origin, isSecure, ...(scheme && isSecure && { tunnel: tunnelTo("client", url) }) };
+  // Only an explicit https URL can be that of a tunnel.
+  if (scheme === "https://") return { origin, isSecure, tunnel: tunnelTo("client", url) };
+  return { origin, isSecure };
 }
 
 /** As in etcd, the certificate must be for the name of the socket's file, without a `:port`. */
 function socketEndpoint(socketPath: string, isSecure: boolean): Endpoint | undefined {
   if (socketPath === "") return undefined;
   if (!isSecure) return { origin: "http://localhost", isSecure, socketPath };
+
   const name = socketPath.slice(socketPath.lastIndexOf("/") + 1).replace(/:\d*$/, "");
   const isHost = /^([\w.-]+|\[[\da-f:]+\])$/i.test(name) && URL.canParse(`https://${name}`);
   return { origin: `https://${isHost ? name : "socket.invalid"}`, isSecure, socketPath };

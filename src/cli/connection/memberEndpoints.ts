@@ -17,7 +17,7 @@ const identifyMsMax = 2_000;
 
 export class MemberEndpoints {
   readonly #cluster: ClusterConnection;
-  /** By address: the server that responded there, or undefined if none did. */
+  /** The server that responded at each address, or undefined if none did. */
   readonly #servers = new Map<string, ServerIds | undefined>();
 
   constructor(cluster: ClusterConnection) {
@@ -30,10 +30,12 @@ export class MemberEndpoints {
     const path = "/etcdserverpb.Cluster/MemberList";
     const { message } = await callMethod(cluster, path, { linearizable: true });
     const members = message.parts("members");
+
     const clusterId = headerOf(message).clusterId.toString(16);
     const named = (await this.#identifyNamed(members)).filter(
       ({ server }) => server.clusterId === clusterId,
     );
+
     const chosen = members.map(async (member) => {
       const urls = cluster.usableUrls(member.texts("clientURLs"));
       const own = named.find(({ server }) => server.memberId === member.id("ID").toString(16));
@@ -43,7 +45,7 @@ export class MemberEndpoints {
     return (await Promise.all(chosen)).flat();
   }
 
-  /** Call it when an address has failed, so that the next list does not rely on it. */
+  /** Forgets an address that has failed, so that the next list does not rely on it. */
   forget(address: string): void {
     this.#servers.delete(address);
   }
@@ -53,6 +55,7 @@ export class MemberEndpoints {
     const { endpoints, usesTls } = this.#cluster;
     const addressOf = (text: string): string => JSON.stringify(parseEndpoint(text, usesTls));
     const advertised = members.flatMap((member) => member.texts("clientURLs")).map(addressOf);
+
     const found = endpoints
       .filter((endpoint) => advertised.filter((one) => one === addressOf(endpoint)).length !== 1)
       .map(async (endpoint) => {
@@ -76,6 +79,7 @@ export class MemberEndpoints {
     limit: { readonly timeoutMs?: number },
   ): Promise<ServerIds | undefined> {
     if (this.#servers.has(address)) return this.#servers.get(address);
+
     const anonymous = this.#cluster.anonymousAt(address);
     const confirmed = this.#cluster.at(address);
     let server: ServerIds | undefined;
@@ -90,6 +94,7 @@ export class MemberEndpoints {
       anonymous.close();
       confirmed.close();
     }
+
     this.#servers.set(address, server);
     return server;
   }

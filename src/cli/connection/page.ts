@@ -21,9 +21,9 @@ export interface Page {
 }
 
 export interface PageLimits {
-  /** For the whole request. */
+  /** The timeout of the whole request. */
   readonly timeoutMs: number;
-  /** For the connection alone. */
+  /** The timeout of the connection attempt alone. */
   readonly connectMs?: number;
 }
 
@@ -42,18 +42,21 @@ export function readPage(
       timeoutMessage = message;
     };
     const request = httpRequest(new URL(path, origin), { ...options, onStep });
+
     const late = setTimeout(() => fail(timeoutMessage), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {
       clearTimeout(late);
       resolve(new Failure(reason));
       ended.abort();
     }
+
     request.on("response", (response) => {
       const { socket, headers, statusCode } = response;
       const times = { sentMs, receivedMs: Date.now(), dateMs: Date.parse(headers.date ?? "") };
       const chain =
         socket instanceof TLSSocket && origin.startsWith("https") ? remoteChain(socket) : [];
       const certificateExpiryMs = minOf(chain.map(({ validTo }) => Date.parse(validTo)));
+
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (part: string) => {
@@ -65,17 +68,15 @@ export function readPage(
         resolve({ text, ...times, certificateExpiryMs });
       });
       response.on("error", () => fail("the connection was closed before the end of the page"));
+
       // A readiness check that fails sends its reason with status 503.
       const hasText = statusCode === 200 || (statusCode === 503 && path.startsWith("/readyz"));
       if (!hasText) fail(`HTTP status ${statusCode}`);
     });
-    request.on("error", (error: NodeJS.ErrnoException) =>
-      fail(
-        error.code === "ECONNRESET"
-          ? "the connection was closed"
-          : error.message || `${error.code}`,
-      ),
-    );
+    request.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "ECONNRESET") fail("the connection was closed");
+      else fail(error.message || `${error.code}`);
+    });
     request.end();
   });
 }

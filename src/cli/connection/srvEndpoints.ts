@@ -16,6 +16,7 @@ export async function discoverEndpoints(
 ): Promise<readonly string[]> {
   const domain = globals["discovery-srv"];
   const suffix = globals["discovery-srv-name"] && `-${globals["discovery-srv-name"]}`;
+
   const failures: string[] = [];
   const found: string[] = [];
   for (const { service, scheme } of services) {
@@ -29,6 +30,7 @@ export async function discoverEndpoints(
       failures.push(errorMessage(error));
     }
   }
+
   if (found.length > 0) return found;
   throw badArguments(`no SRV records found for ${domain}: ${failures.join("; ")}`);
 }

@@ -1,5 +1,4 @@
-// Selects the cluster of a `quorlet` command from a directory: a client's, or that of this host's
-// member.
+// Selects the cluster of a `quorlet` command from the directory of a client or the local member.
 import { existsSync } from "node:fs";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
@@ -25,7 +24,10 @@ const targetFlags = [
 /** These have no flag, and select no cluster. */
 const otherVariables = ["ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RANGE_END"];
 
-/** For the programs of a command that has its own target. They inherit variables, but not flags. */
+/**
+ * The variables for programs that a command with its own target runs. They inherit variables, but
+ * not flags.
+ */
 export const withoutHostMember = { QUORLET_NO_HOST_MEMBER: "1" } as const;
 
 export const namesTarget = (given: GivenFlags): boolean =>
@@ -38,6 +40,7 @@ export function withCredentials(given: GivenFlags): GivenFlags {
   if (directory === "") throw badArguments("--credentials must not be empty");
   const other = [...accessFlags, "data-dir"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --credentials`);
+
   return new Map([...given, ...Object.entries(directoryFlags(directory, given.get("endpoints")))]);
 }
 
@@ -53,6 +56,7 @@ export async function findHostMember(
   if (namesTarget(given) || environment.QUORLET_NO_HOST_MEMBER) return undefined;
   const dataDir = environment.ETCD_DATA_DIR || serviceDataDir;
   if (!existsSync(dataDir) || Object.keys(environment).some(maySelectCluster)) return undefined;
+
   const { servesDefaultEndpoint } = await import("../setup/localAccess.ts");
   return (await servesDefaultEndpoint(dataDir)) ? dataDir : undefined;
 }
@@ -64,6 +68,6 @@ const maySelectCluster = (variable: string): boolean =>
     (flag) => variableOf(flag) === variable && !targetFlags.includes(flag),
   );
 
-/** For a terminal. */
+/** The notice that is shown only in a terminal. */
 export const hostMemberNotice = (dataDir: string): string =>
   `Using the member on this host (--data-dir ${shellWord(dataDir)}).`;
