@@ -30,7 +30,9 @@ export class DashboardServer {
   readonly #rules = new SiteRules({ clientUrls: () => [], hostWhitelist: [], addsMembers: false });
   readonly #sessions: BatchServer = new BatchServer({
     self: 1n,
-    requestFlush: () => void setImmediate(() => this.#sessions.flush()),
+    requestFlush: () => {
+      setImmediate(() => this.#sessions.flush());
+    },
     onInternalError: (error) => {
       throw error;
     },
@@ -68,6 +70,7 @@ export class DashboardServer {
   #pathOf({ url = "", headers: { host = "", origin } }: IncomingMessage): string | undefined {
     if (!loopbackHost.test(host) || !URL.canParse(`http://${host}`)) return undefined;
     if (origin !== undefined && origin !== `http://${host}`) return undefined;
+
     const expected = Buffer.from(`/${this.#token}/`);
     const given = Buffer.from(url).subarray(0, expected.length);
     const hasToken = given.length === expected.length && timingSafeEqual(given, expected);
@@ -75,8 +78,10 @@ export class DashboardServer {
   }
 
   #onRequest(request: IncomingMessage, response: ServerResponse): void {
-    const respond = (status: number, fields: Fields, body: string | Buffer): void =>
-      void response.writeHead(status, Object.fromEntries(fields)).end(body);
+    const respond = (status: number, fields: Fields, body: string | Buffer): void => {
+      response.writeHead(status, Object.fromEntries(fields)).end(body);
+    };
+
     const path = this.#pathOf(request);
     const name = path === "" ? "index.html" : dashboardFiles.find((file) => file === path);
     if (path === undefined) {

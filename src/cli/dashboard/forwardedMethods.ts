@@ -59,6 +59,7 @@ export function forwardedMethods(
         call.fail(errNotConnected);
         return noopStreamHandler;
       }
+
       const stream = channel.stream(
         path,
         {
@@ -70,6 +71,7 @@ export function forwardedMethods(
         },
         { followsLeader: call.metadata("hasleader") === "true" },
       );
+
       return {
         onMessage: (message) => stream.send(message),
         onHalfClose: () => stream.halfClose(),

@@ -22,7 +22,7 @@ export class MemberLocator {
   }
 
   /**
-   * @param id undefined for any member.
+   * @param id the member to find, or undefined for any member.
    * @throws {EtcdError} with the error of each address.
    */
   async locate(id: Id | undefined): Promise<LocatedMember> {
@@ -43,6 +43,7 @@ export class MemberLocator {
     this.#advertised = roster.flatMap(({ id, clientUrls }) =>
       this.#cluster.usableUrls(clientUrls).map((url) => ({ id, url })),
     );
+
     const urls = new Set([...this.#cluster.endpoints, ...this.#advertised.map(({ url }) => url)]);
     for (const [url, connection] of this.#connections) {
       if (urls.has(url)) continue;
@@ -58,11 +59,13 @@ export class MemberLocator {
   async #greet(url: string, id: Id | undefined): Promise<LocatedMember> {
     const connection = this.#connections.get(url) ?? this.#cluster.at(url);
     this.#connections.set(url, connection);
+
     const response = await connection.call(inspectPath("Hello"), utf8Bytes("{}")).catch((error) => {
       if (error?.code !== StatusCode.unimplemented) throw error;
       throw new Error(`${url} runs etcd or a release of Quorlet without quorlet ui`);
     });
     const hello: Hello = JSON.parse(utf8Text(response));
+
     // The user may have named endpoints of several clusters, but the page shows only one.
     this.#clusterId ??= hello.clusterId;
     if (hello.clusterId !== this.#clusterId) throw new Error(`${url} leads to another cluster`);
