@@ -1,5 +1,4 @@
-// Reports members whose history or state differs, from the comparisons that the members make
-// themselves.
+// Reports members whose history or state differs, based on the members' own comparisons.
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import {
   differenceSentences,
@@ -26,11 +25,13 @@ type Members = readonly MemberState[];
 export function agreementOf(metrics: string): Agreement | undefined {
   const [, isolated] = /^quorlet_history_isolated (\d)$/m.exec(metrics) ?? [];
   if (isolated === undefined) return undefined;
+
   const series = (pattern: RegExp): readonly (readonly [peer: string, value: string])[] =>
     [...metrics.matchAll(pattern)].map(([, peer = "", value = ""]) => [peer, value]);
   const histories = series(/^quorlet_peer_history_difference_index\{peer="(\w+)"\} (\S+)$/gm);
   const states = series(/^quorlet_peer_state_differs\{peer="(\w+)",part="(\w+)"\} 1$/gm);
   const uncompared = series(/^quorlet_peer_state_uncompared\{peer="(\w+)",reason="(\w+)"\} 1$/gm);
+
   const differences: readonly PeerDifference[] = [
     ...histories.map(([peer, index]) => ({ peer, index: Number(index) })),
     ...states.map(([peer, part]) => ({ peer, part })),
@@ -93,13 +94,14 @@ export function agreementNotes(members: Members, commandText: CommandText): read
     const subject = reason === "size" ? "values" : "data";
     return names === "" ? [] : `The ${subject} of ${names} were not compared, because ${text}.`;
   });
+
   const command = commandText("endpoint hashkv", "--cluster");
   return notes.length === 0 ? [] : [...notes, `To compare all keys and values, run "${command}".`];
 }
 
 /**
- * The names of the members whose comparison is incomplete. Those without a leader are problems
- * anyway.
+ * Names the members whose comparison is incomplete. It omits those without a leader, which are
+ * reported as problems anyway.
  */
 function uncompared(members: Members, reason: string): readonly string[] {
   const working = members.filter(
@@ -107,6 +109,7 @@ function uncompared(members: Members, reason: string): readonly string[] {
   );
   const reasonOf = ({ status }: MemberState, { id }: MemberState): string | undefined =>
     status?.agreement === undefined ? "release" : status.agreement.uncompared[id];
+
   return working
     .filter((a) =>
       working.some((b) => a !== b && [reasonOf(a, b), reasonOf(b, a)].includes(reason)),

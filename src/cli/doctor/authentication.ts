@@ -5,8 +5,8 @@ import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
 /**
- * Says nothing if the request is rejected: only root may ask while it is on, and etcd 3.4 cannot
- * tell.
+ * Returns no note if the request is rejected: only root may send it while authentication is on, and
+ * etcd 3.4 does not support it.
  */
 export async function authenticationNotes(
   inquiry: Inquiry,
@@ -18,6 +18,7 @@ export async function authenticationNotes(
       status && status.leader !== "0" && !status.agreement?.isIsolated && !isLearner,
   )?.status?.url;
   if (url === undefined) return [];
+
   const result = await inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Auth/AuthStatus"));
   if (result instanceof Failure || result.message.flag("enabled")) return [];
   return [

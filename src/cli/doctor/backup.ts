@@ -10,18 +10,20 @@ import type { MemberState } from "./memberState.ts";
 const listWatchers = async (member: ClusterConnection): Promise<WatcherList> =>
   JSON.parse(utf8Text(await member.call(inspectPath("Watchers"), utf8Bytes("{}"))));
 
-/** Says nothing if no member can tell, as with etcd. */
+/** Returns no note if no member reports backups, as with etcd. */
 export async function backupNotes(
   inquiry: Inquiry,
   members: readonly MemberState[],
 ): Promise<readonly string[]> {
   if (isDrill(members)) return [];
+
   const hasBackup = async ({ status }: MemberState): Promise<boolean | undefined> => {
     if (status?.url === undefined) return undefined;
     const list = await inquiry.at(status.url, listWatchers, { isLast: true });
     return list instanceof Failure ? undefined : list.hasBackup;
   };
   const found = await Promise.all(members.filter((one) => !one.isArbiter).map(hasBackup));
+
   if (found.includes(true)) {
     return ["A backup is following the cluster; backup verify checks what it has stored."];
   }

@@ -12,7 +12,7 @@ const readinessPath = "/readyz/serializable_read";
 
 /** The endpoints serve no clients yet. */
 export class ClientWait extends Failure {
-  /** By URL: what its member waits for. */
+  /** What the member at each URL is waiting for. */
   readonly reasons: ReadonlyMap<string, string>;
 
   constructor(reasons: ReadonlyMap<string, string>) {
@@ -22,7 +22,7 @@ export class ClientWait extends Failure {
 }
 
 /**
- * @returns the result of a request to these URLs, or without further delay why none will arrive.
+ * Returns the result of a request to these URLs, or a `ClientWait` once all prove to be waiting.
  */
 export async function unlessWaiting<T>(
   inquiry: Inquiry,
@@ -42,6 +42,7 @@ export async function unlessWaiting<T>(
     const delayMs = Math.min(probeAfterMs, inquiry.pageTimeoutMs / 2);
     timer = setTimeout(() => Promise.all(urls.map(probe)).catch(reject), delayMs);
   });
+
   try {
     return await Promise.race([request, allWaiting]);
   } catch (error) {
@@ -62,6 +63,6 @@ export const waitProblem = (name: string, reason: string): Problem => ({
   remedy: isConversionWait(reason) ? conversionRemedy : catchUpRemedy,
 });
 
-/** @param reasons by URL: what its member waits for. */
+/** @param reasons what the member at each URL is waiting for. */
 export const waitProblems = (reasons: ReadonlyMap<string, string>): readonly Problem[] =>
   [...reasons].map(([url, reason]) => waitProblem(url, reason));

@@ -1,5 +1,4 @@
-// Finds the problems that only a comparison of members shows: different settings or data, and
-// copies.
+// Finds the problems that only comparing members reveals: different settings, and running copies.
 import { settingTable } from "../../protocol/config/settings.ts";
 import type { MemberState, Status } from "./memberState.ts";
 
@@ -11,6 +10,7 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
   for (const flag of flags) {
     const values = differences(members, ({ settings }) => settings?.[flag]);
     if (values === undefined) continue;
+
     const [setting] =
       Object.entries(settingTable).find(([, one]) => "flag" in one && one.flag === flag) ?? [];
     const alternative = setting
@@ -33,6 +33,7 @@ function differences(
     const value = status && select(status);
     if (value !== undefined) namesByValue.set(value, [...(namesByValue.get(value) ?? []), name]);
   }
+
   if (namesByValue.size < 2) return undefined;
   return [...namesByValue].map(([value, names]) => `${value} on ${names.join(", ")}`).join("; ");
 }
@@ -56,6 +57,7 @@ function copyEvidence(
   if (copyUrls !== undefined) return `different instances respond at ${copyUrls.join(" and ")}`;
   const own = status?.instance;
   if (own === undefined) return undefined;
+
   // After a restart, the last handshake of the previous instance precedes the start of this one.
   const witness = members.find((peer) =>
     peer.status?.peerInstances?.some(

@@ -33,7 +33,7 @@ type Members = readonly MemberState[];
 
 export type Diagnosis = {
   readonly members: Members;
-  /** Any so many more voters may fail; -1 without a quorum. */
+  /** How many more voters may fail, whichever they are. It is -1 without a quorum. */
   readonly failuresTolerated: number;
   readonly problems: readonly Problem[];
 };
@@ -51,6 +51,7 @@ export function diagnose(
   { space, isOfInit = false }: Context = {},
 ): Diagnosis {
   const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
+
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter(
     (voter) => isWorking(voter, members) && acceptsEntries(voter, members) !== false,
@@ -58,6 +59,7 @@ export function diagnose(
   const quorum = majorityOf(voters.length);
   const mayHaveQuorum = working.length + voters.filter((one) => one.isUnchecked).length >= quorum;
   const failuresTolerated = Math.max(toleranceOf(working, quorum), mayHaveQuorum ? 0 : -1);
+
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
   const freeSpace = (status: Status): string => {
@@ -65,8 +67,9 @@ export function diagnose(
     isSuggested = true;
     return freeSpaceRemedy(status, commandText, space);
   };
-  // The other symptoms of a different history have remedies that would not help, or would lose its
-  // data.
+
+  // A member with another history is skipped: remedies for its symptoms would not help, or would
+  // lose its data.
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
   const hasQuorum = failuresTolerated >= 0;
   const problems = agreeing.flatMap((member) => [
@@ -76,23 +79,24 @@ export function diagnose(
     ...replicationProblems(member, members),
     ...linkProblems(member, agreeing),
   ]);
+
   if (!hasQuorum) {
+    const hasKnownCause = voters.some(
+      (voter) =>
+        voter.awaitsConversion ||
+        (voter.status && cannotVote(voter.status)) ||
+        isStuck(voter, members),
+    );
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
-      remedy: voters.some(
-        (voter) =>
-          voter.awaitsConversion ||
-          (voter.status && cannotVote(voter.status)) ||
-          isStuck(voter, members),
-      )
-        ? "Resolve the problems of the voters below."
-        : quorumRemedy,
+      remedy: hasKnownCause ? "Resolve the problems of the voters below." : quorumRemedy,
     });
   }
   problems.unshift(...agreementProblems(members), ...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));
+
   const versions = new Set(
     members.flatMap(({ status }) => (status && !status.lacksMetrics ? status.version : [])),
   );
@@ -102,6 +106,7 @@ export function diagnose(
       remedy: "Finish the upgrade, one member at a time.",
     });
   }
+
   return { members, failuresTolerated, problems };
 }
 
@@ -114,11 +119,13 @@ function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Proble
   const beganAlone =
     methods.includes("force-new-cluster") || (isOfInit && methods.includes("restore"));
   if (isDrill(voters) || !beganAlone || voters.length >= tolerantVotersMin) return;
+
+  const count = voters.length === 1 ? "one voter" : `${voters.length} voters`;
   const step = isOfInit
     ? "Create a token, and run join on other hosts"
     : "Add members with member add";
   yield {
-    problem: `The cluster was recovered, but has only ${voters.length === 1 ? "one voter" : `${voters.length} voters`}, so it cannot survive a failure.`,
+    problem: `The cluster was recovered, but has only ${count}, so it cannot survive a failure.`,
     remedy: `${step} until it has at least ${tolerantVotersMin} voters.`,
   };
 }
@@ -168,7 +175,7 @@ const isStuck = ({ id }: MemberState, members: Members): boolean =>
     ({ status }) => status?.acceptingPeers?.[id] === false && status.links[id]?.state !== "down",
   );
 
-/** Omitted if the member itself reports the cause, or is receiving a snapshot. */
+/** Reports nothing if the member itself reports the cause, or is receiving a snapshot. */
 function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
   if (!isStuck(member, members) || !isWorking(member, members)) return;
   if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id))) {
@@ -182,20 +189,19 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
 }
 
 /**
- * A lower bound. After any f failures, one of the f + 1 best connected voters remains, and has lost
- * at most f of its direct links.
+ * Returns a lower bound on the tolerated failures. After any f failures, one of the f + 1 best
+ * connected voters remains, and has lost at most f of its direct links.
  */
 function toleranceOf(voters: Members, quorum: number): number {
   if (voters.length < quorum) return -1;
+
   const isDirect = (from: MemberState, to: MemberState): boolean =>
     (from.status?.links[to.id]?.state ?? "direct") === "direct" && !mayLackLink(from, to, voters);
   const reach = voters
     .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
     .sort((a, b) => b - a);
-  return Math.max(
-    0,
-    reach.findLastIndex((count, failures) => count - failures >= quorum),
-  );
+  const tolerated = reach.findLastIndex((count, failures) => count - failures >= quorum);
+  return Math.max(0, tolerated);
 }
 
 interface RemedyContext {
@@ -216,24 +222,14 @@ function* memberProblems(
   }
   if (status === undefined) {
     if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
-    const addressRemedy = member.tunnel
-      ? "Check its --tunnel and the proxy."
-      : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
-    const unreachableRemedy = hasQuorum
-      ? "Start the member and check its log. If it is permanently lost, remove and replace it."
-      : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
-    yield {
-      problem: `${name} is unreachable: ${error}.`,
-      remedy:
-        connectionRemedy(error) ??
-        (isWorking(member, members)
-          ? `Its peers still reach it. ${addressRemedy}`
-          : unreachableRemedy),
-    };
+    const remedy = unreachableRemedy(member, members, hasQuorum);
+    yield { problem: `${name} is unreachable: ${error}.`, remedy };
     return;
   }
+
   const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
-  const [lag, skewMs = 0] = [lagOf(status, members), skewMsOf(status, members)];
+  const lag = lagOf(status, members);
+  const skewMs = skewMsOf(status, members) ?? 0;
   const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
     [
       writeObstacle === "disk stalled",
@@ -274,36 +270,51 @@ function* memberProblems(
   for (const [failed, problem, remedy] of checks) {
     if (failed) yield { problem: `${name} ${problem}.`, remedy };
   }
+
   if (quotaPercent > quotaPercentMax) {
     const problem = `${name} uses ${Math.round(quotaPercent)}% of its quota.`;
     yield { problem, remedy: freeSpace(status) };
   }
+
   for (const text of status.errors) {
     // Every member reports every alarm.
     const first = members.find((other) => other.status?.errors.includes(text));
     const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
     if (id !== undefined && first !== member) continue;
+
+    const raiserId = id === undefined ? undefined : BigInt(id).toString(16);
+    const raiser = members.find((other) => other.id === raiserId);
     // memory.ts reports this cause of an alarm, which has another remedy.
-    const raiser = members.find(
-      (other) => id !== undefined && other.id === BigInt(id).toString(16),
-    );
-    if (
-      text === reasonIndexFull ||
-      (alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull))
-    ) {
-      continue;
-    }
+    const isIndexAlarm = alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull);
+    if (text === reasonIndexFull || isIndexAlarm) continue;
+
     const remedy = remedyOf(text, () => freeSpace(status), commandText("alarm disarm"));
     if (id === undefined) {
       yield { problem: `${name} reports: ${text.trim()}.`, remedy };
     } else {
-      const hex = BigInt(id).toString(16);
-      const owner = members.find((other) => other.id === hex)?.name ?? `Member ${hex}`;
+      const owner = raiser?.name ?? `Member ${raiserId}`;
       yield { problem: `${owner} has raised the alarm ${alarm}.`, remedy };
     }
   }
+
   yield* expiryProblems(`A certificate of ${name}'s client port`, status.clientCertificateDays);
   yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
+}
+
+function unreachableRemedy(member: MemberState, members: Members, hasQuorum: boolean): string {
+  const remedy = connectionRemedy(member.error);
+  if (remedy !== undefined) return remedy;
+
+  if (isWorking(member, members)) {
+    const addressRemedy = member.tunnel
+      ? "Check its --tunnel and the proxy."
+      : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
+    return `Its peers still reach it. ${addressRemedy}`;
+  }
+
+  return hasQuorum
+    ? "Start the member and check its log. If it is permanently lost, remove and replace it."
+    : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
 }
 
 function freeSpaceRemedy(
@@ -315,6 +326,7 @@ function freeSpaceRemedy(
   const du = commandText("du", "--depth", "2");
   const compaction = commandText("compaction", `${compactableRevision}`, "--physical");
   const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
+
   if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
   if (space?.step === "compact" && compactableRevision !== undefined) {
     return `${space.text} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
@@ -322,6 +334,7 @@ function freeSpaceRemedy(
   if (space?.step === "delete") {
     return `${space.text} Raise storage-quota or --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
   }
+
   const contents = space?.text ?? `${du} shows what fills the store.`;
   return compactableRevision === undefined
     ? `${contents} Raise storage-quota or --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
@@ -344,8 +357,10 @@ function remedyOf(error: string, freeSpace: () => string, disarm: string): strin
 
 function* expiryProblems(subject: string, days: number | undefined): Generator<Problem> {
   if (days === undefined || days >= certificateDaysMin) return;
+
+  const expiry = days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`;
   yield {
-    problem: `${subject} ${days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`}.`,
+    problem: `${subject} ${expiry}.`,
     remedy:
       "Replace the certificate files. They are reloaded without a restart. With init or join, renewal is automatic: check the log, and keep --cert-ttl at 720h or more.",
   };
@@ -355,10 +370,12 @@ function* expiryProblems(subject: string, days: number | undefined): Generator<P
 function* linkProblems(from: MemberState, members: Members): Generator<Problem> {
   for (const to of members.slice(members.indexOf(from) + 1)) {
     if ([from, to].some((end) => !end.status && !isWorking(end, members))) continue;
+
     const links = [from.status?.links[to.id], to.status?.links[from.id]];
     const subject = `The link between ${from.name} and ${to.name}`;
     const broken = links.find((link) => link && link.state !== "direct");
     const ms = Math.max(...links.map((link) => link?.roundTripMs ?? 0));
+
     if (broken) {
       yield {
         problem: `${subject} is ${broken.state}.`,

@@ -26,6 +26,7 @@ export function* diskProblems({ name, status }: MemberState): Generator<Problem>
     (one) => one.availableBytes < Math.min(availableShareMin * one.sizeBytes, availableBytesMin),
   );
   if (disk === undefined || status?.writeObstacle === "disk full") return;
+
   yield {
     problem: `${name} has a nearly full disk: ${sizeText(disk.availableBytes)} of ${sizeText(disk.sizeBytes)} are free.`,
     remedy: `Free space on the file system of its ${disk.directory === "log" ? "log" : "data directory"}, or enlarge it.`,

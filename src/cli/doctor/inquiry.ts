@@ -26,10 +26,11 @@ const totalMsDefault = 60_000;
 export class Inquiry {
   readonly cluster: ClusterConnection;
   readonly skipped: Skipped[] = [];
-  /** By URL: the advertised URLs that lead to a cluster that the user has not named. */
+  /** The advertised URLs that lead to a cluster that the user has not named, with its IDs. */
   readonly otherClusters = new Map<string, ClusterIds>();
-  /** By URL: what the endpoints wait for that could not be matched with a listed member. */
+  /** The waiting endpoints that match no listed member, with what each is waiting for. */
   readonly waitingEndpoints = new Map<string, string>();
+
   readonly #requestMs: number;
   readonly #endMs: number;
   readonly #connections = new Map<string, ClusterConnection>();
@@ -54,8 +55,7 @@ export class Inquiry {
 
   /**
    * Reads from one URL. Another cluster is asked without the password or token.
-   * @param options.isLast no other request waits for this one, so it may use all the remaining
-   *   time.
+   * @param options.isLast no other request waits for this one, so it may use all remaining time.
    * @returns the result, or a failure whose `cause` is the member's error, if it has sent one.
    */
   async at<T>(
@@ -65,6 +65,7 @@ export class Inquiry {
   ): Promise<T | Failure> {
     const member = this.connectionTo(url);
     const timeoutMs = this.#timeLeftMs(isLast ? 1 : earlyShare);
+
     let timer: NodeJS.Timeout | undefined;
     try {
       return await new Promise<T>((resolve, reject) => {
@@ -79,10 +80,10 @@ export class Inquiry {
         this.#connections.set(url, this.cluster.anonymousAt(url));
         return this.at(url, read, { isLast });
       }
+
       // A proxy may damage a response in JSON.
-      if (!(error instanceof EtcdError || (isError(error) && error.name === "SyntaxError"))) {
-        throw error;
-      }
+      const isInvalidJson = isError(error) && error.name === "SyntaxError";
+      if (!(error instanceof EtcdError || isInvalidJson)) throw error;
       return new Failure(error.message, ExitCode.error, { cause: error });
     } finally {
       clearTimeout(timer);
@@ -98,5 +99,5 @@ export class Inquiry {
   }
 }
 
-/** Error messages state the timeout. */
+/** Rounds a timeout, because error messages show it. */
 const rounded = (ms: number): number => Math.max(1, Math.floor(ms > 1_000 ? ms - (ms % 100) : ms));

@@ -40,7 +40,7 @@ export type Agreement = {
   readonly differences: readonly PeerDifference[];
   /** The histories that accept writes, if there are several. */
   readonly conflict?: readonly ServingHistory[];
-  /** By the peer's ID: why the comparison of the states is incomplete. */
+  /** For each peer ID, the reason why the comparison of the states is incomplete. */
   readonly uncompared: Readonly<Record<string, string | undefined>>;
 };
 
@@ -49,18 +49,20 @@ export type Status = {
   /** The ID of its leader; "0" if it has none. */
   readonly leader: string;
   readonly version: string;
-  /** `version` is then that of the etcd API, which Quorlet's release differs from. */
+  /** Whether /metrics was unreadable. `version` is then the etcd API's, not Quorlet's release. */
   readonly lacksMetrics?: true;
   readonly historyId?: string | undefined;
   /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
   readonly recoveryMethod?: string | undefined;
   /** Whether `--from-backup --drill` has restored this member. */
   readonly isDrill?: boolean;
+
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
   /** The current revision; undefined if all history before it is already compacted. */
   readonly compactableRevision?: number | undefined;
+
   /** The values of the flags that all members should share. */
   readonly settings?: Readonly<Record<string, string>>;
   /** Identifies this start of the member, which happened before `latestMs` by the local clock. */
@@ -71,6 +73,7 @@ export type Status = {
     readonly id: string;
     readonly earliestMs: number;
   }[];
+
   readonly slowedClients?: readonly SlowedClient[];
   /** The clients that lose access soon. */
   readonly clientExpiries?: readonly (readonly [user: string, atMs: number])[];
@@ -78,11 +81,13 @@ export type Status = {
   readonly operations?: readonly OperationState[];
   /** Why writes through this member make no progress. */
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
-  /** By the peer's ID. */
+
+  /** The link to each peer, by the peer's ID. */
   readonly links: Readonly<Record<string, Link | undefined>>;
-  /** By the peer's ID: whether it acknowledges entries. Only a leader knows. */
+  /** For each peer ID, whether that peer acknowledges entries. Only a leader reports this. */
   readonly acceptingPeers?: Readonly<Record<string, boolean | undefined>>;
   readonly agreement?: Agreement | undefined;
+
   readonly disks?: readonly DiskState[];
   /** Mean duration of a log sync since the member started. */
   readonly syncMs?: number | undefined;
@@ -91,8 +96,9 @@ export type Status = {
   readonly fastSyncs?: number | undefined;
   readonly memory?: MemoryState | undefined;
   readonly quotaPercent?: number | undefined;
-  /** Undefined without a quota. */
+  /** The store's size and quota, if it has a quota. */
   readonly store?: Pick<StoreSize, "usedBytes" | "quotaBytes"> | undefined;
+
   /** The endpoint that has responded. */
   readonly url?: string;
   /** The member's clock is ahead of the local one by an amount within these bounds. */
@@ -106,18 +112,20 @@ export type MemberState = {
   readonly id: string;
   readonly name: string;
   readonly isLearner: boolean;
-  /** It has started, but publishes no client URL. */
+  /** Whether the member has started, but publishes no client URL. */
   readonly isArbiter?: true;
-  /** It has no client URL, and no member's links are known, so it may be a working arbiter. */
+  /** Whether it may be a working arbiter: it has no client URL, and no links are known. */
   readonly isUnchecked?: true;
+
   readonly status?: Status;
   /** `error` is set if the member has responded at another URL, but not at this one. */
   readonly tunnel?: { readonly url: string; readonly error?: string };
-  /** Set if several instances of this member respond: one URL of each. */
+  /** One URL of each instance, if several instances of this member respond. */
   readonly copyUrls?: readonly string[];
-  /** It runs, but serves no clients until it has the cluster's data. */
+
+  /** Whether the member runs, but serves no clients until it has the cluster's data. */
   readonly isWaiting?: true;
-  /** It waits because it was converted from etcd. */
+  /** Whether the member waits because it was converted from etcd. */
   readonly awaitsConversion?: true;
   /** Why there is no status. */
   readonly error?: string;

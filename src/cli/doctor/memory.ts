@@ -10,7 +10,7 @@ import type { CommandText } from "../output/printedCommand.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState, MemoryState } from "./memberState.ts";
 
-/** As in the member's log. */
+/** The threshold that the member's log also uses. */
 const nearlyFullShare = 0.8;
 /** Within this time, the member ends the calls of clients that read nothing. */
 const responseWaitSecMax = 15;
@@ -21,6 +21,7 @@ export function memoryOf(values: MetricValues): MemoryState | undefined {
   const indexBytes = values.get('quorlet_memory_used_bytes{share="index"}') ?? 0;
   const indexBytesMax = values.get('quorlet_memory_limit_bytes{share="index"}') ?? 0;
   if (!Number.isFinite(budgetBytes)) return undefined;
+
   const [leaseFlood] = [...values].flatMap(([series, count]) => {
     const label = /^quorlet_client_leases\{client="(.*)"\}$/.exec(series)?.[1];
     return label === undefined ? [] : [{ client: labelValue(label), count }];
@@ -48,12 +49,14 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
       remedy: "Find them with quorlet top, or give the member more memory.",
     };
   }
+
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
   const full = budgetsOf(members).filter(
     (one) => one.indexBytes >= nearlyFullShare * one.indexBytesMax,
   );
   const fullVoterCount = full.filter(({ isLearner }) => !isLearner).length;
   const stopsWrites = voterCount - fullVoterCount < majorityOf(voterCount);
+
   for (const { name, isLearner, status, budgetBytes, indexBytes, indexBytesMax } of full) {
     let effect = "The cluster keeps accepting writes, so this member may run out of memory.";
     if (stopsWrites && !isLearner) effect = "At 100%, the cluster rejects writes with NOSPACE.";
@@ -72,6 +75,7 @@ export function* leaseProblems(
   const floods = budgetsOf(members).flatMap(({ leaseFlood }) => leaseFlood ?? []);
   const flood = floods.find(({ client }) => client !== "") ?? floods[0];
   if (flood === undefined) return;
+
   const count = flood.count.toLocaleString("en");
   const revoke = commandText("lease revoke", "--empty-ttl", "3600");
   yield {
@@ -89,7 +93,7 @@ export function memoryNotes(members: readonly MemberState[]): readonly string[] 
   if (all.length === members.length && new Set(sizes).size === 1) {
     return [`Memory budget: ${sizes[0]} per member.`];
   }
-  return [
-    `Memory budget: ${all.map(({ name }, i) => `${escapeControls(name)} ${sizes[i]}`).join(", ")}.`,
-  ];
+
+  const budgets = all.map(({ name }, i) => `${escapeControls(name)} ${sizes[i]}`);
+  return [`Memory budget: ${budgets.join(", ")}.`];
 }

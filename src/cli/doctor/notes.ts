@@ -37,7 +37,10 @@ export const slowedClientNotes = (members: readonly MemberState[]): readonly str
     ),
   );
 
-/** For a cluster of `init`. Settings that differ between the members are reported as problems. */
+/**
+ * Names the settings that are off in a cluster of `init`. Settings that differ between the members
+ * are reported as problems instead.
+ */
 export function settingNotes(
   members: readonly MemberState[],
   commandText: CommandText,
@@ -47,6 +50,7 @@ export function settingNotes(
     return values.length > 0 && values.every((value) => value === "0");
   });
   if (disabled.length === 0) return [];
+
   const commands = disabled
     .map(({ example }) => `"${commandText("config set", ...example)}"`)
     .join(" and ");

@@ -11,7 +11,7 @@ export interface Pages {
   readonly skipped: readonly Skipped[];
 }
 
-/** @param id of the member that has responded to gRPC, in hexadecimal. */
+/** @param id the hexadecimal ID of the member that has responded to gRPC. */
 export async function readPages(
   member: ClusterConnection,
   id: string,
@@ -25,12 +25,14 @@ export async function readPages(
     const fault = page instanceof Failure ? undefined : faultOf(page.text);
     return fault === undefined ? page : new Failure(fault);
   };
+
   const [metrics, readiness] = await Promise.all([
     read("/metrics", (text) => metricsFault(text, id)),
     read("/readyz/linearizable_read", (text) =>
       /^(ok|\[-\]\w+ failed.*)$\n/m.test(text) ? undefined : "it is not a readiness check",
     ),
   ]);
+
   const skipped: Skipped[] = [];
   if (metrics instanceof Failure) {
     skipped.push({
@@ -47,6 +49,7 @@ export async function readPages(
       reason: `cannot read /readyz: ${readiness.message}`,
     });
   }
+
   return {
     metrics: metrics instanceof Failure ? undefined : metrics,
     readiness: readiness instanceof Failure ? undefined : readiness,

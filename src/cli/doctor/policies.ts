@@ -30,11 +30,12 @@ export async function policyProblems(
   members: readonly MemberState[],
   commandText: CommandText,
 ): Promise<readonly Problem[]> {
-  const isLeader = ({ id, status }: MemberState): number => Number(status?.leader === id);
+  const rank = ({ id, status }: MemberState): number => (status?.leader === id ? 0 : 1);
   // The leader has the latest state, and it is the member that compacts.
   const reachable = members
     .filter(({ status }) => status && !status.agreement?.isIsolated)
-    .sort((a, b) => isLeader(b) - isLeader(a));
+    .sort((a, b) => rank(a) - rank(b));
+
   const read = async <T>(
     member: MemberState | undefined,
     checks: string,
@@ -43,6 +44,7 @@ export async function policyProblems(
     if (member?.status?.url === undefined) return undefined;
     const result = await inquiry.at(member.status.url, (one) => list(one, true), { isLast: true });
     if (!(result instanceof Failure)) return result;
+
     // etcd and releases before 0.7.0, which report no memory budget either, have nothing to check.
     const { cause } = result;
     const isUnknown = cause instanceof EtcdError && cause.code === StatusCode.unimplemented;
@@ -52,6 +54,7 @@ export async function policyProblems(
     }
     return undefined;
   };
+
   const [quotas, ...configs] = await Promise.all([
     read(reachable[0], "the quotas of prefixes", listQuotas),
     ...reachable.map(async (member) => ({
@@ -59,11 +62,9 @@ export async function policyProblems(
       config: await read(member, "the cluster's settings and the retention", listConfig),
     })),
   ]);
-  return [
-    ...(quotas ? quotaProblems(quotas, commandText) : []),
-    ...overrideProblems(configs),
-    ...retentionProblems(configs),
-  ];
+
+  const prefixProblems = quotas ? quotaProblems(quotas, commandText) : [];
+  return [...prefixProblems, ...overrideProblems(configs), ...retentionProblems(configs)];
 }
 
 function* quotaProblems(
@@ -78,6 +79,7 @@ function* quotaProblems(
       remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys, or raise the limit with quota set.${isOfKeys ? "" : " With retention-min, older history is compacted to free space."}`,
     };
   }
+
   for (const warning of warnings) {
     yield {
       problem: `${warning.replace(/^./, (letter) => letter.toUpperCase())}.`,
@@ -89,12 +91,13 @@ function* quotaProblems(
 /** A flag is no problem while the cluster has no such setting. */
 function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem> {
   const reported = new Set<string>();
-  for (const { name, text, isDefault } of members.find((one) => one.config)?.config?.settings ??
-    []) {
+  const settings = members.find((one) => one.config)?.config?.settings ?? [];
+  for (const { name, text, isDefault } of settings) {
     const overrides = overridesOf(name, members);
     const flag = overrides[0]?.flag;
     if (isDefault || flag === undefined || reported.has(flag)) continue;
     reported.add(flag);
+
     yield {
       problem: escapeControls(
         `The setting ${name} is ${text}, but a flag overrides it on ${overridesText(overrides)}.`,
@@ -107,6 +110,7 @@ function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem>
 function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem> {
   const config = members[0]?.config;
   if (!config || !members.some((member) => member.config?.earlyCompactions)) return;
+
   const { settings, overrides, historyMs, historyRevisions } = config;
   const { text = "" } =
     overrides.find(({ flag }) => flag === settingTable.retention.flag) ??
@@ -114,14 +118,13 @@ function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem
     {};
   const wanted = retention.parse(text);
   if (wanted === undefined) return;
+
   const isByTime = wanted.mode === "periodic";
-  if (
-    isByTime
-      ? historyMs === 0 || historyMs >= wanted.periodMs
-      : historyRevisions >= wanted.revisions
-  ) {
-    return;
-  }
+  const isMet = isByTime
+    ? historyMs === 0 || historyMs >= wanted.periodMs
+    : historyRevisions >= wanted.revisions;
+  if (isMet) return;
+
   const kept = isByTime
     ? durationText(1_000 * Math.round(historyMs / 1_000))
     : `${historyRevisions} revisions`;

@@ -26,12 +26,15 @@ export function reportLines(
     ]);
     lines.push("", ...alignedLines([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
   }
+
   const running = members.flatMap((member) => operationLines(member, members));
   if (running.length > 0) lines.push("", ...running);
+
   const historyIds = new Set(members.flatMap(({ status }) => status?.historyId ?? []));
   if (historyIds.size === 1) {
     lines.push("", `History ID: ${escapeControls([...historyIds].join())}`);
   }
+
   if (failuresTolerated >= 0) {
     const noun = failuresTolerated === 1 ? "failure" : "failures";
     lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
@@ -51,13 +54,11 @@ export function skippedLines(skipped: readonly Skipped[]): readonly string[] {
       ({ checks, reason }) => checks === one.checks && reason === one.reason,
     );
     if (same[0] !== one) return [];
+
     const names = same.flatMap(({ member }) => member ?? []).join(", ");
     const sentence = (text: string): string => wrap(escapeControls(`${text}.`), 9);
-    return [
-      "",
-      `Skipped: ${sentence(names ? `${one.checks} (on ${names})` : one.checks)}`,
-      `Reason:  ${sentence(one.reason)}`,
-    ];
+    const subject = names ? `${one.checks} (on ${names})` : one.checks;
+    return ["", `Skipped: ${sentence(subject)}`, `Reason:  ${sentence(one.reason)}`];
   });
 }
 
@@ -96,9 +97,10 @@ const activities = new Map([
 function operationLines(member: MemberState, members: readonly MemberState[]): readonly string[] {
   return (member.status?.operations ?? []).map((operation) => {
     const { kind, peer } = operation;
-    const subject = members.find(({ id }) => id === peer);
-    const name = peer === undefined ? nameOf(member) : subject ? nameOf(subject) : peer;
-    return `${name} ${activities.get(kind) ?? `is running ${kind}`}: ${operationText(operation)}.`;
+    const subject = peer === undefined ? member : members.find(({ id }) => id === peer);
+    const name = subject ? nameOf(subject) : peer;
+    const activity = activities.get(kind) ?? `is running ${kind}`;
+    return `${name} ${activity}: ${operationText(operation)}.`;
   });
 }
 
@@ -111,14 +113,14 @@ function wrapRemedy(remedy: string): string {
 }
 
 function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
-  const { id, status, isLearner, isArbiter } = member;
+  const { status, isArbiter } = member;
   if (member.isWaiting) return [nameOf(member), "waiting"];
   if (status === undefined) return [nameOf(member), isArbiter ? "arbiter" : "unknown"];
+
   const { clientCertificateDays = Infinity, peerCertificateDays = Infinity } = status;
-  const voterRole = status.leader === id ? "leader" : isArbiter ? "arbiter" : "follower";
   return [
     nameOf(member),
-    status.agreement?.isIsolated ? "isolated" : isLearner ? "learner" : voterRole,
+    describeRole(member),
     status.lacksMetrics ? "-" : escapeControls(status.version),
     duration(status.syncMs),
     `${lagOf(status, members)}`,
@@ -126,6 +128,13 @@ function memberRow(member: MemberState, members: readonly MemberState[]): readon
     whole(Math.min(clientCertificateDays, peerCertificateDays), "d"),
     whole(status.quotaPercent ?? Number.NaN, "%"),
   ];
+}
+
+function describeRole({ id, status, isLearner, isArbiter }: MemberState): string {
+  if (status?.agreement?.isIsolated) return "isolated";
+  if (isLearner) return "learner";
+  if (status?.leader === id) return "leader";
+  return isArbiter ? "arbiter" : "follower";
 }
 
 /** Host names often differ only at one end, so both ends are kept. */

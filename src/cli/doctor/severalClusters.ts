@@ -29,6 +29,7 @@ export function diagnoseSeveral(
     ...agreementProblems(clusters.flatMap(({ members }) => members)),
     ...waitProblems(waitingEndpoints),
   ];
+
   const all = clusters.map((cluster) => {
     const { failuresTolerated } = diagnose(cluster.members);
     return { ...cluster, failuresTolerated };
@@ -50,11 +51,13 @@ function clusterLines(
 ): readonly string[] {
   const { members, urls, failuresTolerated } = cluster;
   const [method] = members.flatMap(({ status }) => status?.recoveryMethod ?? []);
-  const origin = isDrill(members) ? "a drill" : method === "restore" ? "a restore" : `--${method}`;
-  const sentences = [
-    `At ${urls.join(", ")}: ${idsText(cluster)}.`,
-    ...(method === undefined ? [] : [`It began with ${origin}.`]),
-    ...(members.length === 0 ? [] : [`It has ${failuresTolerated < 0 ? "no" : "a"} quorum.`]),
-  ];
+
+  const sentences = [`At ${urls.join(", ")}: ${idsText(cluster)}.`];
+  if (method !== undefined) {
+    const recovery = method === "restore" ? "a restore" : `--${method}`;
+    sentences.push(`It began with ${isDrill(members) ? "a drill" : recovery}.`);
+  }
+  if (members.length > 0) sentences.push(`It has ${failuresTolerated < 0 ? "no" : "a"} quorum.`);
+
   return ["", wrap(escapeControls(sentences.join(" ")), 0), "", ...memberTable(members)];
 }

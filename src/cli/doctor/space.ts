@@ -30,6 +30,7 @@ export async function surveySpace(
   );
   const { url, store, quotaPercent = 0 } = fullest?.status ?? {};
   if (!fullest || !url || !store || quotaPercent <= 100 * nearlyFullShare) return;
+
   const report = await inquiry.at(
     url,
     (member) => reportIn(member.download(usagePath, encodeUsage(adviceRequest))),
@@ -40,6 +41,7 @@ export async function surveySpace(
     inquiry.skipped.push({ checks, member: fullest.name, reason: report.message });
     return;
   }
+
   const name = (latin1: string): string => shortened(nameText(latin1), nameWidthMax);
   return report && spaceAdvice(report, store, { size: sizeText, name });
 }

@@ -51,6 +51,7 @@ export async function diagnoseStopped(
     throw new Failure(cause.message + hint, undefined, { cause });
   });
   if (directory === undefined) return undefined;
+
   const command = `quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
   const save = `Before you erase this directory, save its data with "${command}", because it may have the only copy of some writes.`;
   const superseded = directory.members[0]?.superseded;
@@ -61,6 +62,7 @@ export async function diagnoseStopped(
     { problem: `No member is running in ${dataDir}.`, remedy },
     ...directory.members.flatMap(faultProblems),
   ];
+
   const notes = directory.members.some(({ lastEntry }) => lastEntry) ? [comparisonNote] : [];
   const report = {
     simple: () => [...stateLines(directory), ...problemLines(problems, notes)],
@@ -78,11 +80,9 @@ const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
   }));
 
 function stateLines({ phase, clusterId, members }: StoppedDirectory): readonly string[] {
-  const rows = [
-    ["Phase:", `${phase} (${phaseDescriptions[phase]})`],
-    ...(clusterId === undefined ? [] : [["Cluster ID:", clusterId]]),
-    ...members.flatMap(memberRows),
-  ];
+  const rows: (readonly string[])[] = [["Phase:", `${phase} (${phaseDescriptions[phase]})`]];
+  if (clusterId !== undefined) rows.push(["Cluster ID:", clusterId]);
+  rows.push(...members.flatMap(memberRows));
   return alignedLines(rows).map((line) => escapeControls(line).trimEnd());
 }
 
@@ -93,6 +93,7 @@ function memberRows(member: StoppedMember): readonly (readonly string[])[] {
     storeRevision === undefined || storeRevision === revision
       ? ""
       : ` (the store alone has ${storeRevision})`;
+
   return [
     ["", ""],
     ["Member:", `${name} (${id})`],

@@ -37,7 +37,7 @@ const syncHistogram = "etcd_disk_wal_fsync_duration_seconds";
 export type SurveyedCluster = {
   readonly clusterId: string;
   readonly historyId: string | undefined;
-  /** One of each member that has responded. */
+  /** One URL of each member that has responded. */
   readonly urls: readonly string[];
   readonly members: readonly MemberState[];
 };
@@ -50,7 +50,7 @@ interface Sample extends Pages {
   readonly message: Message;
 }
 
-/** By URL: its sample, or why there is none. */
+/** The sample from each URL, or the reason why there is none. */
 type Samples = Map<string, Sample | Failure>;
 
 /**
@@ -72,6 +72,7 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
     dropForeignLoopbackUrls(list, samples, inquiry);
   };
+
   const first = await unlessWaiting(inquiry, cluster.endpoints, memberList(cluster));
   if (first instanceof ClientWait) throw first;
   await sampleAll(first);
@@ -80,6 +81,7 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
   if (groups.length === 0) {
     throw new Failure([...new Set([...samples.values()].map(({ message }) => message))].join("; "));
   }
+
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
     const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
@@ -87,23 +89,26 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     if (!(list instanceof Failure)) await sampleAll(list);
     else if (groups.length === 1) throw new Failure(list.message);
     else skipped.push({ checks: `the members of the cluster at ${url}`, reason: list.message });
+
     const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
     const members = list instanceof Failure ? [] : statesOf(list, own, samples, inquiry);
     const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
   }
+
   for (const [url, { clusterId, historyId }] of inquiry.otherClusters) {
     const sample = samples.get(url);
     const ids = { clusterId, historyId };
     if (!(sample instanceof Failure) || clusters.some((one) => !differ(one, ids))) continue;
+
     skipped.push({
       checks: `the members of the cluster at ${url}`,
       reason: `${sample.message} (it receives credentials only if it is in --endpoints)`,
     });
     clusters.push({ ...ids, urls: [url], members: [] });
   }
-  // An unreachable member explains an endpoint that fails. Otherwise it may lead to another
-  // cluster.
+
+  // An unreachable member explains a failed endpoint. Otherwise, it may lead to another cluster.
   const haveAllResponded = clusters.every(({ members }) =>
     members.every((one) => one.status || one.isArbiter),
   );
@@ -133,10 +138,12 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
     .flatMap((sample) => (!sample || sample instanceof Failure ? [] : [headerOf(sample.message)]))
     .filter(({ clusterId }) => clusterId === headerOf(list).clusterId)
     .map(({ memberId }) => memberId);
+
   for (const member of list.parts("members").filter((one) => namedIds.includes(one.id("ID")))) {
     for (const url of member.texts("clientURLs")) {
       const isLocal = URL.canParse(url) && isLoopback(new URL(url).hostname);
       if (!isLocal || !otherClusters.delete(url)) continue;
+
       const reason = "on this host, it leads to another cluster";
       samples.set(url, new Failure(`${url}: ${reason}`));
       skipped.push({ checks: `the advertised URL ${url}`, reason });
@@ -151,6 +158,7 @@ async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | Failure
   const request = inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Maintenance/Status"));
   const status = await unlessWaiting(inquiry, [url], request);
   if (status instanceof Failure) return status;
+
   const { message, encoded } = status;
   const { clusterId, memberId } = headerOf(message);
   return {
@@ -166,7 +174,10 @@ async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | Failure
 function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample[]])[] {
   const groups: [Sample, ...Sample[]][] = [];
   const responded = [...samples.values()].flatMap((one) => (one instanceof Failure ? [] : one));
-  for (const sample of responded.sort((a, b) => Number(!a.historyId) - Number(!b.historyId))) {
+  const withHistory = responded.filter((one) => one.historyId);
+  const withoutHistory = responded.filter((one) => !one.historyId);
+
+  for (const sample of [...withHistory, ...withoutHistory]) {
     const group = groups.find(([other]) => !differ(other, sample));
     if (group === undefined) groups.push([sample]);
     else group.push(sample);
@@ -183,9 +194,10 @@ function statesOf(
   const members = list.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));
   const statuses = new Map<string, Status>();
-  /** By member, and by instance. */
+  /** The URL of each instance, by member ID and then by instance ID. */
   const instanceUrls = new Map<string, Map<string, string>>();
   const skippedById = new Map<string, readonly Skipped[]>();
+
   // Of several URLs of a member, the last one with the most pages counts.
   const rank = ({ metrics, readiness }: Sample): number => (metrics ? 2 : 0) + (readiness ? 1 : 0);
   for (const sample of own.toSorted((a, b) => rank(a) - rank(b))) {
@@ -196,13 +208,17 @@ function statesOf(
       ? "disk full"
       : writeObstacles.find((reason) => readiness?.text.includes(reason));
     const compared = metrics ? comparedValuesOf(metrics) : {};
+
     skippedById.set(id, sample.skipped);
     const status = statusOf(message, metrics, { id, ids });
     statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
     if (compared.instance) {
-      instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
+      const urls = instanceUrls.get(id) ?? new Map<string, string>();
+      urls.set(compared.instance.id, url);
+      instanceUrls.set(id, urls);
     }
   }
+
   const errorAt = (url: string | undefined): string => {
     if (!url) return "it has never started, or is an arbiter that no member reaches";
     const sample = samples.get(url);
@@ -213,6 +229,7 @@ function statesOf(
     const leadsToMember = sample && headerOf(sample.message).memberId.toString(16) === id;
     return leadsToMember || !statuses.has(id) ? { url } : { url, error: errorAt(url) };
   };
+
   const reachesLeader = (id: string): boolean =>
     [...statuses].some(
       ([from, { leader, links }]) =>
@@ -221,24 +238,23 @@ function statesOf(
   const withLeader = [...statuses.values()].filter(({ leader }) => leader !== "0");
   const areLinksUnknown =
     withLeader.length > 0 && withLeader.every(({ links }) => Object.keys(links).length === 0);
+
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
     const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
     const [url] = cluster.usableUrls(member.texts("clientURLs"));
     const tunnelUrl = member.texts("clientURLs").find(isTunnelUrl);
-    // The initial members have a name before they have started, and publish their URLs through a
-    // leader.
+    // Initial members have a name before they start, and publish their URLs through a leader.
     const hasStarted = member.text("name") !== "" && reachesLeader(id);
+    const isUnchecked = areLinksUnknown && member.text("name") !== "" && !url && !status;
+
     return {
       id,
       name: member.text("name") || id,
       isLearner: member.flag("isLearner"),
       ...(hasStarted && url === undefined && { isArbiter: true }),
-      ...(areLinksUnknown &&
-        member.text("name") !== "" &&
-        !url &&
-        !status && { isUnchecked: true }),
+      ...(isUnchecked && { isUnchecked: true }),
       ...(status ? { status } : { error: errorAt(url) }),
       ...(tunnelUrl && { tunnel: checkTunnel(id, tunnelUrl) }),
       ...(!status && waitingState(member, samples.get(url ?? ""), reachesLeader(id))),
@@ -246,6 +262,7 @@ function statesOf(
     };
   });
   states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+
   for (const { id, name } of states) {
     skipped.push(...(skippedById.get(id) ?? []).map((one) => ({ ...one, member: name })));
   }
@@ -284,6 +301,7 @@ function statusOf(
   const usedBytes = values.get("quorlet_quota_used_bytes") ?? message.number("dbSize");
   const quotaBytes = finite(values.get("etcd_server_quota_backend_bytes") ?? 0) ?? 0;
   const peers = page ? ids.filter((peer) => peer !== id) : [];
+
   return {
     leader: message.id("leader").toString(16),
     version: releaseOf(page?.text ?? "") ?? message.text("version"),
@@ -336,6 +354,7 @@ function comparedValuesOf({
   const peers = text.matchAll(
     /^quorlet_peer_handshake_age_seconds\{peer="(\w+)",id="(\w+)"\} (\S+)$/gm,
   );
+
   return {
     operations: operationsOf(text),
     settings: Object.fromEntries([...settings].map(([, flag, value]) => [flag, value])),
@@ -355,6 +374,7 @@ function linkOf(values: MetricValues, id: string, peer: string): Link {
   if (state) {
     return { state, roundTripMs: msOf(values, `quorlet_peer_round_trip_seconds{peer="${peer}"}`) };
   }
+
   if (!values.get(`etcd_network_active_peers{Local="${id}",Remote="${peer}"}`)) {
     return { state: "down" };
   }

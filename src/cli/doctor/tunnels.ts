@@ -5,7 +5,8 @@ import type { Skipped } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
 /**
- * Any other failure may only mean a rate limit, or that a host cannot reach its own public name.
+ * Matches the errors that show a misconfigured tunnel. Any other failure may only mean a rate
+ * limit, or that a host cannot reach its own public name.
  */
 const wrongResponse = new RegExp(
   `${tunnelErrorText}\\S+ failed: HTTP status (?!429)|leads to another member`,
