@@ -12,9 +12,9 @@ export type { FlagTable };
 interface Values {
   readonly bool: boolean;
   readonly text: string;
-  /** Limited to the safe integers. */
+  /** The value is clamped to the safe integers. */
   readonly integer: number;
-  /** Milliseconds. */
+  /** The value is in milliseconds. */
   readonly duration: number;
   readonly list: readonly string[];
 }
@@ -42,6 +42,7 @@ export function parseLine(args: readonly string[], table: FlagTable): ParsedLine
   const repeated = new Set<string>();
   const reading = { given, repeated, table };
   const words: string[] = [];
+
   const left = [...args];
   for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
     if (arg === "--") return { given, repeated, words: [...words, ...left], afterDashes: left };
@@ -67,29 +68,29 @@ function readLong(arg: string, left: string[], reading: Reading): void {
   if (name === "" || name.startsWith("-")) throw new UsageError(`bad flag syntax: ${arg}`);
   const flag = flagOf(reading.table, name);
   if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
+
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
   if (text === undefined) throw new UsageError(`flag needs an argument: --${name}`);
   setFlag(reading, name, flag, text);
 }
 
-/**
- * Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters of which the last may have a
- * value.
- */
+/** Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters and a value for the last. */
 function readShorts(arg: string, left: string[], reading: Reading): void {
   const { table } = reading;
   for (let letters = arg.slice(1); letters !== ""; ) {
     const letter = letters.charAt(0);
     const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
     if (name === undefined || flag === undefined) {
-      throw new UsageError(`unknown shorthand flag: ${`'${letter}'`} in -${letters}`);
+      throw new UsageError(`unknown shorthand flag: '${letter}' in -${letters}`);
     }
+
     const rest = letters.slice(1);
     if (flag.kind === "bool" && !rest.startsWith("=")) {
       setFlag(reading, name, flag, "true");
       letters = rest;
       continue;
     }
+
     const text = rest === "" ? left.shift() : rest.replace(/^=/, "");
     if (text === undefined) {
       throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
@@ -105,10 +106,14 @@ function setFlag({ given, repeated }: Reading, name: string, flag: Flag, text: s
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
     throw new UsageError(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
   }
+
   const before = given.get(name);
-  const isAdded = before !== undefined && flag.kind === "list";
-  if (!isAdded && (before ?? text) !== text) repeated.add(name);
-  given.set(name, isAdded ? joinLists(before, text) : text);
+  if (before !== undefined && flag.kind === "list") {
+    given.set(name, joinLists(before, text));
+  } else {
+    if (before !== undefined && before !== text) repeated.add(name);
+    given.set(name, text);
+  }
 }
 
 function listOf(text: string): readonly string[] {
@@ -141,6 +146,7 @@ export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
     const fields = parseCsvRecord(text);
     return typeof fields === "string" ? fields : undefined;
   }
+
   if (kind !== "integer") return undefined;
   try {
     parseInt64(text, 0);
@@ -150,7 +156,7 @@ export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
   }
 }
 
-/** @param given valid values. */
+/** @param given the texts of the flags, which must already be validated. */
 export function valuesOf<Table extends FlagTable>(
   table: Table,
   given: ReadonlyMap<string, string>,

@@ -2,7 +2,7 @@
 import type { FlagTable } from "./flag.ts";
 
 /**
- * @param words the last one is incomplete.
+ * @param words the words of the line, of which the last is incomplete.
  * @returns undefined if the last word is neither a flag nor its value.
  */
 export function completeFlag(
@@ -15,12 +15,11 @@ export function completeFlag(
     const isValue = previous === `--${name}` || (short && previous === `-${short}`);
     if (isValue && kind !== "bool") return startingWith(typed, choices);
     if (typed.startsWith(`--${name}=`)) {
-      return startingWith(
-        typed,
-        choices.map((choice) => `--${name}=${choice}`),
-      );
+      const assignments = choices.map((choice) => `--${name}=${choice}`);
+      return startingWith(typed, assignments);
     }
   }
+
   if (!typed.startsWith("-")) return undefined;
   const names = Object.entries(flags).map(
     ([name, { kind, help }]) => `--${name}${kind === "bool" ? "" : "="}\t${help}`,

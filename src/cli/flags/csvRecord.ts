@@ -5,11 +5,13 @@ export function parseCsvRecord(value: string): readonly string[] | string {
   if (value === "") return [];
   const text = value.replace(/\r(?=\n|$)/g, "").replace(/^\n+/, "");
   if (text === "") return "EOF";
+
   const field = /"((?:[^"]|"")*)("?)|[^",\n]*/y;
   const fields: string[] = [];
-  for (; ; field.lastIndex++) {
+  for (;;) {
     const [whole = "", quoted, closing] = field.exec(text) ?? [];
     const next = text[field.lastIndex] ?? "\n";
+
     const error = (column: number, reason: string): string =>
       `parse error on line 1, column ${column}: ${reason}`;
     if (quoted === undefined && next === '"') {
@@ -18,7 +20,10 @@ export function parseCsvRecord(value: string): readonly string[] | string {
     if (closing === "" || !",\n".includes(next)) {
       return error(field.lastIndex + (closing ? 0 : 1), 'extraneous or missing " in quoted-field');
     }
+
     fields.push(quoted?.replaceAll('""', '"') ?? whole);
     if (next === "\n") return fields;
+    // Skip the comma.
+    field.lastIndex++;
   }
 }

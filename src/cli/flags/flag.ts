@@ -7,7 +7,7 @@ export interface Flag {
   readonly help: string;
   /** A single letter. */
   readonly short?: string;
-  /** The default, as the user would write it. If omitted: false, 0 or empty. */
+  /** The default, as the user would write it. Without it, the default is false, 0 or empty. */
   readonly fallback?: string;
   /** The values that help and completion offer. */
   readonly choices?: readonly string[];

@@ -32,7 +32,8 @@ export function flagSection(title: string, flags: FlagTable): string {
   const rows = Object.entries(flags).map(([name, { kind, help, short, fallback, choices }]) => {
     const value = choices ? ` ${choices.join("|")}` : placeholders[kind];
     const text = fallback && fallback !== "false" ? `${help} (default: ${fallback})` : help;
-    return [`${short ? `-${short}, ` : ""}--${name}${value}`, text] as const;
+    const shorthand = short ? `-${short}, ` : "";
+    return [`${shorthand}--${name}${value}`, text] as const;
   });
   return `${wrap(title)}:\n${twoColumns(rows)}`;
 }

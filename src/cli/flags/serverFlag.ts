@@ -69,5 +69,5 @@ export const marked = (mark: Partial<ServerFlag>, flags: ServerFlagTable): Serve
 export function resolveFlag(written: string, flags: ServerFlagTable): string | undefined {
   if (Object.hasOwn(flags, written)) return written;
   const name = written.replace(/^experimental-/, "");
-  return flags[name]?.experimental && name;
+  return flags[name]?.experimental ? name : undefined;
 }

@@ -37,10 +37,12 @@ export function valuesByFlag(
     const arg = args[i] ?? "";
     // Two dashes end the flags. No arguments may follow them.
     if (arg === "--" && i === args.length - 1) break;
+
     const [, name, value] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? [];
     if (name === undefined) throw notAFlag(arg, args[i - 1]);
     const key = resolveFlag(name, flags);
     if (key === undefined) throw unknown(name, flags);
+
     let text = value ?? "true";
     if (value === undefined && flags[key]?.kind !== "bool") {
       i++;
@@ -61,7 +63,9 @@ export function splitOperands(
   let isValue = false;
   for (const arg of args) {
     const isFlag: boolean = !isValue && arg.startsWith("-");
-    (isFlag || isValue ? flags : operands).push(arg);
+    if (isFlag || isValue) flags.push(arg);
+    else operands.push(arg);
+
     const key = resolveFlag(arg.replace(/^--?/, ""), table);
     isValue = isFlag && key !== undefined && table[key]?.kind !== "bool";
   }

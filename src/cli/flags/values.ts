@@ -21,10 +21,7 @@ export function parseBool(text: string): boolean | undefined {
   return Object.hasOwn(switches, word) ? switches[word] : undefined;
 }
 
-/**
- * 10000, 10_000, 0x2710 and 1e4 are equal, and so is 023420, since Go reads a leading zero as base
- * 8.
- */
+/** 10000, 10_000, 0x2710 and 1e4 are equal. So is 023420, which Go reads as octal. */
 export function parseInteger(text: string): number | undefined {
   const digits = text.trim().replaceAll(/(?<=\w)_(?=\w)/g, "");
   const value = Number(digits.replace(/^0(?=\d)/, "0o"));
