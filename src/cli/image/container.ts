@@ -11,10 +11,10 @@ export interface Mount {
 }
 
 export interface Container {
-  /** "/", except in tests. */
+  /** The root directory, which is "/" except in tests. */
   readonly root: string;
   readonly workingDirectory: string;
-  /** In the order in which they were mounted. */
+  /** The mounts, in the order in which they were made. */
   readonly mounts: readonly Mount[];
 }
 

@@ -17,7 +17,7 @@ const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 const usualDataDirs = ["/default.etcd", "/var/lib/etcd", "/etcd-data", "/etcd"];
 
 /**
- * The image sets ETCD_DATA_DIR for other commands and for scripts. To the server it is only a
+ * The image sets ETCD_DATA_DIR for scripts and other commands. The server treats it only as a
  * default.
  */
 export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
@@ -28,12 +28,13 @@ export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.Proc
 /**
  * Sets --data-dir, and --wal-dir if it is relative.
  *
- * @throws {ConfigError} if several directories qualify, or the member would start empty beside
- *   data.
+ * @throws {ConfigError} if several directories qualify, or the member would start empty although
+ *   another directory has data.
  */
 export async function chooseDirectories(settings: Settings, container: Container): Promise<void> {
   const set = (flag: string, text: string): void =>
     settings.set(flag, { text, source: settings.sourceOf(flag) });
+
   const isDefault = !settings.isSet("data-dir");
   const path = isDefault ? `${settings.text("name")}.etcd` : settings.text("data-dir");
   // A configuration file has never had the image's default.
@@ -50,11 +51,13 @@ export async function chooseDirectories(settings: Settings, container: Container
     const dataDir = await choose({ ...common, flag: "data-dir", own, etcds, hasData: holdsMember });
     const usual = isDefault ? usualDataDirs.map((one) => join(container.root, one)) : [];
     if (!receivesData) await refuseEmptyStart(dataDir, [...etcds, ...usual]);
+
     set("data-dir", dataDir);
     if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path)) {
       set("from-etcd", dataDir);
     }
   }
+
   const walDir = settings.text("wal-dir");
   if (walDir !== "" && !isAbsolute(walDir)) {
     const places = {
@@ -66,8 +69,8 @@ export async function chooseDirectories(settings: Settings, container: Container
 }
 
 /**
- * Where etcd would resolve a relative path. A working directory that the user has set applies to it
- * too.
+ * Lists where etcd would resolve a relative path. If the user has set a working directory, etcd
+ * would use it too.
  */
 export function etcdPaths({ root, workingDirectory }: Container, path: string): readonly string[] {
   if (workingDirectory !== join(root, serviceDataDir)) return [resolve(workingDirectory, path)];
@@ -92,17 +95,20 @@ async function choose(choice: Choice): Promise<string> {
   const withData = await filter(etcds, hasData);
   const writable = etcds.filter((one) => mountOf(container, one)?.isWritable);
   const hasOwnVolume = mountOf(container, own)?.isAnonymous === false;
+
   if (await hasData(own)) {
-    const [unused] = [...withData, ...(hasOwnVolume ? [] : writable)];
+    const unused = hasOwnVolume ? withData[0] : (withData[0] ?? writable[0]);
     const risk = hasOwnVolume ? "" : `; ${own} is lost with the container, so move its contents`;
     if (unused) warnings.push(`${unused} is not used, because ${own} has data${risk}`);
     return own;
   }
+
   if (hasOwnVolume && !withData.some(isInUse)) {
-    const [unused] = withData.length > 0 ? [] : writable;
+    const unused = withData.length > 0 ? undefined : writable[0];
     if (unused) warnings.push(`${unused} is not used, because ${own} is on a volume too`);
     return own;
   }
+
   // A read-only volume can only be the source of an import.
   const usable = withData.filter(
     (one) => !receivesData || mountOf(container, one)?.isWritable !== false,
@@ -129,7 +135,9 @@ function mayCreate(directory: string): boolean {
 }
 
 async function refuseEmptyStart(dataDir: string, others: readonly string[]): Promise<void> {
-  const [found] = (await holdsMember(dataDir)) ? [] : await filter(others, holdsMember);
+  if (await holdsMember(dataDir)) return;
+
+  const [found] = await filter(others, holdsMember);
   if (found === undefined) return;
   throw new ConfigError(
     `${found} holds data, but the member would start empty in ${dataDir}: choose one with --data-dir`,
@@ -146,7 +154,7 @@ async function holdsMember(directory: string): Promise<boolean> {
   );
 }
 
-/** False if it cannot be read, since the image's directories are private to one user. */
+/** Returns false for an unreadable directory, since those of the image are private to one user. */
 function holdsFiles(directory: string): boolean {
   try {
     return readdirSync(directory).some((name) => name !== "lost+found");

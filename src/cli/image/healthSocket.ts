@@ -27,7 +27,7 @@ export function admittingCheck<T extends Pick<ClientListeners, "hostWhitelist">>
   return { ...options, hostWhitelist: [...options.hostWhitelist, checkHost] };
 }
 
-/** For `quorlet dev`, whose members have no TLS. */
+/** Forwards the check to a member of `quorlet dev`, which has no TLS. */
 export function forwardHealthSocket(endpoint: string): void {
   const path = newSocketPath();
   const address = parseAddress(endpoint);
@@ -37,7 +37,7 @@ export function forwardHealthSocket(endpoint: string): void {
     .unref();
 }
 
-/** For the gateway, which is healthy while it responds: its restart would repair no member. */
+/** Serves the gateway's check. It always passes, since a restart would repair no member. */
 export function serveHealthSocket(): void {
   const path = newSocketPath();
   if (path === undefined) return;
@@ -56,6 +56,7 @@ export function serveHealthSocket(): void {
 function newSocketPath(): string | undefined {
   const parent = process.env.QUORLET_HEALTH_DIR;
   if (!parent) return undefined;
+
   try {
     const namespace = readlinkSync("/proc/self/ns/mnt").replace(/\D/g, "");
     const directory = mkdtempSync(join(parent, `quorlet-${namespace}-${Date.now()}-`));
