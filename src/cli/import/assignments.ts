@@ -27,9 +27,11 @@ export function parseEnv(text: string): ParsedFile {
   for (let start = lineStart.exec(text); start !== null; start = lineStart.exec(text)) {
     const { index } = start;
     if (start[0] === "#") {
-      lineStart.lastIndex = text.indexOf("\n", index) + 1 || text.length;
+      const lineEnd = text.indexOf("\n", index);
+      lineStart.lastIndex = lineEnd === -1 ? text.length : lineEnd + 1;
       continue;
     }
+
     envEntry.lastIndex = index;
     const entry = envEntry.exec(text);
     pairs.push(
@@ -38,12 +40,14 @@ export function parseEnv(text: string): ParsedFile {
         () => envPair(entry, text.slice(envEntry.lastIndex)),
       ),
     );
+
     const [, key = "", , value = ""] = entry ?? [];
     for (const [pattern, warning] of shellDifferences) {
       if (!warnings.has(pattern) && pattern.test(value)) warnings.set(pattern, warning(key));
     }
     lineStart.lastIndex = envEntry.lastIndex;
   }
+
   return { pairs, warning: [...warnings.values()].join("; ") || undefined };
 }
 
@@ -56,22 +60,26 @@ function envPair(entry: RegExpExecArray | null, following: string): FilePair {
   const [, key = "", space = "", value = "", rest = ""] = entry;
   const quote = /^["'`]/.exec(value)?.[0];
   const invalid = (reason: string): SyntaxError => new SyntaxError(`the value of ${key} ${reason}`);
+
   if (quote === undefined) {
     const [uncommented = ""] = value.split("#", 1);
     if (uncommented !== value && !/\s/.test((space + uncommented).slice(-1))) {
       throw invalid("has an ambiguous #; put the value in quotes, or a space before the comment");
     }
+
     const bare = uncommented.trim();
     const sign = continuationSign(bare, following);
     if (sign === undefined) return pairOf({ key, value: bare });
     throw invalid(`${sign}, so it may continue on the next line; put the whole value in quotes`);
   }
+
   if (quote === '"' && /\\[^nr]/.test(value)) {
     throw invalid("has an ambiguous backslash; put the value in single quotes");
   }
   if (value.length < 2 || !value.endsWith(quote) || !/^\s*(#|$)/.test(rest)) {
     throw invalid("must end with its closing quote");
   }
+
   const inner = value.slice(1, -1);
   const unescaped = quote === '"' ? inner.replaceAll("\\n", "\n").replaceAll("\\r", "\r") : inner;
   return pairOf({ key, value: unescaped });
@@ -80,18 +88,19 @@ function envPair(entry: RegExpExecArray | null, following: string): FilePair {
 /** The next line of such a value would become a key of its own if it contains "=". */
 function continuationSign(bare: string, following: string): string | undefined {
   if (bare.endsWith("\\") && /^\n[ \t]*\S/.test(following)) return "ends with a backslash";
+
   for (const quote of ['"', "'"]) {
     const parts = bare.split(quote);
     // An apostrophe or a sign for inches follows a letter or a digit.
     const isOpen = parts.length % 2 === 0 && /[\s=:,([{]$/.test(parts.at(-2) ?? "");
     if (isOpen && following.includes(quote)) return "opens a quote";
   }
-  // The widths of openssl and of base64(1).
+
+  // openssl wraps base64 at 64 characters, and base64(1) at 76.
   const isWrapped = [64, 76].includes(bare.length) && /^[A-Za-z\d+/]+$/.test(bare);
-  const last = isWrapped ? /^\n([A-Za-z\d]*[a-z][A-Za-z\d]*==?)(?:\n|$)/.exec(following) : null;
-  return last?.[1] !== undefined && last[1].length % 4 === 0
-    ? "looks like wrapped base64"
-    : undefined;
+  if (!isWrapped) return undefined;
+  const last = /^\n([A-Za-z\d]*[a-z][A-Za-z\d]*==?)(?:\n|$)/.exec(following)?.[1];
+  return last !== undefined && last.length % 4 === 0 ? "looks like wrapped base64" : undefined;
 }
 
 export function parseProperties(text: string): ParsedFile {
@@ -112,10 +121,11 @@ export function parseProperties(text: string): ParsedFile {
 }
 
 function checkProperty(source: string): void {
-  // The start of a JSON, YAML, XML or INI file.
+  // Reject what looks like the start of a JSON, YAML, XML or INI file.
   if (/^([{<]|---\s*$|\[[^=:]*$)/.test(source)) {
     throw new SyntaxError(`expected a property; received ${describe(source)}`);
   }
+
   for (const [sequence] of source.matchAll(/\\(u[\da-fA-F]{4}|.)/gs)) {
     if (sequence === "\\u") {
       throw new SyntaxError(

@@ -37,11 +37,15 @@ export function* mapPairs(text: string): Generator<FilePair, void> {
     const pair = jsonPair(found);
     if (pair === undefined) break;
     yield pair;
-    if (found[4] !== undefined) return;
+    const isLastEntry = found[4] !== undefined;
+    if (isLastEntry) return;
     matched++;
   }
+
+  // The YAML parser starts from the beginning, so skip the entries that were already yielded.
   for (const pair of yamlPairs(text)) {
-    if (matched-- <= 0) yield pair;
+    if (matched > 0) matched--;
+    else yield pair;
   }
 }
 
@@ -58,6 +62,7 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
   const { Composer, isAlias, isMap, isNode, isScalar } = loadYaml();
   const anchors = new Map<string, unknown>();
   let aliasedCharacters = 0;
+
   function scalar(node: unknown, isInBraces: boolean | undefined): unknown {
     if (isAlias(node)) {
       if (!anchors.has(node.source)) {
@@ -68,11 +73,13 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
       if (aliasedCharacters <= bufferedMiBMax << 20) return value;
       throw new RangeError(`aliases must expand to at most ${bufferedMiBMax} MiB in total`);
     }
+
     if (!isScalar(node)) throw new SyntaxError(notAScalar);
     if (isInBraces) checkJsonScalar(text, node);
     if (node.anchor) anchors.set(node.anchor, node.value);
     return node.value;
   }
+
   let repeated = 0;
   for (const tokens of batchesOf(text)) {
     // The parser's own check for duplicate keys takes quadratic time.
@@ -80,6 +87,7 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
     const [document] = composer.compose(tokens, true, text.length);
     const problem = document?.errors[0] ?? document?.warnings[0];
     if (problem !== undefined) throw yamlErrorAt(text, problem.pos[0], problem.message);
+
     const contents = document?.contents;
     if (!contents || (isScalar(contents) && contents.value === "")) return;
     if (!isMap(contents)) throw new SyntaxError(notAMap);
@@ -106,11 +114,13 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
   let entrySize = 0;
   let entries = 0;
   let hasDocument = false;
+
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) {
       hasDocument ||= token.type === "document";
       if (!["comment", "newline", "space"].includes(token.type)) tokens.push(token);
     }
+
     const [document, map, inner] = parser.stack;
     if (document?.type === "document" && hasDocument) {
       throw yamlErrorAt(text, document.offset, multipleDocuments);
@@ -119,6 +129,7 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
     if (entrySize > entryMiBMax << 20) {
       throw yamlErrorAt(text, entryStart, `an entry of a map must be at most ${entryMiBMax} MiB`);
     }
+
     if (document?.type !== "document" || map === undefined || !("items" in map)) continue;
     const isDeep = parser.stack.length > nested.depthMax;
     if (map.type === "block-seq" || (map.type === "flow-collection" && map.start.source === "[")) {
@@ -127,13 +138,11 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
       }
       continue;
     }
-    if (
-      inner &&
-      "items" in inner &&
-      (isDeep || parser.offset - inner.offset > nested.charactersMax)
-    ) {
+    const isNested = inner !== undefined && "items" in inner;
+    if (isNested && (isDeep || parser.offset - inner.offset > nested.charactersMax)) {
       throw yamlErrorAt(text, inner.offset, notAScalar);
     }
+
     if (map.items.length === entries) continue;
     // The parser may still change the last two entries.
     if (map.items.length > 3 && parser.offset - batchStart >= batchCharacters) {
@@ -145,6 +154,7 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
     entrySize = 0;
     entries = map.items.length;
   }
+
   yield [...tokens, ...parser.end()];
 }
 
@@ -157,6 +167,7 @@ function takeBatch(map: CST.BlockMap | CST.FlowCollection): CST.Token {
     map.offset = (next?.start[0] ?? next?.key ?? next?.sep?.[0] ?? map).offset;
     return batch;
   }
+
   const { offset, indent } = map;
   const key = { type: "scalar", offset, indent, source: "placeholder" } as const;
   const items = map.items.splice(0, count, { start: [], key, sep: [] });

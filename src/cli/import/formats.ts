@@ -25,12 +25,13 @@ const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
   [Symbol.iterator]: pairs,
 });
 
-/** @param path only for the advice in errors. */
+/** @param path the file's name, which only affects the advice in errors. */
 export function parseFile(file: TextFile, format?: FormatName, path?: string): ParsedFile {
   const hasRecords = isExport(linesOf(file));
   if (hasRecords && format === undefined) {
     return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
   }
+
   const text = wholeText(file);
   if (/^\s*```/.test(text)) throw new SyntaxError("remove the Markdown code fence (```)");
   const defect = isError(text)
@@ -40,6 +41,7 @@ export function parseFile(file: TextFile, format?: FormatName, path?: string): P
     if (isDump(text)) return parseDump(text);
     return defect ? { pairs: repeatable(() => mapPairs(text)), defect } : parseFlatMap(text, path);
   }
+
   if (text.length > namedFormatMiBMax << 20) {
     throw new RangeError(`with --format, a file must be at most ${namedFormatMiBMax} MiB`);
   }
@@ -48,6 +50,7 @@ export function parseFile(file: TextFile, format?: FormatName, path?: string): P
   const mistake =
     defect ??
     (isSaved ? "the file looks like an export or a dump, which needs no --format" : undefined);
+
   // Report the likely mistake instead of the syntax errors that it causes.
   try {
     return { ...parsers[format](text), defect: mistake };
@@ -70,6 +73,7 @@ const parsers: Readonly<Record<FormatName, (text: string) => ParsedFile>> = {
 function parseFlatMap(text: string, path: string | undefined): ParsedFile {
   const { advice, asYaml } = lookalikeOf(text, path) ?? {};
   if (asYaml === "reject") throw new SyntaxError(advice);
+
   const pairs = repeatable(function* () {
     try {
       yield* mapPairs(text);
@@ -91,6 +95,7 @@ function parseConsul(text: string): ParsedFile {
     () => JSON.parse(text),
   );
   if (!Array.isArray(entries)) throw new SyntaxError(requirement);
+
   const flagged = entries.filter((entry) => entry?.flags).length;
   return {
     pairs: entries.map((entry, i) =>
@@ -149,6 +154,7 @@ function parseDump(text: string): ParsedFile {
   if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0) {
     throw new SyntaxError(`${requirement}; for nested JSON, pass --format json`);
   }
+
   const pairs = repeatable(function* () {
     for (const [i, kv] of kvs.entries()) {
       yield located(
@@ -157,6 +163,7 @@ function parseDump(text: string): ParsedFile {
       );
     }
   });
+
   const isPartial = Number(count) > kvs.length;
   const share = isPartial ? `only ${kvs.length} of ${count} keys` : "only some of the keys";
   if (more || (isPartial && kvs.length === 0)) {
@@ -167,6 +174,7 @@ function parseDump(text: string): ParsedFile {
   }
   // Revision filters and programs such as jq remove keys deliberately.
   if (isPartial) return { pairs, warning: `the dump is incomplete: it has ${share}` };
+
   const hasNoValues = kvs.length > 0 && kvs.every((kv) => !kv?.value);
   return {
     pairs,
@@ -179,12 +187,11 @@ function isError(text: string): boolean {
   const fields = jsonFields(text);
   const names = Object.keys(fields);
   if (names.length > 0 && names.every((name) => errorField.test(name))) {
-    return (
-      names.some((name) => /^error/i.test(name)) ||
-      ("message" in fields &&
-        typeof (fields.code ?? fields.status ?? fields.statusCode) === "number")
-    );
+    if (names.some((name) => /^error/i.test(name))) return true;
+    const code = fields.code ?? fields.status ?? fields.statusCode;
+    return "message" in fields && typeof code === "number";
   }
+
   // A map may have a key such as "error" among others.
   const lines = text.trim().split("\n");
   return lines.length === 1 || /^[<{]/.test(text.trim())

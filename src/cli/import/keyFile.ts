@@ -33,7 +33,7 @@ interface ReadOptions {
   readonly force?: boolean;
   readonly skipLeased?: boolean;
   readonly format?: FormatName | undefined;
-  /** Added to the start of each key. */
+  /** The bytes to add to the start of each key. */
   readonly prefix?: Uint8Array;
 }
 
@@ -51,6 +51,7 @@ export async function readKeyFile(
     if (defect !== undefined && !force) {
       throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
     }
+
     const hashes = new KeyHashes();
     let largest: FilePair | undefined;
     let leased = 0;
@@ -64,6 +65,7 @@ export async function readKeyFile(
     }
     const duplicate = hashes.findDuplicate(pairs);
     if (duplicate) throw new SyntaxError(`key ${quoteKey(duplicate)} must appear only once`);
+
     const warnings = warning === undefined ? [] : [warning];
     if (largest === undefined && leased === 0) warnings.push("the file contains no keys");
     if (leased > 0) {
@@ -76,6 +78,7 @@ export async function readKeyFile(
     if (prefixed > 0) {
       warnings.push(`--prefix is added to each key; keys that already start with it: ${prefixed}`);
     }
+
     const file = { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
     return prefix.length === 0 ? file : withPrefix(file, prefix);
   } catch (cause) {
@@ -105,10 +108,12 @@ export function keyFileOf(keyValues: Iterable<KeyValue>): KeyFile {
       for (const { key, value, lease } of keyValues) yield { key, value, isLeased: lease !== 0n };
     },
   };
+
   for (const pair of all) {
     if (pair.isLeased) leased++;
     else if (largest === undefined || sizeOf(pair) > sizeOf(largest)) largest = pair;
   }
+
   const warnings = leased > 0 ? [`keys with a lease are left out: ${leased}`] : [];
   return { pairs: withoutLeased(all), largest, warnings };
 }
@@ -126,6 +131,7 @@ export async function importKeyFile(
   { overwrites, dryRunIo: io }: ImportOptions,
 ): Promise<ImportCounts> {
   if (largest !== undefined) await checkAccepted(client, largest);
+
   let counts = { written: 0, kept: 0 };
   try {
     const progress = io

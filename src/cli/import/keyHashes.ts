@@ -13,7 +13,9 @@ export class KeyHashes {
       larger.set(this.#hashes);
       this.#hashes = larger;
     }
-    this.#hashes[this.#count++] = hashOf(key);
+
+    this.#hashes[this.#count] = hashOf(key);
+    this.#count++;
   }
 
   /** @param pairs those whose keys were added. They are read only if two hashes are equal. */
@@ -24,6 +26,7 @@ export class KeyHashes {
       if (sorted[i] === sorted[i - 1]) repeated.add(sorted[i] ?? 0);
     }
     if (repeated.size === 0) return undefined;
+
     const seen = new Set<string>();
     for (const { key } of pairs) {
       if (!repeated.has(hashOf(key))) continue;
@@ -34,7 +37,7 @@ export class KeyHashes {
   }
 }
 
-/** 53 bits from two variants of FNV-1a. */
+/** Combines two variants of FNV-1a into 53 bits. */
 function hashOf(key: Uint8Array): number {
   let low = 0x811c9dc5;
   let high = 0x811c9dc5;

@@ -12,10 +12,7 @@ export interface Lookalike {
 }
 
 const assignment = /^(export[ \t]+)?[\w.-]+[ \t]*=/;
-/**
- * Matches a line that looks like an assignment, but may be a YAML key with "=", such as "cn=admin:
- * x".
- */
+/** Matches an apparent assignment that may be a YAML key with "=", such as "cn=admin: x". */
 const yamlKey = /^[a-z][a-z\d-]*=[^\s"']\S*:(\s|$)/;
 
 const adviceFor = (what: string, format: FormatName): string =>
@@ -26,9 +23,11 @@ export function lookalikeOf(text: string, path = ""): Lookalike | undefined {
   if (/^\s*\[\s*\{\s*"(key|flags|value)"\s*:/.test(text) && /"flags"\s*:/.test(text)) {
     return { advice: adviceFor("the output of consul kv export", "consul"), asYaml: "reject" };
   }
+
   const name = basename(path).toLowerCase();
   const hasYamlName = /\.(ya?ml|json)$/.test(name);
   const extension = hasYamlName ? undefined : /\.(env|properties)(\.|$)/.exec(name)?.[1];
+
   let isEnv = extension !== "properties";
   let assignmentCount = 0;
   let hasUnambiguousAssignment = false;
@@ -46,15 +45,13 @@ export function lookalikeOf(text: string, path = ""): Lookalike | undefined {
     }
   }
   if (assignmentCount === 0 && extension === undefined) return undefined;
+
   const advice = isEnv
     ? adviceFor("a .env file", "env")
     : adviceFor("a properties file", "properties");
   if (assignmentCount === 0 || (hasOtherLines && extension === undefined)) {
     return { advice, asYaml: "accept" };
   }
-  return {
-    advice,
-    asYaml:
-      extension !== undefined || (hasUnambiguousAssignment && !hasYamlName) ? "reject" : "warn",
-  };
+  const isCertain = extension !== undefined || (hasUnambiguousAssignment && !hasYamlName);
+  return { advice, asYaml: isCertain ? "reject" : "warn" };
 }

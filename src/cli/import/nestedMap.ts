@@ -18,6 +18,7 @@ export function parseNested(text: string): ParsedFile {
   const { contents } = document;
   if (!contents || (isScalar(contents) && contents.value === "")) return { pairs: [] };
   if (!isMap(contents)) throw new SyntaxError("the top level of the file must be a map");
+
   const flattener = new Flattener(text, document);
   flattener.add(contents, [], false);
   const { pairs, emptyCount } = flattener;
@@ -35,10 +36,12 @@ function documentOf(text: string): Document {
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) tokens.push(token);
     if (parser.stack.length > depthMax) throw yamlErrorAt(text, parser.offset, tooDeep);
-    if (++count > tokensMax) {
+    count++;
+    if (count > tokensMax) {
       throw new RangeError(`a nested file must have at most ${tokensMax} tokens; split it`);
     }
   }
+
   // The parser's own check for duplicate keys takes quadratic time.
   const composer = new Composer({ schema: "failsafe", uniqueKeys: false });
   const [document, second] = composer.compose([...tokens, ...parser.end()], true, text.length);
@@ -55,9 +58,10 @@ const tooDeep = `values must be nested at most ${depthMax} levels deep`;
 class Flattener {
   readonly pairs: FilePair[] = [];
   emptyCount = 0;
+
   readonly #yaml = loadYaml();
   readonly #text: string;
-  /** The library searches the whole document for each alias. */
+  /** The target of each alias. The library would search the whole document for each one. */
   readonly #targets = new Map<Alias, Node | undefined>();
   #characters = 0;
 
@@ -65,8 +69,12 @@ class Flattener {
     this.#text = text;
     const anchors = new Map<string, Node>();
     this.#yaml.visit(document, {
-      Alias: (_, alias) => void this.#targets.set(alias, anchors.get(alias.source)),
-      Value: (_, node) => void (node.anchor && anchors.set(node.anchor, node)),
+      Alias: (_, alias) => {
+        this.#targets.set(alias, anchors.get(alias.source));
+      },
+      Value: (_, node) => {
+        if (node.anchor) anchors.set(node.anchor, node);
+      },
     });
   }
 
@@ -81,6 +89,7 @@ class Flattener {
       }
       return;
     }
+
     const key = path.join("/");
     const value = this.#textOf(node, isInBraces);
     this.#spend(key.length + value.length);
@@ -101,12 +110,14 @@ class Flattener {
       const name = this.#textOf(this.#resolve(key, depth), map.flow === true);
       if (entries.has(name)) throw this.#error(key, `key ${describe(name)} must appear only once`);
       if (value === null) throw this.#error(key, `key ${describe(name)} must have a value`);
+
       if (name !== "<<" || !isScalar(key) || key.type !== "PLAIN") {
         entries.set(name, value);
       } else {
         for (const item of isSeq(value) ? value.items : [value]) merged.push(item);
       }
     }
+
     for (const given of merged) {
       const source = this.#resolve(given, depth);
       if (!isMap(source)) throw this.#error(given, "<< must refer to a map");
@@ -122,6 +133,7 @@ class Flattener {
     this.#spend(valueCostCharacters);
     if (depth > depthMax) throw this.#error(node, tooDeep);
     if (!this.#yaml.isAlias(node)) return node;
+
     const target = this.#targets.get(node);
     if (target !== undefined) return target;
     throw this.#error(node, `*${node.source} must refer to an earlier anchor, or be in quotes`);
@@ -132,6 +144,7 @@ class Flattener {
     if (!this.#yaml.isScalar(node) || typeof node.value !== "string") {
       throw this.#error(node, "expected plain text");
     }
+
     if (isInBraces) {
       located(
         () => this.#lineOf(node),
@@ -149,7 +162,8 @@ class Flattener {
   }
 
   #lineOf(node: unknown): string {
-    return lineAt(this.#text, (this.#yaml.isNode(node) && node.range?.[0]) || 0);
+    const offset = this.#yaml.isNode(node) ? node.range?.[0] : undefined;
+    return lineAt(this.#text, offset ?? 0);
   }
 
   #error(node: unknown, reason: string): SyntaxError {

@@ -14,6 +14,7 @@ export async function* previewPairs(
   { overwrites, io }: { readonly overwrites: boolean; readonly io: CommandIo },
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
+
   async function lineOf({ key, value }: FilePair): Promise<string> {
     const name = quoted(key);
     const shown = shownValue(value);
@@ -23,7 +24,10 @@ export async function* previewPairs(
       if (isDenied && overwrites) return "unknown" as const;
       throw error;
     });
-    counts[current === undefined || overwrites ? "written" : "kept"]++;
+
+    if (current === undefined || overwrites) counts.written++;
+    else counts.kept++;
+
     if (current === "unknown") return `put ${name} ${shown}`;
     if (current === undefined) return `create ${name} ${shown}`;
     if (!overwrites) return `skip ${name}, which exists`;
@@ -31,6 +35,7 @@ export async function* previewPairs(
     const lease = current.lease === 0n ? "" : ", and detach it from its lease";
     return `replace ${name} ${shownValue(current.value)} with ${replacement}${lease}`;
   }
+
   for (const group of groupsOf(pairs)) {
     const lines = await Promise.all(group.map(lineOf));
     io.write(lines.map((line) => `${line}\n`).join(""));

@@ -17,6 +17,7 @@ export async function withSnapshot<T>(
     const message = `cannot read the snapshot ${path}: ${fileErrorReason(cause)}`;
     throw new Failure(message, ExitCode.invalidInput, { cause });
   };
+
   const snapshot = await open(path).catch(fail);
   try {
     if (!snapshot.hasChecksum) {
@@ -33,6 +34,7 @@ export async function withSnapshot<T>(
 
 async function open(path: string): Promise<SnapshotKeys> {
   if (isSnapshot(path)) return await SnapshotKeys.open(path);
+
   if (path === "-" || !statSync(path).isFile()) {
     throw new SnapshotFileError(
       "it must be a regular file; quorlet backup restore writes one from the directory of a backup",

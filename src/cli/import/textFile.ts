@@ -6,7 +6,9 @@ import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
 import { unpackingAdvice } from "./packaging.ts";
 
 export interface ParsedFile {
-  /** Can be iterated repeatedly. Large formats create the pairs again each time, to save memory. */
+  /**
+   * The pairs, which can be iterated repeatedly. To save memory, large formats parse them again.
+   */
   readonly pairs: Iterable<FilePair>;
   /** The reason why the file is probably not what the user meant to save. */
   readonly defect?: string | undefined;
@@ -44,6 +46,7 @@ export async function openText(source: string | AsyncIterable<Uint8Array>): Prom
   if (typeof source === "string" && statSync(source).isFile()) {
     return () => textOf(chunksOf(source));
   }
+
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
@@ -76,11 +79,13 @@ function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
     if (decoder === undefined) rejectBinary(chunk);
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
     const text = decode(decoder, chunk);
+
     // A CRLF can span two chunks.
     const start = isAfterCr && text.startsWith("\n") ? 1 : 0;
     if (text !== "") isAfterCr = text.endsWith("\r");
     yield text.slice(start).split(/\r\n?/).join("\n");
   }
+
   if (decoder) yield decode(decoder);
 }
 
@@ -124,7 +129,7 @@ export function lineAt(text: string, offset: number): string {
   return `line ${line}`;
 }
 
-/** Without a chunk, ends the text. */
+/** Decodes a chunk, or flushes the decoder if there is none. */
 function decode(decoder: InstanceType<typeof TextDecoder>, chunk?: Uint8Array): string {
   try {
     return decoder.decode(chunk, { stream: chunk !== undefined });
