@@ -8,10 +8,11 @@ const escapedRun = /([\udc80-\udcff]+)/u;
 const highBytes =
   /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g;
 
-/** Decodes UTF-8 without loss: `bytesOf(stringOf(bytes))` equals `bytes`. */
+/** Decodes UTF-8 without loss: the function below restores the original bytes. */
 export function stringOf(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
   if (!text.includes("\ufffd")) return text;
+
   return asBuffer(bytes)
     .toString("latin1")
     .replace(highBytes, (found) =>

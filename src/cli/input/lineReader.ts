@@ -28,6 +28,7 @@ export class LineReader {
       if (end > 0 || this.#isOver) {
         const line = end > 0 ? this.#unreadInput.slice(0, end) : this.#unreadInput;
         this.#unreadInput = this.#unreadInput.slice(line.length);
+
         // Some editors start a file with a byte order mark.
         const content = this.#isFirstLine ? line.replace(/^\xef\xbb\xbf/, "") : line;
         this.#isFirstLine = false;
@@ -48,6 +49,7 @@ export class LineReader {
   ): Promise<string | undefined> {
     terminal.setRawMode(true);
     showPrompt();
+
     try {
       let typed = "";
       for (;;) {
@@ -59,6 +61,7 @@ export class LineReader {
             ? typed.replace(/(?:[\xc0-\xff][\x80-\xbf]+|.)$/s, "")
             : typed + letter;
         }
+
         if (this.#isOver) return undefined;
         await this.#more();
       }

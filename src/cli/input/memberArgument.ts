@@ -6,7 +6,8 @@ import { badArguments, type Failure } from "../failure.ts";
 import { hexId, parseHexId, quoted } from "../output/goText.ts";
 
 /**
- * Needs no list of members, which a learner does not serve. A container's name has 12 such digits.
+ * Such an ID is used without the member list, which a learner does not serve. It needs at least 13
+ * digits, because a container's name has 12.
  */
 const completeId = /^[\da-f]{13,16}$/i;
 
@@ -17,6 +18,7 @@ export async function resolveMember(
   invalid: (reason: string) => Failure,
 ): Promise<bigint> {
   if (call.tool !== "quorlet" || completeId.test(text)) return parseHexId(text, invalid);
+
   const { message } = await callMethod(await call.cluster(), "/etcdserverpb.Cluster/MemberList");
   const members = message
     .parts("members")
@@ -36,6 +38,7 @@ export function selectMember(
     const ids = found.map(({ id }) => hexId(id)).join(", ");
     throw badArguments(`${quoted(text)} matches several members; use one of the IDs ${ids}`);
   }
+
   const selected = found[0]?.id ?? asId;
   if (selected !== undefined) return selected;
   const names = members.map(({ id, name }) => escapeControls(name) || hexId(id)).join(", ");

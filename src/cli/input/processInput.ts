@@ -30,6 +30,7 @@ export function exactVariables(): Record<string, string> {
   for (const [name, value = ""] of Object.entries(process.env)) {
     variables[name] = value;
     if (!mayBeReplaced(value)) continue;
+
     const original = readOriginals("environ")
       .find((entry) => entry.startsWith(`${name}=`))
       ?.slice(name.length + 1);
@@ -40,7 +41,7 @@ export function exactVariables(): Record<string, string> {
   return variables;
 }
 
-/** Empty without /proc, and under npx, which has already replaced the bytes itself. */
+/** Returns nothing without /proc, and under npx, which has already replaced the bytes itself. */
 function readOriginals(file: "cmdline" | "environ"): readonly string[] {
   if (process.env.npm_lifecycle_event === "npx") return [];
   try {

@@ -33,6 +33,7 @@ export async function resolveTime(
 ): Promise<ResolvedTime> {
   const cluster = await call.cluster();
   const { revision, time } = await revisionAt(cluster.call.bind(cluster), timeMs);
-  const [asked, written] = [timeMs, time.getTime()].map((ms) => formatPointInTime(ms));
+  const asked = formatPointInTime(timeMs);
+  const written = formatPointInTime(time.getTime());
   return { revision, summary: `${asked}: revision ${revision}, written ${written}` };
 }

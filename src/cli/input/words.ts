@@ -19,6 +19,7 @@ export function wordsOf(line: string): readonly string[] {
         ExitCode.invalidInput,
       );
     }
+
     if (word.startsWith("'")) return word.slice(1, -1);
     const bytes = unquoted(word);
     if (bytes === undefined) {
