@@ -1,6 +1,6 @@
 // Reads a page of metrics in the text format of Prometheus.
 
-/** By series as the page writes it; by the bare name, the sum of all its series. */
+/** The value of each series, keyed as on the page. A bare name gives the sum of all its series. */
 export type MetricValues = ReadonlyMap<string, number>;
 
 export function metricValues(page = ""): MetricValues {

@@ -19,7 +19,7 @@ export type OperationState = {
   readonly remainingSec?: number | undefined;
 };
 
-/** None for etcd and for releases before 0.5.0. */
+/** Returns no operations for etcd and for releases before 0.5.0. */
 export function operationsOf(metrics: string): readonly OperationState[] {
   const values = metricValues(metrics);
   const series = /^quorlet_operation_progress_ratio(\{operation="(\w+)",peer="(\w*)"\}) (\S+)$/gm;
@@ -52,6 +52,7 @@ export async function callWithProgress(
       if (operation !== undefined && !ended.signal.aborted) line.show(operationText(operation));
     }
   };
+
   if (io.isTerminal) void follow();
   try {
     await callMethod(cluster, request.path, request.fields, { isLong: tool === "quorlet" });

@@ -12,5 +12,7 @@ export function slowedClientsOf(page: string): readonly SlowedClient[] {
   }));
 }
 
-export const slowedText = ({ client, reason }: SlowedClient): string =>
-  `slowing ${escapeControls(client)}, which ${reason === "user limit" ? "exceeds its limit" : `sends too many ${reason}`}`;
+export function slowedText({ client, reason }: SlowedClient): string {
+  const cause = reason === "user limit" ? "exceeds its limit" : `sends too many ${reason}`;
+  return `slowing ${escapeControls(client)}, which ${cause}`;
+}
