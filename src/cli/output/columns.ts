@@ -3,7 +3,7 @@ import { maxOf } from "../../base/collections/extremes.ts";
 
 /**
  * Aligns the cells of a table, with two spaces between them.
- * @param numberColumns so many columns from the left are aligned to the right.
+ * @param numberColumns how many of the leftmost columns are aligned to the right.
  */
 export function alignedLines(rows: readonly (readonly string[])[], numberColumns = 0): string[] {
   const widths = (rows[0] ?? []).map((_, at) => maxOf(rows.map((row) => row[at]?.length ?? 0)));
@@ -34,6 +34,7 @@ export const shortened = (text: string, width: number): string => elided(text, w
 function elided(text: string, width: number, headWidth: number): string {
   const characters = Array.from(text);
   if (fitting(characters, width) === characters.length) return text;
+
   const head = characters.slice(0, fitting(characters, headWidth));
   const tailCount = fitting(characters.toReversed(), width - 1 - headWidth);
   return [...head, "…", ...characters.slice(characters.length - tailCount)].join("");

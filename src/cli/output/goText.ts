@@ -12,7 +12,7 @@ type Rejection = (reason: string) => Error;
 /**
  * Parses a signed 64-bit integer.
  *
- * @param base 0: determined by the prefix, as in 0x10.
+ * @param base if it is 0, the prefix determines the base, as in 0x10.
  */
 export function parseInt64(
   text: string,
@@ -22,6 +22,7 @@ export function parseInt64(
   const [, sign = "", digits = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   const size = digitsOf(digits, base);
   if (size === undefined) throw invalid(reasonOf("ParseInt", text, "invalid syntax"));
+
   const value = sign === "-" ? -size : size;
   if (value > int64Max || value < -int64Max - 1n) {
     throw invalid(reasonOf("ParseInt", text, "value out of range"));
@@ -41,6 +42,7 @@ function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
   if (base === 16) return /^[\da-fA-F]+$/.test(text) ? BigInt(`0x${text}`) : undefined;
   if (/^\d+$/.test(text) && (base === 10 || !/^0\d/.test(text))) return BigInt(text);
   if (base === 10) return undefined;
+
   const plain = text.replaceAll(/(?<=\w)_(?=\w)/g, "").replace(/^0(?=\d)/, "0o");
   return /^(0x[\da-f]+|0o[0-7]+|0b[01]+|[1-9]\d*)$/i.test(plain) ? BigInt(plain) : undefined;
 }
@@ -74,6 +76,7 @@ function escapedText(text: string): string {
 function escapedLetter(letter: string): string {
   const known = escapes[letter];
   if (known !== undefined) return known;
+
   const code = letter.codePointAt(0) ?? 0;
   if (code < 0x20 || code === 0x7f || !isUtf8(letter)) return `\\x${hex(code & 0xff, 2)}`;
   if (letter === " " || /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(letter)) return letter;
@@ -90,6 +93,7 @@ export function unquoted(text: string): Uint8Array | undefined {
   if (/^`[^`]*`$/.test(text)) return bytesOf(text.slice(1, -1));
   const inner = /^"([^"\\\n]*(?:\\.[^"\\\n]*)*)"$/s.exec(text)?.[1];
   if (inner === undefined) return undefined;
+
   const parts: Uint8Array[] = [];
   const part =
     /[^\\]+|\\(?:([abfnrtv\\"])|x([\da-fA-F]{2})|([0-3][0-7]{2})|u([\da-fA-F]{4})|U([\da-fA-F]{8}))/y;
@@ -99,6 +103,7 @@ export function unquoted(text: string): Uint8Array | undefined {
     const [whole, letter, byte, octal, short, long] = found;
     const code = Number.parseInt(short ?? long ?? "0", 16);
     if (code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) return undefined;
+
     if (letter !== undefined) parts.push(utf8Bytes(unescapes.get(letter) ?? letter));
     else if (byte !== undefined) parts.push(Uint8Array.of(Number.parseInt(byte, 16)));
     else if (octal !== undefined) parts.push(Uint8Array.of(Number.parseInt(octal, 8)));

@@ -22,6 +22,7 @@ export function jsonText(value: Json, style: JsonStyle): string {
   if (value instanceof Message) return messageText(value, style);
   if (Array.isArray(value)) return `[${value.map((item) => jsonText(item, style)).join(",")}]`;
   if (typeof value !== "object") return String(value);
+
   const members = Object.entries(value).flatMap(([name, member]) =>
     member === undefined ? [] : [`${textOf(name)}:${jsonText(member, style)}`],
   );

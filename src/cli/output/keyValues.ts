@@ -29,9 +29,13 @@ export function rangeReport(response: RangeResponse, style: KeyValueStyle): Repo
 }
 
 export function putReport({ header, prevKv }: PutResponse, style: KeyValueStyle): Report {
+  const previous = prevKv ? [prevKv] : [];
   return {
-    simple: () => ["OK", ...(prevKv ? keyValueLines(prevKv, style) : [])],
-    fields: () => [...headerLines(header), ...(prevKv ? keyValueFields(prevKv, "Prev") : [])],
+    simple: () => ["OK", ...previous.flatMap((pair) => keyValueLines(pair, style))],
+    fields: () => [
+      ...headerLines(header),
+      ...previous.flatMap((pair) => keyValueFields(pair, "Prev")),
+    ],
   };
 }
 
@@ -86,7 +90,7 @@ export function keyValueLines(
   return valueOnly === true ? shown.slice(1) : shown;
 }
 
-/** Format: \x66\x6f\x6f */
+/** Formats bytes as in \x66\x6f\x6f. */
 const hexText = (bytes: Uint8Array): string =>
   Buffer.from(bytes).toString("hex").replaceAll(/../g, "\\x$&");
 

@@ -39,6 +39,7 @@ export function connectionFlags({ given }: ParsedLine): readonly string[] {
     .filter(([name]) => repeated.test(name))
     .map(([name, value]) => {
       if (name === "http-proxy") return `--${name}=${withoutLogin(value)}`;
+
       const isWithPassword = name === "user" && !given.has("password");
       // Repeated lists are stored with quotes around each item, which few items need.
       const text = name === "endpoints" ? value.replaceAll(/"([^",]+)"/g, "$1") : value;

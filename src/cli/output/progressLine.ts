@@ -27,11 +27,12 @@ export class ProgressLine {
     this.show(`${sizeText(bytes)}${percent}`);
   }
 
-  /** With an estimate of the remaining time. A lower count than before begins a new step. */
+  /** Formats the percentage and the estimated remaining time. A lower count begins a new step. */
   percentText(done: number, total: number): string {
     const nowMs = performance.now();
     if (this.#first === undefined || done < this.#lastDone) this.#first = { done, atMs: nowMs };
     this.#lastDone = done;
+
     const first = this.#first;
     const since = { done: done - first.done, total: total - first.done };
     return percentText({ done, total }, remainingMsOf(since, nowMs - first.atMs));

@@ -19,7 +19,7 @@ export interface Report {
    * missing.
    */
   readonly encoded?: EncodedResponse;
-  /** Set where etcd's client creates a structure of its own. */
+  /** The JSON value, for commands where etcd's client creates a structure of its own. */
   readonly json?: () => Json;
 }
 

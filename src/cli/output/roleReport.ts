@@ -17,6 +17,7 @@ export function roleReport(role: string, { message, encoded }: MethodResult): Re
     permissions
       .filter((one) => permissionNames[one.number("permType")]?.includes(word))
       .map((one) => `\t${rangeText(one)}`);
+
   return {
     encoded,
     simple: () => [
@@ -42,6 +43,7 @@ function rangeText(permission: Message): string {
   const key = permission.bytes("key");
   const end = permission.bytes("range_end");
   if (end.length === 0) return stringOf(key);
+
   const range = equalBytes(end, zeroByte)
     ? `[${stringOf(key)}, <open ended>`
     : `[${stringOf(key)}, ${stringOf(end)})`;

@@ -22,6 +22,7 @@ export async function writeSnapshotFile<T>(
   if (existing && !existing.isFile() && !existing.isDirectory()) {
     throw interrupted(`${path} must be a regular file, but is a device, pipe or socket`);
   }
+
   // A concurrent save to the same path must not write into this file.
   await unlink(part).catch(() => {});
   const file = await open(part, "wx", 0o600).catch((error: unknown) => {
@@ -30,16 +31,19 @@ export async function writeSnapshotFile<T>(
   const { ino } = await file.stat({ bigint: true });
   const isOwnPart = async (): Promise<boolean> =>
     (await stat(part, { bigint: true }).catch(() => undefined))?.ino === ino;
+
   try {
     const progress = new ProgressLine(io, "snapshot");
     const result = await write(file, progress).finally(() => progress.end());
     await syncHandle(file);
     if (!(await isOwnPart())) throw interrupted(`another process is saving a snapshot to ${path}`);
     await file.close();
-    const kept = existing?.isFile() && (await keepIfNotSuperseded(path, part));
+
+    const kept = existing?.isFile() ? await keepIfNotSuperseded(path, part) : undefined;
     if (kept) {
       io.writeError(`Warning: ${kept.reason}, so the previous file was kept as ${kept.path}`);
     }
+
     await rename(part, path).catch((error: unknown) => {
       throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
     });
@@ -50,6 +54,7 @@ export async function writeSnapshotFile<T>(
     const isOwn = await isOwnPart();
     await file.close();
     if (isOwn) await rm(part, { force: true });
+
     if (error instanceof EtcdError) throw interrupted(error.message);
     throw isError(error) && "syscall" in error ? interrupted(systemText(error, part)) : error;
   }
@@ -59,10 +64,11 @@ export const interrupted = (message: string): Failure => new Failure(message, Ex
 
 /**
  * Formats an error of the system as Go does: "open /a/b: no such file or directory".
- * @param inUse named if the error has no path, as after a read or a write.
+ * @param inUse the path to name if the error has none, as after a read or a write.
  */
 export function systemText(error: unknown, inUse = ""): string {
   const [, reason = "", call = "", path = inUse] =
     /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(isError(error) ? error.message : "") ?? [];
-  return reason === "" ? String(error) : `${call}${path && ` ${path}`}: ${reason}`;
+  if (reason === "") return String(error);
+  return path === "" ? `${call}: ${reason}` : `${call} ${path}: ${reason}`;
 }

@@ -12,6 +12,7 @@ const widthOf = (text: string): number => Array.from(text).length;
 
 export function printTable({ table }: Report, isAscii: boolean): string | undefined {
   if (table === undefined) return undefined;
+
   const { head, rows } = table();
   const titles = head.map((title) => title.toUpperCase());
   const widths = titles.map((title, i) =>
@@ -20,6 +21,7 @@ export function printTable({ table }: Report, isAscii: boolean): string | undefi
   if (widths.reduce((sum, width) => sum + width + 3, 2) * rows.length > tableCharactersMax) {
     throw new Failure("the table is too large; use -w simple or -w json");
   }
+
   const rule = (left: string, cross: string, right: string): string =>
     isAscii
       ? `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`
@@ -27,17 +29,19 @@ export function printTable({ table }: Report, isAscii: boolean): string | undefi
   const bar = isAscii ? "|" : "│";
   const lineOf = (cells: readonly string[]): string =>
     bar + cells.map((cell) => ` ${cell} `).join(bar) + bar;
-  const lines = [
-    rule("┌", "┬", "┐"),
-    lineOf(titles.map((title, i) => centred(title, widths[i] ?? 0))),
-    ...(isAscii || rows.length > 0 ? [rule("├", "┼", "┤")] : []),
-    ...rows.map((row) =>
-      lineOf(widths.map((width, i) => " ".repeat(width - widthOf(row[i] ?? "")) + (row[i] ?? ""))),
-    ),
-    rule("└", "┴", "┘"),
-  ];
+
+  const lines = [rule("┌", "┬", "┐")];
+  lines.push(lineOf(titles.map((title, i) => centred(title, widths[i] ?? 0))));
+  if (isAscii || rows.length > 0) lines.push(rule("├", "┼", "┤"));
+  for (const row of rows) {
+    lines.push(lineOf(widths.map((width, i) => rightAligned(row[i] ?? "", width))));
+  }
+  lines.push(rule("└", "┴", "┘"));
   return `${lines.join("\n")}\n`;
 }
+
+const rightAligned = (text: string, width: number): string =>
+  " ".repeat(width - widthOf(text)) + text;
 
 function centred(text: string, width: number): string {
   const spare = width - widthOf(text);
