@@ -17,6 +17,7 @@ export function authSettings(settings: Settings): AuthSettings {
     // 0 means etcd's default.
     ...(tokenTtlSec > 0 && { tokenTtlSec }),
   };
+
   if (kind === "jwt") return { ...common, jwt: jwtSettings(options) };
   if (kind === "simple" || kind === "") return common;
   throw settings.invalid("auth-token", "simple, or jwt with its options");
@@ -34,8 +35,10 @@ function jwtSettings(options: readonly string[]): JwtSettings {
   const given = new Map(options.map(pairOf));
   const unknown = [...given.keys()].find((name) => !optionNames.has(name));
   if (unknown !== undefined) throw invalid(`has no option ${unknown}`);
+
   const method = given.get("sign-method") ?? "";
   if (!isMethod(method)) throw invalid(`needs sign-method, one of ${jwtMethods.join(", ")}`);
+
   const publicKeyFile = given.get("pub-key");
   const privateKeyFile = given.get("priv-key");
   const isSecret = method.startsWith("HS");
@@ -44,8 +47,10 @@ function jwtSettings(options: readonly string[]): JwtSettings {
       isSecret ? "needs priv-key, the file with the secret" : "needs priv-key or pub-key",
     );
   }
+
   const ttlMs = parseDuration(given.get("ttl") ?? jwtTtlDefault);
   if (ttlMs === undefined || ttlMs < 1000) throw invalid("needs a ttl of one second or more");
+
   return {
     method,
     ttlSec: Math.floor(ttlMs / 1000),

@@ -30,6 +30,7 @@ export async function withStoredCertificates(
       (await store(directory, makeCertificate(hosts, Date.now(), tls.validYears)));
     return { ...tls, own };
   };
+
   const clients = [listen, ...(listeners.more ?? []).map(({ at }) => at)];
   const peers = listenPeers.map(({ address }) => address);
   return {

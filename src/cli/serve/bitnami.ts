@@ -16,15 +16,14 @@ const missesVolume = (dataDir: string, exists: (path: string) => boolean): boole
 
 interface ImportPlace {
   readonly settings: Pick<Settings, "isSet">;
-  /** Undefined outside the image. */
+  /** The container, or undefined outside the image. */
   readonly container: Container | undefined;
   readonly exists?: (path: string) => boolean;
 }
 
 /**
  * The next container would import etcd's old data again, so nobody would notice the loss at once.
- * @throws {ConfigError} for a new import that is neither in Bitnami's volume nor in another lasting
- *   place.
+ * @throws {ConfigError} for a new import outside Bitnami's volume and other persistent places.
  */
 export function checkBitnamiImport(
   config: Pick<ServeConfig, "dataDir" | "fromEtcd" | "isInPlace">,
@@ -33,9 +32,12 @@ export function checkBitnamiImport(
   if (config.fromEtcd === undefined || config.isInPlace) return;
   const dataDir = resolve(config.dataDir);
   if (!missesVolume(dataDir, exists) || isInUse(dataDir)) return;
-  if (container ? mountOf(container, dataDir)?.isAnonymous === false : settings.isSet("data-dir")) {
-    return;
-  }
+
+  const isPersistent = container
+    ? mountOf(container, dataDir)?.isAnonymous === false
+    : settings.isSet("data-dir");
+  if (isPersistent) return;
+
   throw new ConfigError(
     `--from-etcd would import into ${dataDir}, which is not in the volume ${volume}, so later writes would be lost with the container: set ETCD_DATA_DIR=${volume}/data, or name a directory on another volume`,
   );
@@ -51,6 +53,7 @@ export function* bitnamiWarnings(
   );
   const hasVolume = exists("/bitnami");
   if (!password && !environment.ALLOW_NONE_AUTHENTICATION && !hasVolume) return;
+
   const unlike = "unlike in Bitnami's image";
   if (password) {
     yield `${password} does not enable authentication, ${unlike}: anyone who can connect can read and write all keys, unless you have run "etcdctl user add root" and "etcdctl auth enable"`;
@@ -59,10 +62,12 @@ export function* bitnamiWarnings(
   if (!settings.isSet("listen-client-urls") && !isImage(environment)) {
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
   }
+
   const dataDir = resolve(dataDirOf(settings));
   if (missesVolume(dataDir, exists)) {
     yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/data, and convert existing data with ETCD_FROM_ETCD=${volume}/data`;
   }
+
   if (exists(configFile) && !settings.isSet("config-file")) {
     yield `${configFile} is not read, ${unlike}: name it in ETCD_CONFIG_FILE`;
   }

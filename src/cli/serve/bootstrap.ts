@@ -1,5 +1,4 @@
-// Determines the identity of a member before it starts, and imports the data of etcd if it is asked
-// to.
+// Determines the identity of a member before it starts, and imports etcd's data on request.
 
 import { lookup, resolveSrv } from "node:dns/promises";
 import { existsSync } from "node:fs";
@@ -39,9 +38,11 @@ export async function bootstrap(
   const peerUrls = texts(config.advertisePeerUrls);
   const members = await firstMembers(config, server);
   if (members === undefined) return undefined;
+
   // Unusable certificates must be found before the data of etcd are converted.
   const tls = tlsForCalls(config);
   await takeOver(config, { members, token, manager: server.manager });
+
   const planned = await planMember({ ...config, peerUrls, members, token, ...tls });
   if (planned.warning !== undefined) printWarning(planned.warning);
   return planned;
@@ -58,6 +59,7 @@ async function takeOver(
     warnOfIgnoredEtcdData(dataDir);
     return;
   }
+
   let reportedMs = systemClock.nowMs();
   const onProgress = (done: number, total: number): void => {
     if (systemClock.nowMs() - reportedMs < progressMs) return;
@@ -66,6 +68,7 @@ async function takeOver(
     printInfo(awaited);
     manager?.starting(awaited);
   };
+
   const { quota, turnedOff } = settings;
   const place = {
     name,
@@ -77,6 +80,7 @@ async function takeOver(
     onStatus: printInfo,
     onWarning: printWarning,
   };
+
   if (source === undefined || isInPlace) {
     const kept = "the original is kept in member.etcd";
     if (await importEtcdutlOutput(place)) {
@@ -89,6 +93,7 @@ async function takeOver(
     }
     return;
   }
+
   const { importEtcd } = await import("../../restore/fromEtcd.ts");
   const revision = await importEtcd({ ...place, source, members, token });
   printInfo(`imported ${source} at revision ${revision}`);
@@ -123,6 +128,7 @@ async function firstMembers(
       peerUrls: texts(member.peerUrls),
     }));
   }
+
   const onWaiting = (awaited: string): void => {
     printInfo(awaited);
     manager?.starting(awaited);

@@ -12,8 +12,8 @@ import type { ServerUrl } from "./urls.ts";
 
 export interface BootstrapFlags {
   /**
-   * Includes this member; each name occurs once. It may be empty for a member with data, which
-   * already knows the members. Invalid flags then only cause a warning.
+   * The initial members, including this one; each name occurs once. The list may be empty for a
+   * member with data, which already knows the members. Invalid flags then only cause a warning.
    */
   readonly initialCluster: readonly InitialMember[];
   /**
@@ -46,6 +46,7 @@ export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags
       "--from-etcd requires --initial-cluster-state=new, unless it names the data directory itself: a joining member receives its data from the leader",
     );
   }
+
   const hasData = isInUse?.(dataDir) || existsSync(etcdDatabaseIn(dataDir)) || isStaged(dataDir);
   const isJoining = !hasData && initialState === "existing";
   const start = hasData || (isInPlace && !isJoining) ? laterStart : firstStart;
@@ -81,6 +82,7 @@ function firstStart(settings: Settings, name: string, advertised: readonly Serve
 function laterStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
   const nothing = { initialCluster: [], discovery: {} };
   if (!settings.isChanged("initial-cluster")) return nothing;
+
   try {
     return { ...nothing, initialCluster: initialCluster(settings, name, advertised) };
   } catch (error) {

@@ -11,7 +11,7 @@ import { parseServerUrl, type ServerUrl } from "./urls.ts";
 export interface ClientSettings {
   readonly listen: Address;
   readonly listeners: ClientListeners;
-  /** As the user wrote them. */
+  /** The URLs of --listen-client-urls, as the user wrote them. */
   readonly urls: readonly string[];
 }
 
@@ -37,10 +37,12 @@ export function clientListeners(settings: Settings): ClientSettings {
       .list("listen-metrics-urls")
       .map((text) => listeningAt("listen-metrics-urls", text, "metrics")),
   ];
+
   const tls = tlsOf(settings, listening);
   const forClients = listening.filter((one) => one.serves !== "metrics");
   const main = forClients.find(({ at }) => at.path === undefined) ?? forClients[0];
   if (main === undefined) throw new ConfigError("--listen-client-urls must contain a URL");
+
   return {
     listen: main.at,
     urls: grpcUrls,
@@ -81,6 +83,7 @@ function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
 function keepAliveOf(settings: Settings): Pick<ClientListeners, "keepAlive"> {
   const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
   if (!flags.some((flag) => settings.isChanged(flag))) return {};
+
   const [afterMs, responseMsMax] = flags.map((flag) => settings.durationMs(flag));
   if (!afterMs || !responseMsMax || Math.min(afterMs, responseMsMax) <= 0) {
     return { keepAlive: { afterMs: Number.POSITIVE_INFINITY, responseMsMax: 0 } };
@@ -102,6 +105,7 @@ function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListe
   warnOfPlain(settings, listening);
   const secure = listening.find((one) => one.secure);
   if (secure === undefined) return undefined;
+
   const certFile = settings.text("cert-file");
   const keyFile = settings.text("key-file");
   if ((certFile === "") !== (keyFile === "")) {
@@ -113,6 +117,7 @@ function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListe
       `TLS key/cert (--cert-file, --key-file) must be provided for client url ${secure.text} with HTTPS scheme`,
     );
   }
+
   const trustedCaFile = settings.text("trusted-ca-file");
   const crlFile = settings.text("client-crl-file");
   const allowedHostname = settings.text("client-cert-allowed-hostname");
@@ -130,11 +135,11 @@ function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListe
 function warnOfPlain(settings: Settings, listening: readonly Listening[]): void {
   const hasCertificate = ["cert-file", "key-file", "auto-tls"].some((it) => settings.isChanged(it));
   const rule = clientRules.find((flag) => settings.isChanged(flag));
-  const effects = [
-    ...(hasCertificate ? ["it is served without the certificate"] : []),
-    ...(rule === undefined ? [] : [`--${rule} has no effect there`]),
-  ];
+  const effects: string[] = [];
+  if (hasCertificate) effects.push("it is served without the certificate");
+  if (rule !== undefined) effects.push(`--${rule} has no effect there`);
   if (effects.length === 0) return;
+
   // The metrics port serves no keys, and exists so that probes need no certificate.
   for (const { text } of listening.filter((one) => !one.secure && one.serves !== "metrics")) {
     settings.warnings.push(`the scheme of client URL ${text} is HTTP: ${effects.join(", and ")}`);

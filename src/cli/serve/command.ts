@@ -7,7 +7,7 @@ export interface ServerCommand {
   /** Flags of the server. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
-  /** Printed once the format of the log is known. */
+  /** Warnings to print once the format of the log is known. */
   readonly warnings?: readonly string[];
   /**
    * Set by `init` and `join`, whose messages are for people, not JSON. It is called just before the
@@ -31,16 +31,19 @@ export function serverCommand(
 ): ServerCommand | undefined {
   const [first, ...rest] = args;
   if (first === "serve") return { args: rest, environment };
+
   // This command never read variables, so the environment may contain those of another etcd.
   if (first === "member") {
     const warnings: string[] = [];
     const converted = serverArguments(rest, (warning) => warnings.push(warning));
     return { args: converted, environment: {}, warnings };
   }
-  const isMeant =
-    first?.startsWith("-") ??
-    Object.keys(environment).some((name) => flagOfVariable(name) !== undefined);
-  return isMeant ? { args, environment } : undefined;
+
+  const isForServer =
+    first === undefined
+      ? Object.keys(environment).some((name) => flagOfVariable(name) !== undefined)
+      : first.startsWith("-");
+  return isForServer ? { args, environment } : undefined;
 }
 
 /** Whether the line asks for the version. As in etcd, other flags are ignored then. */

@@ -10,10 +10,13 @@ const baseTables = { server: serverFlags, dev: devFlags };
 /** @param name a command, or a group. Each command of a group accepts the flags of the others. */
 export function flagsOfCommand(name: string): ServerFlagTable {
   const table: CommandTable<CommandRow> = serverCommands;
-  const tables = Object.entries(table).flatMap(([other, row]) =>
-    row.syntax === "server" && `${other} `.startsWith(`${name} `)
-      ? [row.baseFlags && baseTables[row.baseFlags], row.flags]
-      : [],
-  );
-  return Object.assign({}, ...tables);
+  const flags: ServerFlagTable = {};
+  for (const [other, row] of Object.entries(table)) {
+    const isSelected = other === name || other.startsWith(`${name} `);
+    if (row.syntax !== "server" || !isSelected) continue;
+
+    if (row.baseFlags) Object.assign(flags, baseTables[row.baseFlags]);
+    Object.assign(flags, row.flags);
+  }
+  return flags;
 }

@@ -11,7 +11,7 @@ import { serverFlags } from "./flags.ts";
 
 /** The settings in a file. */
 export interface FileSettings {
-  /** In the order of the file. */
+  /** The settings, in the order of the file. */
   readonly given: readonly FileSetting[];
   readonly warnings: readonly string[];
 }
@@ -20,7 +20,7 @@ export interface FileSetting {
   readonly flag: string;
   /** The key as written in the file, after its group and a dot. */
   readonly key: string;
-  /** Empty if the key has no value; the setting is then ignored. */
+  /** The value. It is empty if the key has none, and the setting is then ignored. */
   readonly text: string;
 }
 
@@ -92,6 +92,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
       warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
     }
   };
+
   const { errors, root } = parseYaml(path, readFile);
   for (const error of errors) {
     warnings.push(`${path}: line ${lineOf(error)}: ${tolerated[error.code]}`);
@@ -101,6 +102,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
     return { given, warnings };
   }
   if (!isRecord(root)) throw new ConfigError(`${path}: it must be a map of settings`);
+
   const visit = (written: string, name: string, value: unknown): void => {
     const key = written.toLowerCase();
     const group = own(groups, key);
@@ -114,6 +116,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
       throw new ConfigError(`${path}: ${key} must be a map`);
     }
   };
+
   for (const [written, value] of Object.entries(root)) {
     const key = written.toLowerCase();
     visit(written, own(otherKeys, key) ?? key, value);
@@ -162,6 +165,7 @@ function textOf(value: unknown, flag: string, subject: string): string {
   if (isNothing(value)) return "";
   if (Array.isArray(value) && !value.some(isRecord)) return value.map(String).join(",");
   if (typeof value !== "string") throw new ConfigError(`${subject} must be one value`);
+
   // A duration without a unit is in nanoseconds, as in Go.
   const nanoseconds = serverFlags[flag]?.kind === "duration" ? parseInteger(value) : undefined;
   return nanoseconds === undefined ? value : `${nanoseconds}ns`;

@@ -37,6 +37,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const command = args.slice(end + 1);
   const own = args.slice(0, end);
+
   // A path may contain a comma, so these values are not read as a list.
   const seedFiles = valuesByFlag(own, devFlags).get("seed")?.filter(Boolean) ?? [];
   const settings = new Settings(devFlags);
@@ -45,16 +46,19 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const empty = ["data-dir", "seed", "proxy", "chaos"].find((name) => line.get(name) === "");
   if (empty) throw new ConfigError(`--${empty} must not be empty`);
   readLine(settings, line);
+
   const isTemporary = command.length > 0;
   const hasStorageFlag = ["memory", "data-dir", "wal-dir"].some((name) => settings.isSet(name));
   const inMemory = hasStorageFlag ? settings.bool("memory") : isTemporary;
   const conflict = ["data-dir", "wal-dir"].find((name) => inMemory && settings.isSet(name));
   if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
+
   const members = settings.integer("members");
   const host = settings.text("host");
   if (isImage(environment) && !isTemporary && !settings.isSet("host")) {
     settings.warnings.push(devOnLoopback);
   }
+
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
@@ -63,7 +67,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),
-    // Otherwise an existing data directory keeps the members that it has.
+    // Without these flags, an existing data directory keeps the members that it has.
     ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
     ...(!inMemory && { dataDir: settings.text("data-dir") }),
     host,
@@ -76,7 +80,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   };
 }
 
-/** Half of the election timeout. */
+/** The longest simulated round trip is half of the election timeout. */
 const rttMsMax = 500;
 
 function scenarioOf(
@@ -91,6 +95,7 @@ function scenarioOf(
   if (settings.isSet("format") && !settings.isSet("seed")) {
     throw new ConfigError("--format requires --seed");
   }
+
   return {
     command,
     rttMs,
@@ -108,7 +113,7 @@ function proxyOf(settings: Settings, text: string): ProxyOptions {
   return { name, port: Number(port) };
 }
 
-/** As in etcd's local cluster. Further members get any free port. */
+/** The ports of etcd's local cluster. Further members get any free port. */
 const defaultPorts = [2379, 22379, 32379, 42379, 52379, 62379];
 
 function clientPorts(
@@ -118,6 +123,7 @@ function clientPorts(
 ): readonly number[] {
   const flag = "client-ports";
   if (!settings.isSet(flag)) return Array.from({ length: members }, (_, i) => defaults[i] ?? 0);
+
   const text = settings.text(flag);
   const ports = text.split(",").map(Number);
   const isValid = (port: number, i: number): boolean =>

@@ -16,9 +16,14 @@ export async function startDevCluster(
   print: Print,
 ): Promise<Cluster> {
   const { seedFiles, chaosSeed } = scenario;
-  const cluster = await (seedFiles.length === 0
-    ? Cluster.start(options)
-    : (await import("./devSeed.ts")).startSeeded(options, scenario, print));
+  let cluster: Cluster;
+  if (seedFiles.length === 0) {
+    cluster = await Cluster.start(options);
+  } else {
+    const { startSeeded } = await import("./devSeed.ts");
+    cluster = await startSeeded(options, scenario, print);
+  }
+
   try {
     // The dashboard can add members, whose links are then delayed.
     if (scenario.rttMs > 0 && !scenario.mayAddMembers) requireLinks("--rtt", cluster.members);
@@ -27,6 +32,7 @@ export async function startDevCluster(
     await cluster.close();
     throw isError(cause) ? new StartError(cause.message, { cause }) : cause;
   }
+
   if (chaosSeed !== undefined) void runChaos(cluster, chaosSeed, options.signal, print);
   return cluster;
 }
@@ -41,6 +47,7 @@ async function prepareNetwork(
     await cluster.faults.applied();
     print(`Simulating three regions with a round-trip time of ${rttMs} ms.`);
   }
+
   for (const options of proxies) {
     const { name, endpoints } = await cluster.proxy(options);
     print(`Proxy ${name}: ${endpoints.join()}`);

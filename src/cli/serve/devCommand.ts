@@ -23,13 +23,13 @@ export async function runWithCluster(
 ): Promise<number> {
   const finished = new AbortController();
   const cluster = await startDevCluster({ ...options, signal: finished.signal }, scenario, print);
+
   try {
     return await runProgram(scenario.command, variablesOf(cluster));
   } catch (error) {
     const { code } = Object(error);
-    print(
-      `cannot run ${JSON.stringify(scenario.command[0])}: ${code === "ENOENT" ? "command not found" : code}`,
-    );
+    const reason = code === "ENOENT" ? "command not found" : code;
+    print(`cannot run ${JSON.stringify(scenario.command[0])}: ${reason}`);
     return code === "ENOENT" ? exitCodes.notFound : exitCodes.notExecutable;
   } finally {
     finished.abort();
@@ -51,6 +51,7 @@ function runProgram(
 ): Promise<number> {
   const inherited = Object.entries(process.env).filter(([name]) => !otherCluster.test(name));
   const env = { ...Object.fromEntries(inherited), ...variables };
+
   // The cluster keeps running while the program cleans up.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
@@ -58,6 +59,7 @@ function runProgram(
       if (signal !== "SIGINT" || !isatty(0)) child.kill(signal);
     });
   }
+
   // Start it last, so that an early signal cannot leave it running without the cluster.
   const child = spawn(program, args, { env, stdio: "inherit" });
   return new Promise((resolve, reject) => {

@@ -21,6 +21,7 @@ export async function startSeeded(
   print: (line: string) => void,
 ): Promise<Cluster> {
   let cluster: Cluster | undefined;
+
   async function startWith(seeds: readonly Seed[]): Promise<Cluster> {
     cluster = await Cluster.start(options);
     // The first file to write a key determines its value.
@@ -32,18 +33,22 @@ export async function startSeeded(
     }
     return cluster;
   }
-  /** Recursive, because each snapshot must stay open until its keys are written. */
+
+  /** This is recursive, because each snapshot must stay open until its keys are written. */
   async function openNext(seeds: readonly Seed[]): Promise<Cluster> {
     const path = seedFiles[seeds.length];
     if (path === undefined) return await startWith(seeds);
+
     const add = (file: KeyFile): Promise<Cluster> => {
       for (const warning of file.warnings) print(`Warning: ${path}: ${warning}`);
       return openNext([...seeds, { path, file }]);
     };
-    return await (format === undefined && isSnapshot(path)
-      ? withSnapshot(path, print, (snapshot) => add(keyFileOf(snapshot.current())))
-      : add(await readKeyFile(path, { format })));
+    if (format === undefined && isSnapshot(path)) {
+      return await withSnapshot(path, print, (snapshot) => add(keyFileOf(snapshot.current())));
+    }
+    return await add(await readKeyFile(path, { format }));
   }
+
   try {
     return await openNext([]);
   } catch (cause) {

@@ -20,6 +20,7 @@ export function discoveryOf(settings: Settings): Discovery {
       'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", "discovery-endpoints" or "discovery-srv"',
     );
   }
+
   if (registry !== undefined) return { registry };
   if (domain === "") return {};
   return { srv: { domain, serviceName: settings.text("discovery-srv-name") } };
@@ -32,6 +33,7 @@ function registryOf(settings: Settings): RegistryAddress | undefined {
   if (token === "" || given === "") {
     throw new ConfigError("both --discovery-token and --discovery-endpoints must be set");
   }
+
   const endpoints = given.split(",").map((text) => text.trim());
   if (endpoints.includes("")) {
     throw new ConfigError("--discovery-endpoints must not contain empty endpoints");
@@ -47,6 +49,7 @@ function tlsOf(settings: Settings): RegistryAddress["tls"] {
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new ConfigError("--discovery-cert and --discovery-key must be set together");
   }
+
   const isVerified = !settings.bool("discovery-insecure-skip-tls-verify");
   const isWanted = !settings.bool("discovery-insecure-transport") || !isVerified;
   if (caFile === undefined && certFile === undefined && !isWanted) return undefined;
@@ -59,6 +62,7 @@ function credentialsOf(settings: Settings): RegistryAddress["credentials"] {
   if (given === "") return undefined;
   const password = settings.text("discovery-password");
   if (password !== "") return { user: given, password };
+
   const colon = given.indexOf(":");
   if (colon < 0) throw new ConfigError("--discovery-password is required with --discovery-user");
   return { user: given.slice(0, colon), password: given.slice(colon + 1) };

@@ -33,11 +33,13 @@ export function featureGates(settings: Settings): ReadonlyMap<string, boolean> {
     if (value === undefined) throw new ConfigError(`missing bool value for ${name}`);
     const isOn = parseBool(value);
     if (isOn === undefined) throw settings.invalid(flag, `true or false for ${name}`);
+
     given.set(name, isOn);
     if (use !== "served") {
       settings.warnings.push(`${settings.sourceOf(flag)}: ${name} is ignored: ${use}`);
     }
   }
+
   // Both checks are in the stage alpha.
   if (given.get("AllAlpha") === true) {
     for (const name of ["InitialCorruptCheck", "CompactHashCheck"]) {

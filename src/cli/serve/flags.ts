@@ -20,7 +20,7 @@ const uint64 = [0, 2 ** 64] as const;
 const { txnOpsMax, requestBytesMax } = defaultRequestLimits;
 const clientUrl = "http://localhost:2379";
 const peerUrl = "http://localhost:2380";
-/** etcd's limit. */
+/** The longest election timeout that etcd accepts. */
 export const electionMsMax = 50_000;
 
 const member = {
@@ -114,6 +114,7 @@ const tls = {
   "client-crl-file": flag("", "revocation list file for client certificates"),
   "client-cert-allowed-hostname": list("", "host names accepted in client certificates"),
   "auto-tls": flag(false, "use a self-signed certificate for client connections"),
+
   "peer-cert-file": flag("", "certificate file for peer connections"),
   "peer-key-file": flag("", "private key file for --peer-cert-file"),
   "peer-client-cert-file": flag("", "separate certificate file for outgoing peer connections"),
@@ -128,6 +129,7 @@ const tls = {
   }),
   "peer-auto-tls": flag(false, "use self-signed certificates for peer connections"),
   "self-signed-cert-validity": flag(1, "validity of self-signed certificates in years", [1, 1000]),
+
   "cipher-suites": list("", "allowed TLS 1.2 cipher suites, by their IANA names"),
   "tls-min-version": choice(tlsVersions, "minimum TLS version"),
   "tls-max-version": { ...choice(tlsVersions, "maximum TLS version"), fallback: "" },

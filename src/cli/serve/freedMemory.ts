@@ -31,7 +31,7 @@ export interface ProcessSample {
 
 export class TrimSchedule {
   readonly #initialBytes: number;
-  /** Since the process became idle. */
+  /** The lowest memory use since the process became idle. */
   #lowestBytes: number;
   #idleChecks = 0;
   #checksSinceTrim = 0;
@@ -41,15 +41,18 @@ export class TrimSchedule {
     this.#lowestBytes = initialBytes;
   }
 
-  /** Call it once per check. */
+  /** Must be called once per check, because it counts the checks. */
   isDue({ anonymousBytes: bytes, cores }: ProcessSample): boolean {
     // With a slow disk or a CPU limit, only the growth indicates a flood.
     const isIdle = cores <= idleCoresMax && bytes - this.#lowestBytes < grownBytesMin;
     this.#idleChecks = isIdle ? this.#idleChecks + 1 : 0;
     this.#lowestBytes = isIdle ? Math.min(this.#lowestBytes, bytes) : bytes;
+
     const followsLoad =
       this.#idleChecks >= trimmingChecks.first && this.#idleChecks <= trimmingChecks.last;
-    if (!followsLoad && ++this.#checksSinceTrim < checksBetweenTrimsMax) return false;
+    this.#checksSinceTrim++;
+    if (!followsLoad && this.#checksSinceTrim < checksBetweenTrimsMax) return false;
+
     this.#checksSinceTrim = 0;
     return bytes - this.#initialBytes >= grownBytesMin;
   }
@@ -63,11 +66,11 @@ const regrownBytesMin = 8 << 20;
 
 /** Trims near the memory limit of the process, whatever its load. */
 export class MemoryPressure {
-  /** At the last check. */
+  /** Whether the process was near its limit at the last check. */
   isNearLimit = false;
   nextCheckMs = pressureCheckMsMin;
   limitBytes: number;
-  /** Since the last trim. A process that really needs its memory is not trimmed again. */
+  /** The lowest use since the last trim, so that a process that needs its memory is left alone. */
   #lowestBytes = 0;
 
   constructor(limitBytes: number) {
@@ -81,6 +84,7 @@ export class MemoryPressure {
       checkEveryMs,
       Math.max(pressureCheckMsMin, freeBytes / floodBytesPerMs),
     );
+
     const isDue = this.isNearLimit && bytes - this.#lowestBytes >= regrownBytesMin;
     this.#lowestBytes = isDue ? bytes : Math.min(this.#lowestBytes, bytes);
     return isDue;
@@ -98,24 +102,32 @@ export function manageFreedMemory(
 ): void {
   keepFreedMemory();
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
+
   const limitBytes = (): number => memoryBudgetOf(1, configuredBytes).bytes;
   const pressure = new MemoryPressure(limitBytes());
   const schedule = new TrimSchedule(anonymousBytes());
+
   let cpuBefore = process.cpuUsage();
   let checkedMs = performance.now();
   const isScheduled = (bytes: number): boolean => {
     const elapsedMs = performance.now() - checkedMs;
     // A timer can fire slightly early.
     if (elapsedMs < checkEveryMs - pressureCheckMsMin) return false;
+
     const { user, system } = process.cpuUsage(cpuBefore);
-    [cpuBefore, checkedMs] = [process.cpuUsage(), performance.now()];
+    cpuBefore = process.cpuUsage();
+    checkedMs = performance.now();
     pressure.limitBytes = limitBytes();
     return schedule.isDue({ anonymousBytes: bytes, cores: (user + system) / 1_000 / elapsedMs });
   };
+
   let trim: AllocatorTrim | undefined;
   const check = async (): Promise<void> => {
     const bytes = anonymousBytes();
-    if ([isScheduled(bytes), pressure.isDue(bytes)].includes(true)) {
+    // Both calls update their state, so neither may be skipped.
+    const isDueBySchedule = isScheduled(bytes);
+    const isDueByPressure = pressure.isDue(bytes);
+    if (isDueBySchedule || isDueByPressure) {
       try {
         trim ??= loadAllocatorTrim();
         await trim(pressure.isNearLimit);
@@ -126,6 +138,7 @@ export function manageFreedMemory(
         );
       }
     }
+
     const untilScheduledMs = checkedMs + checkEveryMs - performance.now();
     setTimeout(check, Math.max(1, Math.min(pressure.nextCheckMs, untilScheduledMs))).unref();
   };

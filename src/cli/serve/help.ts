@@ -15,20 +15,26 @@ const table: CommandTable<CommandRow> = serverCommands;
 export function helpOf([first = "", ...rest]: readonly string[]): string {
   if (first === "dev") return devHelpText();
   if (/^(-|serve$|member$)/.test(first)) return serveHelpText();
+
   const [second] = splitOperands(rest, flagsOfCommand(first)).operands;
   const name = `${first} ${second}` in table ? `${first} ${second}` : first;
   const row = table[name];
   if (row?.syntax !== "server") return groupHelp({ tool: "quorlet", table, group: first });
+
+  const summary = wrap(`${row.summary}.`);
   const related = commandList({ table, group: name });
-  return [
-    `${wrap(`${row.summary}.`)}\n`,
+  const sections = [
+    `${summary}\n`,
     `Usage: ${usageOf(name)}\n`,
     `Example:\n  quorlet ${row.example}\n`,
     flagSection("Flags", row.flags),
-    ...(row.baseFlags ? ["Other flags are passed to the server; see quorlet serve --help.\n"] : []),
-    ...detailSections(name),
-    ...(related ? [`Related commands:\n${related}`] : []),
-  ].join("\n");
+  ];
+  if (row.baseFlags) {
+    sections.push("Other flags are passed to the server; see quorlet serve --help.\n");
+  }
+  sections.push(...detailSections(name));
+  if (related) sections.push(`Related commands:\n${related}`);
+  return sections.join("\n");
 }
 
 export const usageOf = (name: string): string =>
@@ -53,7 +59,7 @@ ${sections.join("\n")}`;
 export const devHelpText = (): string =>
   `${serverCommands.dev.summary}.\n\nUsage: quorlet dev [flags] [-- COMMAND]\n\nWith a command, the cluster runs in memory on free ports until the command\nexits. The command finds it through ETCDCTL_ENDPOINTS.\n\n${flagSection("Flags", devFlags)}`;
 
-/** Printed if there are no arguments. */
+/** The text that is printed if there are no arguments. */
 export const firstSteps = (
   quorlet: string,
 ): string => `No command was given. To start three members on this machine:

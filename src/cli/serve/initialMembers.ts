@@ -25,12 +25,14 @@ export function initialMembers(
     const parsed = parseServerUrl("initial-cluster", url);
     members.set(member, [...(members.get(member) ?? []), parsed]);
   }
+
   const own = members.get(name);
   if (own === undefined) {
     throw new ConfigError(
       `couldn't find local name "${name}" in the initial cluster configuration`,
     );
   }
+
   const all = [...members.values()].flat().map(({ text }) => text);
   const repeated = all.find((text, i) => all.indexOf(text) !== i);
   if (repeated !== undefined) {
@@ -41,6 +43,7 @@ export function initialMembers(
       `--initial-cluster has ${name}=${sorted(own)} but missing from --initial-advertise-peer-urls=${sorted(advertised)}`,
     );
   }
+
   return [...members].map(([member, peerUrls]) => ({ name: member, peerUrls }));
 }
 

@@ -15,7 +15,7 @@ const streams: Readonly<Record<string, "stdout" | "stderr">> = {
 
 export const isStream = (name: string): boolean => Object.hasOwn(streams, name);
 
-/** lumberjack's default for 0. */
+/** The megabytes that a `maxsize` of 0 stands for in lumberjack, etcd's rotation library. */
 const maxsizeDefault = 100;
 
 export function logOutputs(settings: Settings): LogOutputs {
@@ -23,6 +23,7 @@ export function logOutputs(settings: Settings): LogOutputs {
   if (names.length > 1 && names.includes("default")) {
     throw new ConfigError('multi logoutput for "default" is not supported yet');
   }
+
   const rotation = settings.bool("enable-log-rotation") ? rotationOf(settings) : undefined;
   const targets = names.map((name): LogTarget => {
     const stream = isStream(name) ? streams[name] : undefined;
@@ -31,6 +32,7 @@ export function logOutputs(settings: Settings): LogOutputs {
   if (rotation !== undefined && targets.filter((target) => "path" in target).length !== 1) {
     throw new ConfigError("--log-outputs requires a single file path with --enable-log-rotation");
   }
+
   return { targets, format: settings.choice("log-format") === "json" ? "json" : "text" };
 }
 
@@ -43,6 +45,7 @@ export function preferTextAtTerminal(settings: Settings): void {
     (target) => "stream" in target && process[target.stream].isTTY,
   );
   if (!isTerminal || settings.isSet("log-format")) return;
+
   settings.set("log-format", { text: "console", source: "--log-format" });
   if (!settings.isSet("log-level")) {
     settings.set("log-level", { text: "warn", source: "--log-level" });
@@ -53,6 +56,7 @@ function rotationOf(settings: Settings): LogRotation {
   const flag = "log-rotation-config-json";
   const given = parseRecord(settings.text(flag));
   if (given === undefined) throw settings.invalid(flag, "a JSON object");
+
   const number = (name: string): number => {
     const value = given[name] ?? 0;
     if (typeof value === "number" && Number.isInteger(value) && value >= 0) return value;
@@ -63,6 +67,7 @@ function rotationOf(settings: Settings): LogRotation {
     if (typeof value === "boolean") return value;
     throw settings.invalid(flag, `JSON whose ${name} is true or false`);
   };
+
   return {
     maxsize: number("maxsize") || maxsizeDefault,
     maxage: number("maxage"),

@@ -16,10 +16,12 @@ export function serverArguments(
   for (const needed of ["name", "data-dir", "initial-cluster"]) {
     if (!given.get(needed)) throw usageError(`quorlet member needs --${needed}`);
   }
+
   const cluster = given.get("initial-cluster") ?? "";
   const peerUrl = urlOf(cluster, given.get("name") ?? "");
   const listenPeer = given.get("listen-peer");
   const clientUrl = `http://${given.get("listen-client") ?? memberAliasFlags["listen-client"].fallback}`;
+
   const flags = new Map([
     ["initial-cluster-token", "quorlet-cluster"],
     ["log-level", "warn"],

@@ -17,6 +17,7 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
   const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));
   const secure = listen.find(({ isTls }) => isTls);
   warnOfPlain(settings, listen);
+
   // As in etcd, configured files have priority over created certificates.
   if (pair.certFile === undefined && settings.bool("peer-auto-tls")) {
     return { auto: true, ...ownValidity(settings), ...limits };
@@ -26,6 +27,7 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
       `cannot listen on TLS for ${addressText(secure.address)}: KeyFile and CertFile are not presented`,
     );
   }
+
   const client = bothOrNone(text("peer-client-cert-file"), text("peer-client-key-file"));
   const found = {
     ...pair,
@@ -42,12 +44,13 @@ export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): Mes
       `AllowedCN and AllowedHostname are mutually exclusive (cn=${found.allowedCn}, hostname=${found.allowedHostname})`,
     );
   }
+
   const given = Object.entries(found).filter(([, value]) => value !== undefined);
-  // A member that listens without TLS may still call others with TLS, for example if they are
-  // behind proxies.
+  // A member that listens without TLS may still dial others with TLS, such as behind proxies.
   const isNeeded =
     given.length > 0 || /\b(https|wss|unixs):/.test(settings.text("initial-cluster"));
   if (!isNeeded) return undefined;
+
   const skipAddressCheck = settings.bool("peer-skip-client-san-verification");
   return { ...Object.fromEntries(given), ...(skipAddressCheck && { skipAddressCheck }), ...limits };
 }
@@ -64,6 +67,7 @@ function warnOfPlain(settings: Settings, listen: readonly ServerUrl[]): void {
     "peer-auto-tls",
   ].filter((it) => settings.isChanged(it));
   if (flags.length === 0) return;
+
   const names = flags.map((flag) => `--${flag}`).join(", ");
   for (const { text } of listen.filter(({ isTls }) => !isTls)) {
     settings.warnings.push(`the scheme of peer URL ${text} is HTTP: it is served without ${names}`);

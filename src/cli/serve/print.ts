@@ -22,9 +22,11 @@ function print(stream: NodeJS.WriteStream, level: string, text: string): void {
     stream.write(`${level === "info" ? "" : "quorlet: "}${printable(text)}\n`);
     return;
   }
+
   const ts = new Date().toISOString();
   for (const msg of text.split("\n").filter((line) => line !== "")) {
-    stream.write(escapeLine(`${JSON.stringify({ level, ts, caller: "quorlet", msg })}\n`));
+    const record = JSON.stringify({ level, ts, caller: "quorlet", msg });
+    stream.write(escapeLine(`${record}\n`));
   }
 }
 
@@ -38,7 +40,7 @@ export const printError = (text: string): void => print(process.stderr, "error",
  */
 export function printReady(endpoints: string, nextSteps?: string): void {
   const ready = `ready ETCDCTL_ENDPOINTS=${withTunnelsLast(endpoints)}`;
-  const parts = [ready, ...(nextSteps ? [nextSteps] : [])];
+  const parts = nextSteps ? [ready, nextSteps] : [ready];
   const text = (process.stdout.isTTY ? parts : parts.toReversed()).join("\n\n");
   process.stdout.write(`${printable(text)}\n`);
 }

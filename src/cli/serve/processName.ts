@@ -25,11 +25,13 @@ function shown(arg: string, i: number, args: readonly string[]): string {
 function setTitle(name: string): void {
   if (hasTitle) return;
   hasTitle = true;
+
   // The title replaces the command line, in which scripts also search for flags, and cannot be
   // longer than it. The absolute path in `process.argv` would therefore cut off the last flags.
   if (process.platform === "darwin") {
     process.title = [name, ...process.argv.slice(2).map(shown)].join(" ");
   }
+
   if (process.platform !== "linux") return;
   try {
     const typed = readFileSync("/proc/self/cmdline", "utf8").split("\0");

@@ -32,7 +32,7 @@ export interface ServeConfig extends MemberOptions, BootstrapFlags {
   readonly advertisePeerUrls: readonly ServerUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly log: LogOutputs;
-  /** One line each, for the log. */
+  /** The warnings to log, of one line each. */
   readonly warnings: readonly string[];
 }
 
@@ -45,6 +45,7 @@ export function serveConfig(
   settings: Settings = gatherSettings(sources),
 ): ServeConfig {
   checkPlacement(settings);
+
   const name = settings.text("name");
   const listenPeers = urls(settings, "listen-peer-urls");
   const clients = clientListeners(settings);
@@ -52,6 +53,7 @@ export function serveConfig(
   const dataDir = dataDirOf(settings);
   const { walDir, storeEngine, ...shared } = sharedOptions(settings);
   const log = logOutputs(settings);
+
   return Object.freeze({
     name,
     dataDir,
@@ -112,15 +114,15 @@ function urls(settings: Settings, flag: string): readonly ServerUrl[] {
 function advertisedPeers(settings: Settings): readonly ServerUrl[] {
   const flag = "initial-advertise-peer-urls";
   const found = urls(settings, flag);
-  // Only their directories guarantee mutual TLS on both ports.
-  if (
-    texts(found).some(isTunnelUrl) &&
-    !settings.sourceOf("peer-cert-file").endsWith("member.json")
-  ) {
+
+  // Only the directories of init and join guarantee mutual TLS on both ports.
+  const isFromInitOrJoin = settings.sourceOf("peer-cert-file").endsWith("member.json");
+  if (texts(found).some(isTunnelUrl) && !isFromInitOrJoin) {
     throw new ConfigError(
       `--${flag}: only a member of init or join can have a tunnel: use their flag --tunnel`,
     );
   }
+
   warnOfWildcards(settings, flag, texts(found));
   return found;
 }
@@ -137,6 +139,7 @@ function advertisedClients(settings: Settings, listen: readonly string[]): reado
       "--advertise-client-urls is required when --listen-client-urls is set explicitly",
     );
   }
+
   const found = settings.isSet(flag) ? texts(urls(settings, flag)) : listen;
   warnOfWildcards(settings, flag, found);
   return found;
@@ -165,6 +168,7 @@ function timingOf(settings: Settings): MemberTiming {
       `--election-timeout[${electionMs}ms] is too long, and should be set less than ${electionMsMax}ms`,
     );
   }
+
   return { tickMs, electionTicks: Math.floor(electionMs / tickMs), heartbeatTicks: 1 };
 }
 

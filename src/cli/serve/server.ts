@@ -59,6 +59,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
     process.exitCode = await runWithCluster(config, scenario, printError);
     return;
   }
+
   const { startDevCluster } = await import("./devCluster.ts");
   const { manager, shutdown } = asServer();
   const exitIfAllFailed = async (): Promise<void> => {
@@ -69,6 +70,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
       await cluster.close().finally(() => shutdown.exit());
     }
   };
+
   const starting = startDevCluster(
     {
       ...admittingCheck(config),
@@ -82,11 +84,13 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
     scenario,
     printInfo,
   );
+
   shutdown.closes(async () => {
     const cluster = await starting.catch(() => undefined);
     await cluster?.drain();
     await cluster?.close();
   });
+
   try {
     const cluster = await starting;
     manageFreedMemory(config.memoryBudgetBytes, printWarning);
@@ -106,19 +110,23 @@ async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand):
   if (container) await chooseDirectories(settings, container);
   const secured = await openSecured(settings);
   if (finishSetup !== undefined) preferTextAtTerminal(settings);
+
   const config = serveConfig(sources, settings);
   setDefaultProxy(config.settings.proxy);
   checkBitnamiImport(config, { settings, container });
+
   if (config.log.format === "json" && finishSetup === undefined) printAsJson();
   for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
   for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);
   if (isImage(environment) && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
+
   const server = asServer();
   const { signal } = server.shutdown;
   const enrollment = await secured?.prepare(config, signal).catch((error) => {
     if (!signal.aborted) throw error;
   });
   if (signal.aborted) return;
+
   const planned = secured?.planned ?? (await bootstrap(config, server));
   if (planned === undefined) return;
   await runSolo(
@@ -142,6 +150,7 @@ async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand):
 async function openSecured(settings: Settings): Promise<SecuredMember | undefined> {
   const dataDir = dataDirOf(settings);
   if (!(await isSecured(dataDir))) return undefined;
+
   // The default depends on the name, which the stored settings replace.
   settings.set("data-dir", { text: dataDir, source: settings.sourceOf("data-dir") });
   const { SecuredMember } = await import("../setup/securedMember.ts");
@@ -154,6 +163,7 @@ function logFeeds(
   { shutdown }: Server,
 ): Pick<SoloOptions, "newLogFeed"> {
   if (settings.logLevel === "silent") return {};
+
   for (const target of log.targets) {
     if (!("path" in target)) continue;
     try {
@@ -163,6 +173,7 @@ function logFeeds(
       throw new StartError(`the log cannot be written: ${reason}`, { cause: error });
     }
   }
+
   const writer = new LogWriter(log);
   process.on("SIGUSR1", () => writer.reopenFiles());
   shutdown.beforeExit = () => writer.stop();
@@ -180,6 +191,7 @@ function asServer(): Server {
     const reason = "the working directory no longer exists: change to another directory and retry";
     throw new StartError(reason, { cause: error });
   }
+
   nameProcess();
   process.on("SIGUSR1", requestLogReopen);
   const manager = findServiceManager(process.env, { onWarning: printError });
@@ -206,16 +218,17 @@ interface SoloServer extends Server {
 
 async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> {
   const { manager, shutdown, secured, finishSetup } = server;
-  const waiting = awaited(options);
+  const waiting = describeWait(options);
   const member = new SoloMember({
     ...options,
     listeners: withHealthSocket(options.listeners ?? {}),
     onWaiting: (awaited) => manager?.starting(awaited),
     onMember: (notice) => {
       report(notice);
-      // Exit, so that a service manager notices the failure.
+
       const { kind } = notice;
       const status = member.isExcluded ? excludedStatus : 1;
+      // Exit, so that a service manager notices the failure.
       if (kind === "failed") void member.close().then(() => shutdown.exit(status));
       // Exit without an error, so that the member is not restarted.
       if (kind === "removed") {
@@ -226,22 +239,26 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
       }
     },
   });
+
   shutdown.closes(async () => {
     if (server.beforeStop) await server.beforeStop();
     await member.close();
   });
+
   try {
     await member.start();
     manageFreedMemory(options.settings?.memoryBudgetBytes, printWarning);
     await secured?.onStarted();
     printMember(member, options, waiting);
     await member.acceptsClients();
+
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);
     const nextSteps = await member
       .leaderKnown()
       .then(() => secured?.untilReady())
       .then(() => finishSetup?.())
       .finally(() => clearTimeout(timer));
+
     member.logReady();
     printReady(member.clientUrls.join().replace(/(?<=^|,)http:\/\//g, ""), nextSteps);
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
@@ -269,6 +286,7 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
       [name, id.toString(16), peerUrls.join(), clientUrls.join()],
     ]),
   );
+
   printInfo("");
   printInfo(`Data: ${dataDir}`);
   const pageUrl = clientUrls.find((url) => !isTunnelUrl(url));
@@ -278,7 +296,7 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
 }
 
 /** Must be called before the member creates its data directory. */
-function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
+function describeWait({ self, seed, dataDir, forceAlone }: SoloOptions): string {
   if (forceAlone === true) return "Continuing alone: all other members are removed.";
   if (self.joined === true) return "Joining the cluster and waiting for a leader.";
   if (!hasAllInitialMembers(seed)) return "Waiting for a leader.";
@@ -289,16 +307,16 @@ function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
 }
 
 function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptions): void {
-  const rows = cluster.members.map(({ name, id, peerUrl, endpoint, role }) => [
-    name,
-    id.toString(16),
-    ...(transport === "ws" ? [peerUrl ?? ""] : []),
-    `http://${endpoint}`,
-    role,
-  ]);
+  const rows = cluster.members.map(({ name, id, peerUrl, endpoint, role }) => {
+    const row = [name, id.toString(16)];
+    if (transport === "ws") row.push(peerUrl ?? "");
+    row.push(`http://${endpoint}`, role);
+    return row;
+  });
   const peerColumn = transport === "ws" ? ["PEER URL"] : [];
   printInfo(table([["NAME", "ID", ...peerColumn, "CLIENT URL", "ROLE"], ...rows]));
   printInfo("");
+
   printInfo(
     dataDir === undefined ? "Data: in memory (lost when this process exits)." : `Data: ${dataDir}`,
   );
@@ -316,16 +334,16 @@ function report({ name, kind, reason }: MemberNotice): void {
   } else if (kind === "removed") {
     printError(`member ${name} is no longer in the cluster: ${reason}`);
   } else {
-    printError(
-      `member ${name} ${kind === "down" ? "is down" : "has failed and will not be restarted"}: ${reason}`,
-    );
+    const state = kind === "down" ? "is down" : "has failed and will not be restarted";
+    printError(`member ${name} ${state}: ${reason}`);
   }
 }
 
 /** Scripts that call the program `etcd` read the first line. */
 function printVersions(): void {
   const lines = [`quorlet Version: ${release()}`, `etcd Version: ${etcdVersion}`];
-  console.log((programName(process.argv) === "etcd" ? lines.toReversed() : lines).join("\n"));
+  if (programName(process.argv) === "etcd") lines.reverse();
+  console.log(lines.join("\n"));
 }
 
 /** @param line the arguments after the name of the program. */
@@ -336,6 +354,7 @@ export async function runServer(line: readonly string[]): Promise<void> {
   const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
+
   const isDev = args[0] === "dev";
   try {
     if (requestsVersion(args)) printVersions();
@@ -375,9 +394,11 @@ async function dispatch(args: readonly string[]): Promise<void> {
     process.exitCode = 1;
     return;
   }
+
   if (word === "__complete") return runBench([word, ...rest.slice(1)]);
   const handler = handlers[word];
   if (handler !== undefined) return handler(rest);
+
   const { runSetup } = await import("../setup/run.ts");
   const member = await runSetup(word, rest);
   if (member !== undefined) await runServe(member);

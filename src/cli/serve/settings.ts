@@ -18,7 +18,7 @@ export interface SettingSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** @throws if the file does not exist. */
   readonly readFile: (path: string) => Uint8Array;
-  /** Whether the directory contains the data of a member. Default: never. */
+  /** Whether the directory contains the data of a member. By default, none does. */
   readonly isInUse?: (dataDir: string) => boolean;
 }
 
@@ -74,7 +74,7 @@ export class Settings {
     return value;
   }
 
-  /** For settings whose value 0 means the default, as in etcd. */
+  /** Reads a setting whose value 0 means the default, as in etcd. */
   integerOrDefault(name: string): number {
     return this.integer(name) || Number(this.flag(name).fallback);
   }
@@ -142,9 +142,11 @@ export class Settings {
   validate(): void {
     for (const [name, { kind, status, help }] of Object.entries(this.#flags)) {
       if (!this.isChanged(name)) continue;
+
       if (kind === "bool") this.bool(name);
       if (kind === "integer") this.integer(name, anyInteger);
       if (kind === "duration") this.durationMs(name);
+
       const source = this.sourceOf(name);
       if (status === "unsupported") throw new ConfigError(`${source} is not supported: ${help}`);
       if (status === "ignored") this.warnings.push(`${source} is ignored: ${help}`);
@@ -160,6 +162,7 @@ export function gatherSettings({ args, environment, readFile }: SettingSources):
   const settings = new Settings(serverFlags);
   const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
   const variables = variablesOf(environment);
+
   const path = line.get("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path !== "") {
     settings.set("config-file", { text: path, source: "--config-file" });
@@ -169,6 +172,7 @@ export function gatherSettings({ args, environment, readFile }: SettingSources):
     readEnvironment(settings, variables, line);
     readLine(settings, line);
   }
+
   settings.validate();
   return settings;
 }
@@ -190,13 +194,15 @@ function warnOfOthers(
   line: ReadonlyMap<string, string>,
   variables: readonly Variable[],
 ): void {
-  const others = [
-    ...[...line.keys()].map((name) => ({ name, text: `--${name}` })),
-    ...variables.flatMap(({ name, flag }) => (flag ? [{ name: flag, text: name }] : [])),
-  ].filter(({ name }) => name !== "config-file");
-  if (others.length > 0) {
-    const texts = others.map(({ text }) => text).join(", ");
-    settings.warnings.push(`with a configuration file, these are ignored: ${texts}`);
+  const ignored = [...line.keys()]
+    .filter((name) => name !== "config-file")
+    .map((name) => `--${name}`);
+  for (const { name, flag } of variables) {
+    if (flag && flag !== "config-file") ignored.push(name);
+  }
+
+  if (ignored.length > 0) {
+    settings.warnings.push(`with a configuration file, these are ignored: ${ignored.join(", ")}`);
   }
 }
 
@@ -218,7 +224,7 @@ export function readLine(settings: Settings, line: ReadonlyMap<string, string>):
 interface Variable {
   readonly name: string;
   readonly text: string;
-  /** undefined if etcd has no such setting. */
+  /** The flag that the variable sets, or undefined if etcd has no such setting. */
   readonly flag: string | undefined;
 }
 
@@ -252,6 +258,7 @@ function readEnvironment(
       settings.set(flag, { text, source: name });
     }
   }
+
   // Kubernetes sets such variables for a service named etcd, and images for their version.
   if (others.length > 0) {
     settings.warnings.push(`ignoring unrecognized environment variables: ${others.join(", ")}`);

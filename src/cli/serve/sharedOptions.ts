@@ -53,11 +53,13 @@ function autoCompactionOf(settings: Settings): AutoCompaction | undefined {
       `unknown auto-compaction-mode "${mode}": it must be periodic or revision`,
     );
   }
+
   const count = /^\+?\d+$/.test(retention) ? Number(retention) : undefined;
   const ms = count === undefined ? parseDuration(retention) : count * hourMs;
   if (ms === undefined || ms < 0 || !Number.isSafeInteger(count ?? 0)) {
     throw settings.invalid(flag, "a number of hours or revisions, or a duration such as 30m");
   }
+
   if (ms === 0) return undefined;
   return mode === "periodic"
     ? { mode, periodMs: ms }
@@ -71,6 +73,7 @@ function requestLimits(settings: Settings): RequestLimits {
     const source = settings.sourceOf("max-request-bytes");
     settings.warnings.push(`${source}: requests above ${requestBytesMax} bytes are rejected`);
   }
+
   const txnOpsMax = Math.min(settings.integer("max-txn-ops"), Number.MAX_SAFE_INTEGER);
   return { txnOpsMax, requestBytesMax };
 }
@@ -81,13 +84,14 @@ function memoryBudget(settings: Settings): number {
   throw settings.invalid("memory-budget-bytes", `0, or at least ${configuredBytesMin} (128 MiB)`);
 }
 
-/** etcd's minimum. */
+/** The shortest interval that etcd allows. */
 const watchProgressMsMin = 100;
 
 function watchProgress(settings: Settings): number {
   const flag = "watch-progress-notify-interval";
   const ms = settings.durationMs(flag);
   if (ms >= watchProgressMsMin) return ms;
+
   const source = settings.sourceOf(flag);
   settings.warnings.push(`${source} is below ${watchProgressMsMin}ms, which is used instead`);
   return watchProgressMsMin;

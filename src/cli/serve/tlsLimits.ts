@@ -18,6 +18,7 @@ export function tlsLimits(settings: Settings): TlsLimits {
   const minVersion = versionOf(settings, "tls-min-version");
   const maxVersion = versionOf(settings, "tls-max-version");
   const cipherSuites = settings.list("cipher-suites");
+
   if (minVersion !== undefined && maxVersion !== undefined && minVersion > maxVersion) {
     const min = settings.text("tls-min-version");
     const max = settings.text("tls-max-version");
@@ -31,6 +32,7 @@ export function tlsLimits(settings: Settings): TlsLimits {
     );
   }
   checkCiphers(cipherSuites);
+
   return {
     ...(cipherSuites.length > 0 && { cipherSuites }),
     // TLS 1.2 is the minimum anyway.
@@ -51,6 +53,7 @@ function checkCiphers(names: readonly string[]): void {
 function versionOf(settings: Settings, flag: string): TlsVersion | undefined {
   const text = settings.text(flag);
   if (text === "") return undefined;
+
   const version = versions.get(text);
   if (version === undefined) {
     throw new ConfigError(

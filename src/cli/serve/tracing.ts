@@ -6,6 +6,7 @@ import type { Settings } from "./settings.ts";
 
 export function tracingOf(settings: Settings): TracingSettings | undefined {
   if (!settings.bool("enable-distributed-tracing")) return undefined;
+
   const samplesPerMillion = settings.integer("distributed-tracing-sampling-rate", [0, 1_000_000]);
   const address = settings.text("distributed-tracing-address");
   const url = collectorUrl(address);
@@ -16,6 +17,7 @@ export function tracingOf(settings: Settings): TracingSettings | undefined {
     );
     return undefined;
   }
+
   return {
     url,
     serviceName: settings.text("distributed-tracing-service-name"),
@@ -28,5 +30,5 @@ export function tracingOf(settings: Settings): TracingSettings | undefined {
 function collectorUrl(address: string): string | undefined {
   const [, scheme = "http", rest = ""] =
     /^(?:(https?):\/\/|dns:\/\/\/)?(.*?)\/?$/.exec(address) ?? [];
-  return parseAddress(rest) && `${scheme}://${rest}`;
+  return parseAddress(rest) ? `${scheme}://${rest}` : undefined;
 }

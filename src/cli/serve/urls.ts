@@ -9,7 +9,7 @@ import { ConfigError } from "./configError.ts";
 const schemes = ["http", "https", "ws", "wss"] as const;
 
 export interface ServerUrl {
-  /** As the user wrote it, since ids are computed from this text. */
+  /** The URL as the user wrote it, since IDs are computed from this text. */
   readonly text: string;
   readonly address: Address;
   readonly isTls: boolean;
@@ -26,10 +26,12 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
     const { host, path, isTls } = socket;
     return { text, address: { host, port: 0, path }, isTls };
   }
+
   if (flagsWithTunnels.includes(flag) && isPublishedTunnel(text)) {
     const { address } = parseServerUrl("initial-cluster", text.slice(tunnelPrefix.length));
     return { text, address, isTls: true };
   }
+
   const origin = flagsWithPaths.includes(flag) ? withoutPath(text) : text;
   const [, scheme = "", rest = ""] = /^([a-z]+):\/\/([^/]*)\/?$/i.exec(origin) ?? [];
   const known = schemes.find((one) => one === scheme.toLowerCase());
@@ -40,6 +42,7 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
         : `--${flag}: URL scheme must be http, https, ws, wss, unix or unixs: ${text}`,
     );
   }
+
   const address = parseAddress(rest);
   if (address === undefined) {
     throw new ConfigError(`--${flag}: URL address does not have the form "host:port": ${text}`);
