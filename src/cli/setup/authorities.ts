@@ -34,6 +34,7 @@ async function statusOf(local: LocalMember): Promise<RotationStatus> {
 export async function rotateAuthorities(local: LocalMember, settings: Settings): Promise<void> {
   const overlapMs = lifetimeMs(settings, "overlap", 0);
   const deadlineMs = performance.now() + lifetimeMs(settings, "timeout");
+
   let status = await statusOf(local);
   if (status.phase === Phase.overlap) {
     // Repeating the command of an interrupted rotation is not an error.
@@ -42,14 +43,17 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
     }
     return printInfo(`No new rotation was started.\n${describe(local, status)}`);
   }
+
   if (status.phase < Phase.overlap) printInfo("Resuming the last rotation, with its overlap.");
   else await local.request("ca-rotate", { overlapMs });
+
   let report = "";
   do {
     try {
       status = await statusOf(local);
       const isDue = status.phase === Phase.overlap && Number(status.overlapEndsMs) <= Date.now();
       if (status.phase >= Phase.overlap && !isDue) return printInfo(describe(local, status));
+
       const previous = report;
       report = obstacles(status).join("\n");
       const hasChanged = report !== previous && report !== "";
@@ -61,6 +65,7 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
     }
     await sleep(pollMs);
   } while (performance.now() < deadlineMs);
+
   throw new StartError(
     `the rotation is not complete, and the old CAs are still accepted.\n${report}\nIt continues automatically. To check it, run:\n  ${command(local, "status")}`,
   );
@@ -101,6 +106,7 @@ function describe(local: LocalMember, status: RotationStatus): string {
   } else {
     lines.push(`The cluster accepts only CA generation ${generation}.`);
   }
+
   lines.push(...obstacles(status));
   if (isExposed) {
     lines.push(

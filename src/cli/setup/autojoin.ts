@@ -31,20 +31,22 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   const group = groupOf(settings);
   // Invalid flags must be reported before the wait for other members.
   const { peerUrls } = validateFlags(local, line).member.urls;
-  for (const flag of ["wal-dir", "force-new-cluster", "arbiter"].filter((one) =>
-    settings.isSet(one),
-  )) {
-    throw usageError(`${settings.sourceOf(flag)} cannot be used with autojoin`);
+  const conflict = ["wal-dir", "force-new-cluster", "arbiter"].find((flag) => settings.isSet(flag));
+  if (conflict !== undefined) {
+    throw usageError(`${settings.sourceOf(conflict)} cannot be used with autojoin`);
   }
+
   if (group.platform instanceof SharedDirectory && group.ordinal === 0) {
     await group.platform.publish(settings.integer("size"));
   }
   if (settings.isSet("secret-file")) group.coordination.readKey();
+
   const recovery = group.ordinal === 0 ? autojoinRecovery(line, process.env) : undefined;
-  // Only one member does this, so that no two make the same change at once.
+  // Only member 0 applies --production, so that no two members make the same change at once.
   const isProduction = wantsProduction(line) && group.ordinal === 0;
   const container = { local, group, recovery, reporter };
   await checkNotMoved(container, peerUrls, settings.text("move-from"));
+
   const resizer = new Resizer(container);
   const currentToken = tokenSource(local);
   let isPrepared = false;
@@ -54,10 +56,12 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
     if (question === "members") return local.currentMembers();
     if (question === "authorities") return exportBundle(local);
     if (question !== "token") throw new Error("unknown request");
+
     const listed = await local.currentMembers();
     await resizer.checkCluster(listed);
     return { ...listed, token: await currentToken() };
   });
+
   const { args, environment } = await prepare(container, line);
   isPrepared = true;
   void resizer.run();
@@ -76,14 +80,17 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
     const args = flags.map(([flag, text]) => `--${flag}=${text}`);
     return parseSetupLine(name, [...args, ...more], process.env);
   };
+
   // Waiting cannot repair a volume that is damaged or has a newer format.
   await stateOf(local);
   await local.phase();
+
   const step = await retry(() => nextStep(container));
   if (step.kind === "restart") {
     if (recovery) printInfo("This member has data, so --from-backup is not used.");
     return joinMember(local, lineOf("join"));
   }
+
   if (step.kind === "join") {
     if ((await local.phase()) === "removed") await discardRemoved(container, step.listed);
     if (local.hasRecord) await local.update({ historyId: undefined });
@@ -92,10 +99,12 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
     const replace = lost ? [`--replace=${lost.id}`] : [];
     return joinMember(local, lineOf("join", [step.token, ...replace]));
   }
+
   printInfo("No other member has data: creating the cluster.");
   const request = (await local.actionFor("autojoin")) === "adopt" ? undefined : recovery;
   const command = await initMember(local, lineOf("init"), request);
   await local.update({ historyId: undefined });
+
   const { clusterId = (await local.record()).firstStart?.clusterId } = await stateOf(local);
   // The records precede the first write, after which the volume can be lost at any moment.
   await retry(async () => {
@@ -109,7 +118,8 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
 async function retry<T>(attempt: () => Promise<T>): Promise<T> {
   const restoreSignals = exitOnSignal();
   const warning = new RepeatedWarning(printWarning);
-  for (; ; await sleep(retryMs)) {
+
+  for (;;) {
     try {
       const result = await attempt();
       restoreSignals();
@@ -117,5 +127,6 @@ async function retry<T>(attempt: () => Promise<T>): Promise<T> {
     } catch (error) {
       warning.failed(`waiting: ${reasonOf(error)}`);
     }
+    await sleep(retryMs);
   }
 }

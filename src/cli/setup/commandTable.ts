@@ -8,7 +8,7 @@ const directory = { "data-dir": flag("", "data directory of the member on this h
 
 const proxy = { "http-proxy": flag("", "URL of an outgoing proxy, or env to use HTTPS_PROXY") };
 
-/** For `credentials` without a data directory. The ETCDCTL_ variables can also set them. */
+/** The flags of `credentials` without a data directory. ETCDCTL_ variables can also set them. */
 export const connectionFlags = {
   credentials: flag("", "connect with a directory from quorlet credentials, instead of --data-dir"),
   endpoints: flag("", "comma-separated member addresses, instead of --data-dir"),

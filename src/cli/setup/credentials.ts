@@ -37,10 +37,8 @@ interface Issued {
 }
 
 export async function writeCredentials(line: SetupLine): Promise<void> {
-  const {
-    settings,
-    operands: [name = ""],
-  } = line;
+  const { settings } = line;
+  const [name = ""] = line.operands;
   if (!isClientName(name)) {
     throw usageError(
       `NAME must have 1 to 64 printable characters; received ${JSON.stringify(name)}`,
@@ -50,6 +48,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   // An unset variable in a script must not grant all keys.
   if (prefix === "") throw usageError("--prefix must not be empty");
   if (prefix && name === "root") throw usageError("--prefix cannot restrict the user root");
+
   const chosen = chosenEndpoints(line);
   const files = new CredentialFiles(required(settings, "out"));
   const order = {
@@ -61,6 +60,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   const { endpoints, user } = isRemote(line)
     ? await withRemote(line, (remote) => issueRemotely(remote, order, files))
     : await issueLocally(new LocalMember(settings.text("data-dir")), order, files);
+
   if (chosen !== undefined) {
     await files.chooseEndpoints(chosen);
   } else if (!(await files.saveEndpoints(endpoints)) && files.endpoints !== endpoints) {
@@ -68,6 +68,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       `${files.path} keeps its own endpoints; to list the members' URLs, delete its file "endpoints" and repeat the command`,
     );
   }
+
   if (user.isUnknownUser === true) {
     const when = user.isAuthEnabled === false ? " once authentication is enabled" : "";
     printWarning(
@@ -79,6 +80,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
       "etcd's clients cannot use the tunnel+ endpoints: give them a member's client port, or run quorlet gateway start",
     );
   }
+
   printVariables(files.path);
 }
 
@@ -86,6 +88,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
 function chosenEndpoints({ given }: SetupLine): string | undefined {
   const text = given.get("out-endpoints");
   if (text === undefined) return undefined;
+
   const urls = text.split(",").map((one) => (parseAddress(one) ? `https://${one}` : one));
   if (urls.every(isHttpsUrl)) return urls.join();
   throw usageError(
@@ -95,7 +98,10 @@ function chosenEndpoints({ given }: SetupLine): string | undefined {
 
 async function grant(remote: RemoteCredentials, name: string, prefix: string): Promise<void> {
   // Standard output has only the variables, for `eval`.
-  const report = (text: string): void => void process.stderr.write(`${escapeControls(text)}\n`);
+  const report = (text: string): void => {
+    process.stderr.write(`${escapeControls(text)}\n`);
+  };
+
   const hasCertificates = listOf((await remote.call("List", { name })).certificates)
     .map(fieldsOf)
     .some((one) => one.name === name && !one.revoked && Number(one.expiresMs) > Date.now());
@@ -112,6 +118,7 @@ async function issueRemotely(
   const fingerprints = listOf((await remote.call("Authorities")).fingerprints);
   checkReplaceable(files, order.name, (fingerprint) => fingerprints.includes(fingerprint));
   if (prefix) await grant(remote, order.name, prefix);
+
   const { credentials, endpoints, response } = await remote.obtain("Issue", { ...order });
   await files.write(credentials);
   return { endpoints, user: response };
@@ -126,6 +133,7 @@ async function issueLocally(
   const { pki } = local;
   checkReplaceable(files, name, (fingerprint) => pki.hasHadAuthority(fingerprint));
   if (prefix) await withLocal(local.dataDir, (remote) => grant(remote, name, prefix));
+
   const { rotation } = pki.readTrust();
   const pair = pki.issueClientCertificate(name, ttlMs, hostsFor({ isRenewable, origins: [] }));
   const validFromMs = Date.parse(new X509Certificate(pair.cert).validFrom);
@@ -134,10 +142,12 @@ async function issueLocally(
       `${name} was revoked on a host whose clock was ahead of this one, so a new certificate would not be valid before ${new Date(validFromMs).toISOString()}: correct this clock if it is wrong; otherwise use another name, or rotate the CAs`,
     );
   }
+
   await files.write({ ...pair, ca: pki.clientBundle(rotation) });
   if (isRotating(rotation)) {
     printWarning("a CA rotation is in progress: repeat this command afterwards");
   }
+
   // If the member is stopped, the certificate is listed from its first use on, and only the
   // member's own URLs are known.
   const user = await local.request("credentials-record", { cert: pair.cert }).catch(() => ({}));
@@ -152,6 +162,7 @@ function checkReplaceable(
   isOwn: (fingerprint: string) => boolean,
 ): void {
   if (!(["ca", "cert", "key"] as const).some((part) => existsSync(files.file(part)))) return;
+
   // During a rotation, the file starts with a CA that this member may not have switched to yet.
   const authority = certificatesIn(files.file("ca")).at(-1);
   const [certificate] = certificatesIn(files.file("cert"));

@@ -29,6 +29,7 @@ export async function derivedConfig(local: LocalMember, marker: DataMarker): Pro
       `${local.pki.file("member.json")} lacks the member's https:// addresses: run its init or join command once to store them`,
     );
   }
+
   const certificate = new X509Certificate(local.pki.read("peer").cert);
   // The certificate has the first 64 characters of the latest name, and the marker the first name.
   const latest = commonNameIn(certificate) ?? own.name;
@@ -36,6 +37,7 @@ export async function derivedConfig(local: LocalMember, marker: DataMarker): Pro
   // A listener on all interfaces was recorded as 127.0.0.1.
   const host = peer.host === "127.0.0.1" ? listenHost(addressOf(peerUrl).host) : peer.host;
   const names = certificate.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g) ?? [];
+
   return {
     flags: {
       name: own.name.slice(0, 64) === latest ? own.name : latest,
@@ -62,12 +64,13 @@ export function derivedConfigWarning(
   const peer = first("initial-advertise-peer-urls");
   const names = tlsSans.filter((name) => ![peer.host, ...localNames].includes(name));
   const hasDefaultTtl = certTtlMs === parseDuration(setupCommands.init.flags["cert-ttl"].fallback);
-  const words = [
-    ...[own?.joined ? "join" : "init", "--data-dir", dataDir, "--name", flags.name ?? ""],
-    ...["--advertise", peer.host, "--client-port", `${client.port}`, "--peer-port", `${peer.port}`],
-    ...(names.length > 0 ? ["--tls-san", names.join()] : []),
-    ...(hasDefaultTtl ? [] : ["--cert-ttl", `${certTtlMs / 1000}s`]),
-  ];
+
+  const words = [own?.joined ? "join" : "init", "--data-dir", dataDir, "--name", flags.name ?? ""];
+  words.push("--advertise", peer.host);
+  words.push("--client-port", `${client.port}`, "--peer-port", `${peer.port}`);
+  if (names.length > 0) words.push("--tls-san", names.join());
+  if (!hasDefaultTtl) words.push("--cert-ttl", `${certTtlMs / 1000}s`);
+
   return [
     `${dataDir} was set up by a release before 0.4.0, which did not store its flags.`,
     "Any access restrictions that it was started with are NOT in effect, unless this start repeats them:",

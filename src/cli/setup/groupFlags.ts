@@ -14,15 +14,18 @@ export function groupOf(settings: Settings): Group {
   if (!hosts.includes(host)) {
     throw settings.invalid("advertise", `${pattern} with a number below ${sizeMax} for {}`);
   }
+
   if (settings.isSet("statefulset") === settings.isSet("shared-dir")) {
     throw usageError("pass either --statefulset or --shared-dir");
   }
   const shared = settings.isSet("shared-dir")
     ? new SharedDirectory(settings.text("shared-dir"))
     : undefined;
-  if (settings.isSet("size") !== (shared !== undefined && host === hosts[0])) {
+  const needsSize = shared !== undefined && host === hosts[0];
+  if (settings.isSet("size") !== needsSize) {
     throw usageError("--size is required for member 0 with --shared-dir, and invalid otherwise");
   }
+
   return new Group({
     hosts,
     host,

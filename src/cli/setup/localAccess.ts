@@ -22,13 +22,14 @@ const defaultUrl = "https://127.0.0.1:2379";
 const handshakeMsMax = 5_000;
 
 /**
- * False also if the directory cannot be read. While the member is stopped, a development cluster
- * may have its port, so the server must prove its identity.
+ * Also returns false if the directory cannot be read. While the member is stopped, a development
+ * cluster may have its port, so the server must prove its identity.
  */
 export async function servesDefaultEndpoint(dataDir: string): Promise<boolean> {
   try {
     const { endpoints, tls } = await localAccess(dataDir);
     if (endpoints[0]?.replace("localhost", "127.0.0.1") !== defaultUrl) return false;
+
     const own = new X509Certificate(readTextFile(new LocalMember(dataDir).pki.file("server.pem")));
     const socket = await dial(new URL(defaultUrl), { tls, timeoutMs: handshakeMsMax });
     const presented = (socket as TLSSocket).getPeerX509Certificate();
@@ -46,6 +47,7 @@ export async function localAccess(dataDir: string): Promise<LocalAccess> {
     await local.localUrl();
     const { config, clientUrls = [] } = await local.record();
     const values = (flag: string): readonly string[] => partsOf(config?.flags[flag] ?? "");
+
     // An advertised address may belong to a NAT gateway, so loopback is preferred.
     const viaLoopback = values("listen-client-urls")
       .map((url) => url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//127.0.0.1:"))
@@ -54,6 +56,7 @@ export async function localAccess(dataDir: string): Promise<LocalAccess> {
     const pair = local.pki.issueClientCertificate("root", yearMs, hosts);
     const endpoints = [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1);
     const address = endpoints[0]?.split("/")[2] ?? "";
+
     return {
       endpoints,
       own: { address, httpProxy: config?.flags["http-proxy"] ?? "" },

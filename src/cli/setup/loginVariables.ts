@@ -9,15 +9,12 @@ import { variableOf } from "../globals.ts";
 /** No socket can exist below /dev/null. */
 const noEndpoint = "unix:///dev/null/quorlet-credentials-failed";
 const failedFlags = { endpoints: noEndpoint, "discovery-srv": "" };
-/**
- * Has the values that a failed login has replaced, as a query string after a "?"; otherwise it is
- * empty.
- */
+/** This variable is empty, or holds the values that a failed login has replaced, as "?QUERY". */
 const replacedVariable = "QUORLET_BEFORE_LOGIN";
 
 /** @param endpoints replace those that the directory lists. */
 export function printVariables(directory: string, endpoints?: string): void {
-  // After an unset variable in a script, these would select the working directory or the default
+  // In a script with an unset variable, these would select the working directory or the default
   // endpoint.
   if (directory === "") throw usageError("DIR must not be empty");
   if (endpoints === "") throw usageError("--endpoints must not be empty");
@@ -46,8 +43,11 @@ function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
     const value = source?.[variableOf(flag)];
     if (value !== undefined) replaced.set(flag, value);
   }
-  process.stdout.write(`export ${replacedVariable}=${shellWord(source ? `?${replaced}` : "")};\n`);
+
+  const query = source ? `?${replaced}` : "";
+  process.stdout.write(`export ${replacedVariable}=${shellWord(query)};\n`);
   if (!source?.ETCDCTL_ENDPOINTS) return;
+
   // Endpoints that were set only for this command must not receive the shell's password later.
   const isOfShell = `test "$(printenv ETCDCTL_ENDPOINTS)" = ${shellWord(source.ETCDCTL_ENDPOINTS)}`;
   process.stdout.write(`${isOfShell} || export ${replacedVariable}='';\n`);
@@ -59,6 +59,7 @@ function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
 export function undoFailedLogin(environment: NodeJS.ProcessEnv): void {
   const text = environment[replacedVariable];
   if (!text || !hasFailedLogin(environment)) return;
+
   const replaced = new URLSearchParams(text);
   for (const flag of Object.keys(failedFlags)) {
     const value = replaced.get(flag);

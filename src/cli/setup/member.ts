@@ -34,8 +34,10 @@ export async function initMember(
 ): Promise<ServerCommand> {
   const ttlMs = lifetimeMs(line.settings, "token-ttl", 0);
   const { command, member } = validateFlags(local, line);
+
   if (request) await prepareRecovery(local, { request, member }, reporter);
   const action = await prepareInit(local, member, reporter);
+
   // Under systemd, standard output is a log.
   const isLogged = process.env.JOURNAL_STREAM !== undefined && !process.stdout.isTTY;
   const tokenMs = action === "restart" || isLogged ? 0 : ttlMs;
@@ -66,9 +68,11 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
     throw usageError("--force-new-cluster requires a member that has already joined");
   }
   const { command, member } = validateFlags(local, line);
+
   const replace = settings.text("replace");
   await prepareJoin(local, { ...member, token, replace, timeoutMs }, reporter);
   await saveServers(local.pki, servers);
+
   const usedToken = isRestart ? undefined : line.operands[0];
   return { ...command, finishSetup: () => finishSetup(local, line, { usedToken }) };
 }
@@ -103,6 +107,7 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
   }
   const token = parseToken(text);
+
   const servers = settings.list("server");
   if (!servers.every(isServerAddress)) {
     throw settings.invalid("server", "a list of HOST:PORT or https URLs");
@@ -114,8 +119,8 @@ const isServerAddress = (text: string): boolean =>
   isHttpsUrl(parseAddress(text) ? `https://${text}` : text);
 
 /**
- * A restart does not depend on --server, which a script may build from a variable that is now
- * unset.
+ * Ignores invalid addresses, so that a restart does not depend on --server, which a script may
+ * build from a variable that is now unset.
  */
 export function selectServers(
   settings: SetupLine["settings"],
@@ -150,10 +155,12 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   applyStoredSettings(settings, config.flags, local);
   const server = serveConfig(sources, settings);
   setDefaultProxy(server.settings.proxy);
+
   const other = [...server.listenPeers, ...server.advertisePeerUrls].find(
     ({ text }) => !isHttpsUrl(text),
   );
   if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
+
   const { name, walDir, storeEngine } = server;
   const urls = urlsOf(server);
   const addresses = {

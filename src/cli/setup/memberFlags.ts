@@ -38,12 +38,14 @@ export function memberFlags({ given, settings }: SetupLine): MemberFlags {
       `${settings.sourceOf(conflict)} cannot be used with init or join, which configure certificates and membership`,
     );
   }
+
   const valuesOf = (flags: readonly string[]): Flags =>
     Object.fromEntries(flags.map((flag) => [flag, settings.text(flag)]));
   const line = { ...defaults(settings), ...valuesOf(set.filter((flag) => given.get(flag))) };
   const stored = Object.entries({ ...valuesOf(set), ...line })
     .filter(([flag]) => !transient.has(flag))
     .map(([flag, text]) => [flag, withAbsolutePaths(flag, text)]);
+
   return {
     args: Object.entries(line).map(([flag, text]) => `--${flag}=${text}`),
     config: {
@@ -74,17 +76,21 @@ function defaults(settings: Settings): Flags {
   const host = isDirect
     ? checkHost(settings, "advertise", required(settings, "advertise"))
     : tunnel.host;
+
   const client = settings.integer("client-port");
   const peer = settings.integer("peer-port");
   if (client === peer) throw settings.invalid("peer-port", "different from --client-port");
+
   const name = settings.isChanged("peer-port") ? `${host}-${peer}` : host;
+  const clientUrls: string[] = [];
+  if (tunnel) clientUrls.push(tunnel.url);
+  if (isDirect) clientUrls.push(httpsUrl(host, client));
+
   return {
     ...(!settings.isSet("name") && { name }),
     "listen-client-urls": httpsUrl(listenHost(host), client),
     "listen-peer-urls": httpsUrl(listenHost(host), peer),
-    "advertise-client-urls": [tunnel?.url, isDirect && httpsUrl(host, client)]
-      .filter(Boolean)
-      .join(),
+    "advertise-client-urls": clientUrls.join(),
     "initial-advertise-peer-urls": tunnel?.url ?? httpsUrl(host, peer),
   };
 }
@@ -92,6 +98,7 @@ function defaults(settings: Settings): Flags {
 function checkHost(settings: Settings, flag: string, text: string): string {
   const host = parseHost(text);
   if (host !== undefined) return host;
+
   const requirement = "a host name or a specific IP address, without a scheme or port";
   const hasMore =
     flag === "advertise" && (text.includes("://") || parseAddress(text) !== undefined);

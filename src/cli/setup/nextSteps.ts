@@ -22,7 +22,7 @@ const portMax = 65_535;
 const portTriesMax = 100;
 
 export interface TokenChoice {
-  /** Lifetime of the join token to create; 0 or missing: none. */
+  /** The lifetime of the join token to create. None is created if it is 0 or missing. */
   readonly tokenMs?: number;
   /** The token on the command line, if it has just admitted this member. */
   readonly usedToken?: string | undefined;
@@ -40,11 +40,13 @@ export async function nextSteps(
   const own = isFound ? "" : ` --data-dir ${shellWord(local.dataDir)}`;
   const create = `To add a member, create a token:\n  ${quorlet} token create${own}`;
   const connect = `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${own} --out DIR`;
+
   const isTerminal = process.stdout.isTTY;
   const isComplete = isTerminal && (await voterCount(local)) >= votersMin;
   const known = isTerminal && !isComplete ? usedToken : undefined;
   const token = tokenMs > 0 ? await createToken(local, tokenMs) : known;
   const add = token === undefined ? create : await joinStep(local, line, token);
+
   if (!isTerminal) return `${add}\n${connect}`;
   const list = `To list the members:\n  ${quorlet} member list${own}`;
   return (isComplete ? [add, connect, list] : [connect, add]).join("\n\n");
@@ -56,9 +58,10 @@ async function voterCount(local: LocalMember): Promise<number> {
 }
 
 function createToken(local: LocalMember, tokenMs: number): Promise<string | undefined> {
-  return local
-    .createToken(tokenMs)
-    .catch((error) => void printError(`cannot create a join token: ${reasonOf(error)}`));
+  return local.createToken(tokenMs).catch((error) => {
+    printError(`cannot create a join token: ${reasonOf(error)}`);
+    return undefined;
+  });
 }
 
 async function joinStep(local: LocalMember, line: SetupLine, token: string): Promise<string> {
@@ -68,6 +71,7 @@ async function joinStep(local: LocalMember, line: SetupLine, token: string): Pro
   const shared = sharedFlags(config?.flags ?? {});
   const isTunnel = peerUrls?.some(isTunnelUrl) === true;
   const host = parseHost(settings.text("advertise")) ?? "";
+
   // No other host can reach a member on a loopback address.
   if (process.stdout.isTTY && !isTunnel && isLoopback(host)) {
     const ownPort = Math.max(settings.integer("client-port"), settings.integer("peer-port"));
@@ -77,6 +81,7 @@ async function joinStep(local: LocalMember, line: SetupLine, token: string): Pro
     const command = [join, place, ...shared, address].join(" ");
     return `To add a member, run this in another terminal. Keep the token secret.\n${command}`;
   }
+
   // Without --data-dir, the other hosts also run their members as a service.
   const place = settings.isSet("data-dir") ? [`--data-dir ${shellWord(local.dataDir)}`] : [];
   const command = [join, ...place, ...shared, isTunnel ? "--tunnel URL" : "--advertise HOST"];

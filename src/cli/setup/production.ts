@@ -30,7 +30,7 @@ export async function prepareProduction(local: LocalMember): Promise<void> {
   }
 }
 
-/** For a container, whose member must keep running, and whose command nobody can repeat. */
+/** Keeps retrying: a container's member must keep running, and nobody can repeat its command. */
 export async function prepareProductionWhenReady(local: LocalMember): Promise<void> {
   const warning = new RepeatedWarning(printWarning, quietMs);
   for (;;) {
@@ -49,7 +49,7 @@ const provision = (local: LocalMember): Promise<void> =>
     remote.provisioner(printInfo).prepareProduction((users) => warnOfLockout(local, users)),
   );
 
-/** @param users those that have any permission. */
+/** @param users the users that have any permission. */
 async function warnOfLockout(local: LocalMember, users: ReadonlySet<string>): Promise<void> {
   const valid = listOf((await local.request("credentials-list")).certificates)
     .map(fieldsOf)
@@ -57,16 +57,20 @@ async function warnOfLockout(local: LocalMember, users: ReadonlySet<string>): Pr
   const names = [...new Set(valid.map(({ name }) => `${name}`))]
     .filter((name) => !users.has(name))
     .sort();
+
   if (names.length > 0) {
     const lines = [
       "authentication locks out these clients, which have no permissions:",
       ...names.slice(0, namesMax).map((name) => `  ${shellWord(name)}`),
-      ...(names.length > namesMax ? [`  and ${names.length - namesMax} more`] : []),
+    ];
+    if (names.length > namesMax) lines.push(`  and ${names.length - namesMax} more`);
+    lines.push(
       "This command gives a client access again, also with its current certificate:",
       "  quorlet credentials NAME --prefix PREFIX --out DIR",
-    ];
+    );
     printWarning(lines.join("\n"));
   }
+
   const { flags = {} } = (await local.record()).config ?? {};
   const plain = ["listen-client-urls", "listen-client-http-urls"].flatMap((flag) =>
     partsOf(flags[flag] ?? "").filter((url) => !parseServerUrl(flag, url).isTls),

@@ -42,6 +42,7 @@ export class Provisioner {
       await this.#auth("AuthEnable");
       this.#report("Enabled authentication.");
     }
+
     const { settings, overrides } = await listConfig(this.#cluster);
     const { message: status } = await callMethod(this.#cluster, "/etcdserverpb.Maintenance/Status");
     for (const [name, value] of productionSettings) {
@@ -51,6 +52,7 @@ export class Provisioner {
         this.#report(`The store is too large for ${value}. Choose a ${name} with config set.`);
         continue;
       }
+
       const request = settingRequest.encode(new Writer(), {
         name,
         text: normalizeSetting(name, value),
@@ -72,6 +74,7 @@ export class Provisioner {
       one.number("permType") === readWrite &&
       Buffer.compare(one.bytes("key"), key) === 0 &&
       Buffer.compare(one.bytes("range_end"), perm.range_end) === 0;
+
     const exists = await this.#hasRole(name);
     const granted = exists ? (await this.#auth("RoleGet", { role: name })).parts("perm") : [];
     const roles = (await this.#rolesOf(name)) ?? [];
@@ -84,10 +87,12 @@ export class Provisioner {
         `the role ${name} exists with other permissions, so nothing was changed.\nUse role grant-permission and user grant-role, or omit --prefix.`,
       );
     }
+
     if (!exists) await this.#auth("RoleAdd", { name });
     if (!isGranted) await this.#auth("RoleGrantPermission", { name, perm });
     await this.#addUserWithRole(name);
     this.#report(`The user ${name} can read and write the keys under ${prefix}.`);
+
     if (granted.length > 1 || roles.some((role) => role !== name)) {
       this.#report("Warning: this user also has other permissions; see user get --detail.");
     }
@@ -110,6 +115,7 @@ export class Provisioner {
           this.#report(`Warning: ${prefix} includes ${other} of the role ${role}.`);
           break;
         }
+
         // A role for all keys, or for a parent directory, is meant to include others.
         const isPrefix = Buffer.compare(perm.bytes("range_end"), prefixEnd(key)) === 0;
         if (isPrefix && prefix.startsWith(other) && !other.endsWith("/")) {
@@ -136,6 +142,7 @@ export class Provisioner {
     for (const role of (await this.#auth("RoleList")).texts("roles")) {
       if ((await this.#auth("RoleGet", { role })).parts("perm").length > 0) roles.add(role);
     }
+
     const users = new Set<string>();
     for (const name of (await this.#auth("UserList")).texts("users")) {
       const own = (await this.#auth("UserGet", { name })).texts("roles");

@@ -12,6 +12,7 @@ import type { SetupLine } from "./setupLine.ts";
 export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
   const settings = recoverySettings(line, {});
   if (settings.isSet("from-backup")) return requestOf(settings);
+
   // An unset variable in a script must not result in an empty cluster.
   if (line.given.has("from-backup")) throw usageError("--from-backup must not be empty");
   const other = Object.keys(recoveryFlags).find((flag) => settings.isSet(flag));
@@ -29,19 +30,19 @@ export function autojoinRecovery(
 ): RecoveryRequest | undefined {
   const settings = recoverySettings(line, environment);
   if (!settings.isSet("from-backup")) return undefined;
-  if (
-    settings.isSet("to-time") &&
-    !/^\s*\d{4}-.*:.*(Z|UTC|[+-][\d:]+)\s*$/i.test(settings.text("to-time"))
-  ) {
+
+  const timeWithZone = /^\s*\d{4}-.*:.*(Z|UTC|[+-][\d:]+)\s*$/i;
+  if (settings.isSet("to-time") && !timeWithZone.test(settings.text("to-time"))) {
     throw settings.invalid("to-time", "a date and time with a zone, such as 2026-12-26T09:41:00Z");
   }
+
   return {
     ...requestOf(settings),
     unattended: { newestPeriod: number(settings, "newest-period") },
   };
 }
 
-/** Separate from the server's settings, where ETCD_KEY_FILE means the key of a certificate. */
+/** These are separate from the server's settings, where ETCD_KEY_FILE is a certificate's key. */
 function recoverySettings({ given }: SetupLine, environment: NodeJS.ProcessEnv): Settings {
   const settings = new Settings(autojoinRecoveryFlags);
   for (const [flag, variable] of Object.entries(recoveryVariables)) {
@@ -56,16 +57,19 @@ const number = (settings: Settings, flag: string): number | undefined =>
 
 function requestOf(settings: Settings): RecoveryRequest {
   if (settings.isSet("to-time") && settings.isSet("to-revision")) {
-    const [time, revision] = ["to-time", "to-revision"].map((flag) => settings.sourceOf(flag));
+    const time = settings.sourceOf("to-time");
+    const revision = settings.sourceOf("to-revision");
     throw usageError(`${time} and ${revision} cannot be used together`);
   }
+
   const location = settings.text("from-backup");
   const isDrill = settings.bool("drill");
   const selection = [
     URL.canParse(location) ? location.replace(/\/+$/, "") : resolve(location),
     ...["to-time", "to-revision", "period", "newest-period"].map((flag) => settings.text(flag)),
-    ...(isDrill ? ["drill"] : []),
   ];
+  if (isDrill) selection.push("drill");
+
   return {
     id: createHash("sha256").update(JSON.stringify(selection)).digest("hex").slice(0, 16),
     location,

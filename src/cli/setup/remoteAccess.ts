@@ -1,5 +1,4 @@
-// Chooses between --data-dir and a connection for `credentials`, and loads the client for the
-// latter.
+// Chooses between --data-dir and a connection for `credentials`, and loads the client on demand.
 import { withCredentials } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { connectionFlags } from "./commandTable.ts";
@@ -20,6 +19,7 @@ export function isRemote(line: SetupLine): boolean {
   if (flag !== undefined && given.has("data-dir")) {
     throw usageError(`--${flag} cannot be used with --data-dir`);
   }
+
   if (usesDataDir(line)) return false;
   if (given.has("credentials") || given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS) {
     return true;

@@ -21,7 +21,7 @@ import { StandardOutput } from "../output/standardOutput.ts";
 import { processIo } from "../processIo.ts";
 import { Provisioner } from "./provisioning.ts";
 
-/** Longer than a member needs to report that it has no quorum. */
+/** The timeout is longer than a member needs to report that it has no quorum. */
 const commandTimeout = "15s";
 /** With these, another member may be able to serve the request. */
 const memberFaults: readonly StatusCode[] = [
@@ -38,7 +38,7 @@ interface Obtained {
 
 export class RemoteCredentials {
   readonly #settings: ClusterSettings;
-  /** The first one is preferred. */
+  /** The endpoints, with the preferred one first. */
   #endpoints: readonly string[];
   #connection: ClusterConnection | undefined;
 
@@ -47,10 +47,7 @@ export class RemoteCredentials {
     this.#endpoints = settings.endpoints;
   }
 
-  /**
-   * @param flags global flags of the client commands, or --data-dir. The variables supply the
-   *   others.
-   */
+  /** @param flags global flags of the client commands, or --data-dir. Variables supply the rest. */
   static async open(
     flags: ReadonlyMap<string, string>,
     environment: NodeJS.ProcessEnv,
@@ -61,6 +58,7 @@ export class RemoteCredentials {
     const dataDir = flags.get("data-dir");
     const local = dataDir === undefined ? undefined : { dataDir, given: flags };
     const settings = await settingsOf(globals, { tool: "quorlet", io, local });
+
     // `obtain` must sign with the key of the connection. The daemon opens changed files again.
     return new RemoteCredentials({ ...settings, reloadTls: undefined });
   }
@@ -80,9 +78,11 @@ export class RemoteCredentials {
         return parseFields(utf8Text(await this.#connection.call(credentialsPath(method), message)));
       } catch (error) {
         if (!(error instanceof EtcdError && memberFaults.includes(error.code))) throw error;
+
         this.close();
         this.#endpoints = [...this.#endpoints.slice(1), ...this.#endpoints.slice(0, 1)];
         if (left > 0) continue;
+
         if (error.code !== StatusCode.unimplemented) throw error;
         const reason =
           "the cluster must have been created by quorlet init, and run release 0.7.0 or later";
@@ -95,15 +95,18 @@ export class RemoteCredentials {
   async obtain(method: "Renew" | "Issue", fields: Json = {}): Promise<Obtained> {
     const { key: ownKey } = this.#settings.tls;
     if (typeof ownKey !== "string") throw new Failure("--cert and --key are required");
+
     const key = newPrivateKey();
     const publicKey = `${createPublicKey(key).export({ type: "spki", format: "pem" })}`;
     const proof = sign("sha256", provenBytes(publicKey), ownKey).toString("base64");
     const response = await this.call(method, { ...fields, publicKey, proof });
+
     const cert = `${response.cert}`;
     const ca = `${response.ca}`;
     if (!new X509Certificate(cert).checkPrivateKey(key)) {
       throw new Failure("the member sent a certificate for another key");
     }
+
     const endpoints = endpointsIn(response);
     return { credentials: { ca, cert, key: privateKeyText(key) }, endpoints, response };
   }

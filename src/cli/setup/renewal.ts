@@ -32,7 +32,7 @@ const commandMsMin = 10_000;
 const commandMsMax = 300_000;
 /** How long a single renewal waits while the member serves other clients' renewals. */
 const busyMsMax = 600_000;
-/** Repeating the request cannot help. */
+/** After an error with one of these codes, repeating the request cannot help. */
 const finalCodes: readonly unknown[] = [StatusCode.permissionDenied, StatusCode.invalidArgument];
 
 /** Daemons that started or failed together must not keep asking together. */
@@ -57,6 +57,7 @@ class Holder {
     if (!endpoints && files.endpoints === "") {
       throw usageError(`--endpoints is required, because ${files.path} does not list any`);
     }
+
     this.certificate = certificate;
     this.#files = files;
     this.#endpoints = endpoints;
@@ -76,6 +77,7 @@ class Holder {
   async remainingMs(): Promise<number> {
     const response = await (await this.#connect()).call("Authorities");
     await this.#saveEndpoints(endpointsIn(response));
+
     const own = readCertificates(this.#files.file("ca"));
     const isCurrent =
       own.join("") === textField(response, "ca") &&
@@ -88,6 +90,7 @@ class Holder {
     // A certificate that is signed but not stored would suppress the warning for the one in use.
     await this.#files.checkReplaceable();
     const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
+
     const renewed = new X509Certificate(credentials.cert);
     const fromMs = Date.parse(renewed.validFrom);
     const expiresMs = expiresMsOf(renewed);
@@ -96,6 +99,7 @@ class Holder {
         `the new certificate would be valid only from ${timeText(fromMs)} to ${timeText(expiresMs)}: correct the clock of this host or of the member`,
       );
     }
+
     await this.#files.replace(credentials);
     await this.#saveEndpoints(endpoints);
     const name = commonNameIn(this.certificate);
@@ -129,6 +133,7 @@ class Holder {
         `${files.file("cert")} has expired at ${time}: issue a new certificate with quorlet credentials NAME`,
       );
     }
+
     const flags = {
       endpoints: this.#endpoints || files.endpoints,
       cacert: files.file("ca"),
@@ -153,12 +158,15 @@ export async function renewCredentials({
     (flag) => !(flag in setupCommands["credentials renew"].flags),
   );
   if (unused !== undefined) throw usageError(`--${unused} cannot be used with credentials renew`);
+
   const files = new CredentialFiles(directory);
   const httpProxy = given.get("http-proxy") || (process.env.ETCDCTL_HTTP_PROXY ?? "");
+  // Reject an invalid proxy now, instead of at the first connection.
   proxyOfFlag(httpProxy, process.env);
   const open = (): Holder =>
     new Holder(files, given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS, httpProxy);
   const command = given.get("exec") ?? "";
+
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
   const holder = open();
   await renewWhenServed(holder).finally(() => holder.close());
@@ -167,7 +175,9 @@ export async function renewCredentials({
 
 async function renewWhenServed(holder: Holder): Promise<void> {
   const warning = new RepeatedWarning(printWarning);
-  for (const endMs = performance.now() + busyMsMax; ; await sleep(spread(pollMs))) {
+  const endMs = performance.now() + busyMsMax;
+
+  for (;;) {
     try {
       return await holder.renew();
     } catch (error) {
@@ -175,6 +185,7 @@ async function renewWhenServed(holder: Holder): Promise<void> {
       if (!isBusy || performance.now() > endMs) throw error;
       warning.failed(`${reasonOf(error)}; retrying`);
     }
+    await sleep(spread(pollMs));
   }
 }
 
@@ -184,9 +195,9 @@ async function keepRenewed(
   files: CredentialFiles,
   command: string,
 ): Promise<never> {
-  // As the first process of a container, it would otherwise ignore these. Stopping is safe at any
-  // time.
+  // The first process of a container would otherwise ignore these. Stopping is always safe.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
+
   let holder = open();
   // The first renewal may be months away.
   await files.checkReplaceable();
@@ -198,12 +209,14 @@ async function keepRenewed(
     holder.close();
     holder = next;
   };
+
   printInfo(`Keeping the certificate in ${files.path} renewed.`);
   try {
     for (;;) {
       const { lifetimeMs, isRenewable } = termsOf(holder.certificate);
       if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
       let waitMs = spread(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
+
       // A command that is still due needs no member.
       const isReloaded = await reloader.run(holder.certificate);
       try {
@@ -222,6 +235,7 @@ async function keepRenewed(
         }
         warning.failed(`${reasonOf(error)}; retrying`);
       }
+
       await sleep(waitMs);
       // Someone else may have replaced the files too.
       reopen();
@@ -250,6 +264,7 @@ class Reloader {
   /** @returns false if the command has failed and is still due. */
   async run(certificate: X509Certificate): Promise<boolean> {
     if (this.#command === "") return true;
+
     const serial = serialOf(certificate);
     try {
       const timeoutMs = Math.max(commandMsMin, termsOf(certificate).lifetimeMs / 3);
@@ -267,6 +282,7 @@ class Reloader {
 
 async function runCommand(command: string, timeoutMs: number): Promise<void> {
   if (command === "") return;
+
   const child = spawn(command, {
     shell: true,
     env: { ...process.env, ...withoutHostMember },

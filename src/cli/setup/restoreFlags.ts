@@ -25,6 +25,7 @@ export async function withStoredMember(
   if ((await local.actionFor("snapshotRestore")) === "restore") return undefined;
   const { config, peerUrls } = await local.record();
   if (peerUrls === undefined || !local.pki.hasAuthorities) throw new Failure(unusableKeys(dataDir));
+
   const pick = <Flag extends keyof MembershipFlags>(flag: Flag, stored: MembershipFlags[Flag]) =>
     given.has(flag) ? flags[flag] : stored;
   const name = pick("name", config?.flags.name ?? flags.name);
@@ -33,12 +34,14 @@ export async function withStoredMember(
     "initial-cluster",
     urls.map((url) => `${name}=${url}`),
   );
+
   const plain = members.find((member) => !isHttpsUrl(member.slice(member.indexOf("=") + 1)));
   if (plain !== undefined) {
     throw new Failure(
       `peer URLs must start with https:// because of the keys in ${local.pki.path}; received ${plain}`,
     );
   }
+
   return {
     name,
     "initial-advertise-peer-urls": urls,

@@ -21,6 +21,7 @@ export async function listCredentials(line: SetupLine): Promise<void> {
   const response = await request(line, "List");
   const current = Number(response.generation);
   if (!isTrustState(response)) throw new StartError("the member sent a malformed list");
+
   const stateOf = ({ revoked, expiresMs, generation }: CertificateRecord): string => {
     if (revoked) return "revoked";
     if (expiresMs <= Date.now()) return "expired";
@@ -46,6 +47,7 @@ export async function revokeCredentials(line: SetupLine, target: string): Promis
       `${errorMessage(error)}\nThe revocation may have taken effect, because revoking the command's own certificate ends its connection. Check with quorlet credentials list and another certificate.`,
     );
   });
+
   const { unreachable, outdated } = unconfirmedIn(response);
   if (response.listed === 0) {
     printWarning(`no listed certificate matches "${target}": check the spelling`);
@@ -60,6 +62,7 @@ export async function revokeCredentials(line: SetupLine, target: string): Promis
       `the revocation is stored on less than a majority of the members: repeat the command when these respond: ${unreachable.join(", ")}`,
     );
   }
+
   for (const name of unreachable) {
     printWarning(`member ${name} does not respond; it applies the revocation when it reconnects`);
   }

@@ -84,10 +84,12 @@ export async function runSetup(
     const line = parseSetupLine(word, args, process.env);
     const found = nameOf(word, line);
     name = found;
+
     if (found === "credentials" && !namesCluster(line.given) && !usesDataDir(line)) {
       loginSource = { ...process.env };
       undoFailedLogin(process.env);
     }
+
     const operands = line.operands.slice(name === word ? 0 : 1);
     const row: ServerRow = setupCommands[found];
     const expected = row.usage?.split(" ") ?? [];
@@ -95,6 +97,7 @@ export async function runSetup(
     if (operands.length < countMin || operands.length > expected.length) {
       throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
     }
+
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
     const isOfVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
     const dependsOnLogin = callsMember && "endpoints" in row.flags && found !== "credentials";
@@ -108,14 +111,12 @@ export async function runSetup(
       if (text !== "" && process.stderr.isTTY) process.stderr.write(`${hostMemberNotice(text)}\n`);
       line.settings.set("data-dir", { text, source: "--data-dir" });
     }
+
     return (await handlers[found]({ ...line, operands })) ?? undefined;
   } catch (error) {
-    if (
-      word === "credentials" &&
-      (name === "credentials env" || !isSetupName(name) || name === word)
-    ) {
-      printFailedLogin(loginSource);
-    }
+    const mayBeLogin = name === "credentials env" || !isSetupName(name) || name === word;
+    if (word === "credentials" && mayBeLogin) printFailedLogin(loginSource);
+
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
@@ -133,6 +134,7 @@ function nameOf(word: string, { operands: [second], given }: SetupLine): SetupNa
   // With --out, "env", "list", "renew" and "revoke" are the names of users.
   if (isSetupName(name) && !given.get("out")) return name;
   if (isSetupName(word)) return word;
+
   const place = { tool: "quorlet", table: setupCommands, group: word };
   if (second === undefined) throw usageError(`a command is required\n\n${groupHelp(place).trim()}`);
   const { reason, advice } = unknownCommand(second, place);
@@ -185,6 +187,7 @@ async function leave(local: LocalMember): Promise<void> {
       () => "the member has not stopped yet",
       (error) => (isFinal(error) ? Promise.reject(error) : reasonOf(error)),
     );
+
     const deadlineMs = performance.now() + stopMsMax;
     while (!(await isRemoved())) {
       if (performance.now() > deadlineMs) {
@@ -193,6 +196,7 @@ async function leave(local: LocalMember): Promise<void> {
       await sleep(stopPollMs);
     }
   }
+
   await local.pki.deleteSecrets();
   printInfo(`The member has left the cluster. You can delete ${local.dataDir}.`);
   printInfo(rotationAdvice);

@@ -32,13 +32,15 @@ const promotionPollMs = 250;
 const quietMs = 10_000;
 
 export class SecuredMember {
-  /** Set until the member's first start has created its data. */
+  /** The member to create, if its first start has not created its data yet. */
   readonly planned: PlannedMember | undefined;
+
   readonly #local: LocalMember;
   readonly #config: MemberConfig;
   readonly #warning = new RepeatedWarning(printWarning, quietMs);
-  readonly #onPollError = (error: unknown): undefined =>
-    void this.#warning.failed(`a request to this member failed, retrying: ${reasonOf(error)}`);
+  readonly #onPollError = (error: unknown): undefined => {
+    this.#warning.failed(`a request to this member failed, retrying: ${reasonOf(error)}`);
+  };
   #becomesVoter = false;
 
   private constructor(local: LocalMember, config: MemberConfig, planned?: PlannedMember) {
@@ -53,16 +55,19 @@ export class SecuredMember {
     const action = await local.actionFor("serve");
     const record = await local.record();
     const found = await local.inspect();
+
     const planned = action === "firstStart" ? plannedIn(record) : undefined;
     const incomplete = new StartError(unfinished(dataDir));
     if (action === "firstStart" && planned === undefined) throw incomplete;
     if (!local.pki.hasAuthorities) throw new StartError(keysLost(dataDir));
+
     let { config } = record;
     if (config === undefined) {
       if (found.kind === "empty") throw incomplete;
       config = await derivedConfig(local, found.marker);
       settings.warnings.push(derivedConfigWarning(dataDir, config, found.marker));
     }
+
     applyStoredSettings(settings, config.flags, local);
     if (settings.bool("force-new-cluster")) checkOwnAddress(settings, config);
     if (planned !== undefined && settings.isSet("from-etcd")) throw incomplete;
@@ -76,6 +81,7 @@ export class SecuredMember {
   ): Promise<Pick<SoloOptions, "enrollment" | "settings">> {
     const local = this.#local;
     const subject = this.#subjectOf(config);
+
     await local.lock({ signal, onWaiting: printWarning });
     try {
       // The process that held the lock may have left the cluster.
@@ -85,6 +91,7 @@ export class SecuredMember {
     } catch (error) {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
     }
+
     this.#becomesVoter = !config.settings.placement.readReplica;
     const drillClusterId = await local.drillClusterId();
     return {
@@ -115,9 +122,11 @@ export class SecuredMember {
     if (this.planned?.self.joined && (await hasDuplicateName(local, this.#onPollError))) {
       await this.#withdraw();
     }
+
     await publishPeerUrls(local, reporter);
     // After a failure, the next start records it.
     await local.recordHistory().catch(() => {});
+
     while (this.#becomesVoter) {
       const response = await local.request("members").catch(this.#onPollError);
       if (response?.isVoter === true) return;
@@ -131,6 +140,7 @@ export class SecuredMember {
       `cannot join: another member has joined with the name ${this.#config.flags.name}: empty ${this.#local.dataDir}, and join with another --name`,
     );
     process.exitCode = 1;
+
     for (;;) {
       await this.#local.request("leave").catch(this.#onPollError);
       await sleep(promotionPollMs);
@@ -166,6 +176,7 @@ function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
     const other = parseServerUrl(flag, b).address;
     return one.port === other.port && (one.host === other.host || [a, b].some(isWildcardUrl));
   };
+
   if (stored.length === 0 || stored.some((a) => current.some((b) => overlaps(a, b)))) return;
   throw new StartError(
     `--force-new-cluster requires the stored peer address ${stored.join()}, but ${settings.sourceOf(flag)} is ${current.join()}. The member would still advertise ${settings.text("initial-advertise-peer-urls")}. If this is the member itself, remove that setting for this start. ${testSystemText}`,

@@ -16,9 +16,9 @@ export function findMissingVariables(
   assignments: string,
   { usesTunnel, usesProxy }: Connections,
 ): readonly string[] {
-  const relevant = [
-    ...(usesTunnel || usesProxy ? issuerVariables : []),
-    ...(usesProxy ? ["NO_PROXY", "no_proxy"] : []),
-  ];
+  const relevant: string[] = [];
+  if (usesTunnel || usesProxy) relevant.push(...issuerVariables);
+  if (usesProxy) relevant.push("NO_PROXY", "no_proxy");
+
   return relevant.filter((name) => shell[name] && !hasVariable(assignments, name));
 }

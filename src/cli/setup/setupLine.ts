@@ -22,6 +22,7 @@ export function parseSetupLine(
   const table = flagsOfCommand(word);
   const { operands, flags } = splitOperands(args, table);
   const given = parseLine(flags, table, printWarning);
+
   const settings = new Settings(table);
   for (const [source, text = ""] of Object.entries(environment)) {
     const flag = flagOfVariable(source);

@@ -48,6 +48,7 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
     throw new ConfigError(`invalid value "${value}" for ${settings.sourceOf(flag)}: ${reason}`);
   };
   const requirement = `the member in ${local.dataDir} requires mutual TLS`;
+
   const fixed = tlsFlags(local);
   for (const [flag, text] of Object.entries(fixed)) {
     if (contradicts(settings, flag, text)) {
@@ -55,12 +56,14 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
     }
     settings.set(flag, { text, source: `${flag} in ${file}` });
   }
+
   const given = Object.keys(stored).filter((flag) => settings.isSet(flag));
   for (const [flag, text] of Object.entries({ ...defaults, ...stored })) {
     // A setting of a later release may be a restriction.
     if (!(flag in serverFlags)) throw new StartError(`${file} has the unknown setting ${flag}`);
     if (!settings.isSet(flag)) settings.set(flag, { text, source: `${flag} in ${file}` });
   }
+
   for (const flag of urlFlags) {
     // Only `init` and `join` can add a client URL without TLS.
     const allowed = clientUrlFlags.includes(flag) ? partsOf(stored[flag] ?? "") : [];
@@ -74,6 +77,7 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
       );
     }
   }
+
   for (const flag of given.filter(isProtected)) {
     if (!contradicts(settings, flag, stored[flag] ?? "")) continue;
     reject(

@@ -37,9 +37,7 @@ import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 const unit = "quorlet.service";
 const dataDir = "/var/lib/quorlet";
 const environmentFile = "/etc/default/quorlet";
-/**
- * Outside the data directory, so that it survives the loss of that disk. See also debian/postinst.
- */
+/** This is outside the data directory, to survive the loss of that disk (see debian/postinst). */
 const dropIn = `/etc/systemd/system/${unit}.d/member.conf`;
 const dropInText = `# Without its data, the service must not create a new cluster. Run quorlet join --replace.
 [Unit]
@@ -56,6 +54,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   await checkService(line);
   const recovery = name === "init" ? initRecovery(line) : undefined;
   const { member } = validateFlags(local, line);
+  // These calls only validate the flags, before the service is stopped.
   if (name === "init") lifetimeMs(line.settings, "token-ttl", 0);
   else lifetimeMs(line.settings, "join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
@@ -78,6 +77,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
       `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to ${recovery ? "restore the backup again" : "create a new cluster"}`,
     );
   }
+
   const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
   const command = isCurrent ? undefined : await stopAndPrepare(name, local, line);
   if (isCurrent && name === "join") await saveServers(local.pki, selectServers(line.settings));
@@ -88,6 +88,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   await chmod(dropIn, 0o644);
   await systemctl("daemon-reload");
   await systemctl("enable", unit);
+
   printInfo(
     isCurrent
       ? `${unit} already runs with these settings, and is not restarted.\n`
@@ -102,6 +103,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
 async function hasConfig(local: LocalMember, wanted: MemberConfig): Promise<boolean> {
   const { config: stored } = await local.record();
   if (stored === undefined || (await local.phase()) !== "member") return false;
+
   const comparable = ({ flags, tlsSans, certTtlMs }: MemberConfig): unknown => [
     flags,
     new Set(tlsSans),
@@ -118,6 +120,7 @@ async function stopAndPrepare(
   const prepare = name === "init" ? initMember : joinMember;
   const wasRunning = await isRunning();
   await systemctl("stop", unit);
+
   try {
     return await prepare(local, line).finally(async () => {
       await local.unlock();
@@ -129,7 +132,7 @@ async function stopAndPrepare(
   }
 }
 
-/** Everything that can be checked while the service keeps running. */
+/** Checks everything that can be checked while the service keeps running. */
 async function checkService(line: SetupLine): Promise<void> {
   if ((await property("LoadState").catch(() => "")) !== "loaded") {
     throw usageError(`--data-dir is required, because systemd has no ${unit} on this host`);
@@ -139,22 +142,26 @@ async function checkService(line: SetupLine): Promise<void> {
       `run this as root to set up ${unit}, or pass --data-dir to run in the foreground`,
     );
   }
+
   const unstored = ["force-new-cluster", "wal-dir"].find((flag) => line.settings.isChanged(flag));
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);
   }
+
   const conflict = conflictingSetting.exec(readEnvironmentFile())?.[1];
   if (conflict !== undefined) {
     throw new StartError(
       `${environmentFile} sets ${conflict}: remove it, since init and join store the member's name and addresses in ${dataDir}`,
     );
   }
+
   const needsProxyVariable = line.settings.text("http-proxy") === "env";
   if (needsProxyVariable && !hasVariable(await readAssignments(), "HTTPS_PROXY")) {
     throw usageError(
       `${unit} does not inherit this shell's variables: for --http-proxy env, set HTTPS_PROXY in ${environmentFile}, or pass the proxy's URL`,
     );
   }
+
   if (isInUse(dataDir) && !(await isSecured(dataDir)) && (await isRunning())) {
     throw new StartError(
       `${unit} already runs a member that init or join did not create: to replace it, run systemctl stop quorlet, save its data with quorlet snapshot save FILE --data-dir ${dataDir}, and empty ${dataDir}`,
@@ -192,9 +199,11 @@ async function start(local: LocalMember): Promise<void> {
     );
     return new StartError(`${message}. Its log ends with:\n${log}`);
   };
+
   await systemctl("start", unit).catch(async () => {
     throw await failure(`${unit} failed to start`);
   });
+
   const deadlineMs = performance.now() + readyMsMax;
   while (!(await property("StatusText")).startsWith("serving clients")) {
     if ((await property("ActiveState")) !== "active") throw await failure(`${unit} has stopped`);

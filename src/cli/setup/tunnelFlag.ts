@@ -9,17 +9,19 @@ import type { Settings } from "../serve/settings.ts";
 
 interface Tunnel {
   readonly host: string;
-  /** With a port and without a final slash, so that each address has one spelling. */
+  /** The URL has a port and no final slash, so that each address has one spelling. */
   readonly url: string;
 }
 
 /** @returns undefined without the flag. */
 export function tunnelOf(settings: Settings): Tunnel | undefined {
   if (!settings.isSet("tunnel")) return undefined;
+
   const text = settings.text("tunnel").replace(/^tunnel\+/, "");
   if (/^[^/]*\/\/[^/]*@/.test(text)) {
     throw usageError("--tunnel must not contain a user name or password: the URL is published");
   }
+
   const given = /^(http|ws)s?:\/\//i.test(text) && URL.canParse(text) ? new URL(text) : undefined;
   const host = given && parseHost(hostOf(given));
   if (given !== undefined && host !== undefined && given.search + given.hash === "") {
@@ -28,6 +30,7 @@ export function tunnelOf(settings: Settings): Tunnel | undefined {
     const url = `${tunnelPrefix}${usesTls(given) ? "https" : "http"}://${address}${path}`;
     if (isPublishedTunnel(url) && portOf(given) !== 0) return { host, url };
   }
+
   throw settings.invalid(
     "tunnel",
     "a URL such as https://HOST/PATH, without a query, and with only letters, digits and ._~- in its path",
