@@ -40,7 +40,9 @@ export async function runGateway(args: readonly string[]): Promise<void> {
   await binding(address, listenOn(server, address)).catch((cause) => {
     throw new StartError(errorMessage(cause), { cause });
   });
-  shutdown.closes(async () => void server.close());
+  shutdown.closes(async () => {
+    server.close();
+  });
 
   const bound = server.address() as AddressInfo;
   await rejectLoops(upstreams, bound);

@@ -22,9 +22,8 @@ function copy(source: Duplex, destination: Duplex): void {
   destination.on("finish", () => {
     if (destination instanceof Socket) {
       destination.setTimeout(lingerMs, () => destination.destroy());
-    }
-    // A WebSocket cannot be closed in only one direction.
-    else {
+    } else {
+      // A WebSocket cannot be closed in only one direction.
       destination.destroy();
     }
   });

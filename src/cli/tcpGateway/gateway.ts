@@ -22,7 +22,7 @@ const reservedFiles = 32 + 2 * dialsMax;
 
 export interface GatewayOptions extends Omit<BalancerOptions, "dial"> {
   readonly proxy: ProxyRules | undefined;
-  /** The limit of the process, `ulimit -n`. */
+  /** The limit on the open files of the process, `ulimit -n`. */
   readonly filesMax: number;
 }
 
@@ -32,6 +32,7 @@ export class Gateway {
   readonly #balancer: Balancer;
   readonly #proxy: ProxyRules | undefined;
   readonly #overload: RepeatedWarning;
+
   /** The clients that wait for their turn, with the times of their arrival. */
   readonly #waiting = new Map<Socket, number>();
   #dials = 0;
