@@ -5,7 +5,7 @@ import type { Client } from "../../client/client.ts";
 import { stringOf } from "../input/byteStrings.ts";
 
 const shownMax = 10;
-/** Most prefixes counted between two reads. Further ones are counted together. */
+/** The maximum number of prefixes between two reads. Further ones are counted together. */
 const countedMax = 10_000;
 const others = "(others)";
 
@@ -24,6 +24,7 @@ export class HotPrefixes {
   /** @returns the writes per second since the last call. */
   rates(): readonly { readonly prefix: string; readonly perSec: number }[] {
     if (this.#failure !== "") return [{ prefix: `watch failed: ${this.#failure}`, perSec: 0 }];
+
     const sec = Math.max(0.001, (performance.now() - this.#sinceMs) / 1_000);
     const most = [...this.#counts].sort((a, b) => b[1] - a[1]).slice(0, shownMax);
     this.#counts = new Map();

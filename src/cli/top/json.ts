@@ -22,6 +22,7 @@ export function jsonLine({ rows, alarms, load: merged }: View, sortBy: string): 
       lagging: load.lagging.map(withKeyFields),
     }),
   };
+
   const rounded = (_name: string, value: unknown): unknown =>
     typeof value === "number" && !Number.isInteger(value) ? Math.round(value * 100) / 100 : value;
   return JSON.stringify(update, rounded);
@@ -29,6 +30,7 @@ export function jsonLine({ rows, alarms, load: merged }: View, sortBy: string): 
 
 function memberFields(row: Row, indexMax: number): object {
   if (row.status === undefined) return { endpoint: row.endpoint, errors: [row.reason] };
+
   const { id, samples: _, load, ...status } = row.status;
   return {
     id: hexId(id),
@@ -44,6 +46,9 @@ const textOf = (key: string): string => keyText(fromLatin1(key));
 /** `key` and `rangeEnd` have the meaning that they have in etcd's requests. */
 function withKeyFields({ keys, ...fields }: { readonly keys: Interval | undefined }): object {
   if (keys === undefined) return fields;
+
   const { from, to = "\0" } = keys;
-  return { ...fields, key: textOf(from), ...(keys.to !== `${from}\0` && { rangeEnd: textOf(to) }) };
+  const isSingleKey = keys.to === `${from}\0`;
+  if (isSingleKey) return { ...fields, key: textOf(from) };
+  return { ...fields, key: textOf(from), rangeEnd: textOf(to) };
 }

@@ -9,7 +9,7 @@ import { alignedLines, truncated } from "../output/columns.ts";
 import { quoted } from "../output/goText.ts";
 import type { Table } from "../output/report.ts";
 
-/** Most rows of a table, if the terminal has room for them. */
+/** The maximum number of rows in a table, if the terminal has space for them. */
 const rowsMax = 10;
 
 export const loadOrders: Readonly<Record<string, keyof Load>> = {
@@ -34,7 +34,7 @@ export function sortedLoad(load: ClusterLoad, sortBy: string): ClusterLoad {
 }
 
 interface LoadTable extends Table {
-  /** So many columns from the left are aligned to the right. */
+  /** How many of the leftmost columns are aligned to the right. */
   readonly numberColumns: number;
 }
 
@@ -46,6 +46,7 @@ export interface Size {
 export function loadLines(load: ClusterLoad, { width, height }: Size): readonly string[] {
   const tables = tablesOf(load).filter(({ rows }) => rows.length > 0);
   if (tables.length === 0) return ["", "No requests, watchers or leases."];
+
   const counts = rowCounts(tables, height);
   return tables
     .flatMap(({ head, rows, numberColumns }, i) => [
@@ -82,13 +83,16 @@ function tablesOf(load: ClusterLoad): readonly LoadTable[] {
     {
       head: ["SLOWEST", "AGO", "REQUEST", "CLIENT", "KEYS"],
       numberColumns: 2,
-      rows: load.slowest.map(({ durationMs, ageMs, method, client, keys, error }) => [
-        `${durationMs.toFixed(durationMs < 100 ? 1 : 0)} ms`,
-        `${Math.round(ageMs / 1_000)}s`,
-        escaped(method.slice(method.indexOf("/") + 1)),
-        escaped(client ?? "-"),
-        `${keys ? rangeText(keys) : "-"}${error === undefined ? "" : ` (${escaped(error)})`}`,
-      ]),
+      rows: load.slowest.map(({ durationMs, ageMs, method, client, keys, error }) => {
+        const range = keys ? rangeText(keys) : "-";
+        return [
+          `${durationMs.toFixed(durationMs < 100 ? 1 : 0)} ms`,
+          `${Math.round(ageMs / 1_000)}s`,
+          escaped(method.slice(method.indexOf("/") + 1)),
+          escaped(client ?? "-"),
+          error === undefined ? range : `${range} (${escaped(error)})`,
+        ];
+      }),
     },
   ];
 }
@@ -122,9 +126,13 @@ function rowCounts(tables: readonly LoadTable[], height: number): readonly numbe
   const counts = tables.map(() => 1);
   // A table also has a blank line and a head.
   let freeLines = height - 3 * tables.length;
+
   for (let count = 2; count <= rowsMax; count++) {
     for (const [i, { rows }] of tables.entries()) {
-      if (rows.length >= count && freeLines-- > 0) counts[i] = count;
+      if (rows.length >= count && freeLines > 0) {
+        counts[i] = count;
+        freeLines--;
+      }
     }
   }
   return counts;

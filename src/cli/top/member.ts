@@ -14,23 +14,25 @@ export interface MemberStatus {
   readonly id: bigint;
   readonly role: "leader" | "follower" | "learner";
   readonly version: string;
+
   readonly term: number;
   readonly index: number;
   readonly applied: number;
   readonly revision: number;
   readonly sizeBytes: number;
   readonly usedBytes: number;
+
   /** Milliseconds for a linearizable read; NaN if there was none. */
   readonly readMs: number;
-  /** Empty if the page of metrics cannot be read. */
+  /** The member's metrics, which are empty if their page cannot be read. */
   readonly samples: Samples;
-  /** Undefined for etcd, for releases before 0.4.0, and after an error. */
+  /** The load report. It is undefined for etcd, for releases before 0.4.0, and after an error. */
   readonly load: MemberLoad | undefined;
   readonly slowedClients: readonly SlowedClient[];
   readonly errors: readonly string[];
 }
 
-/** Independent of the command timeout, since the first report waits for samples. */
+/** The command timeout does not apply, since the first report waits for samples. */
 const loadTimeoutMs = 5_000;
 
 /** @throws {EtcdError} if the member does not respond. */
@@ -44,6 +46,11 @@ export async function readStatus(
   const page = (await member.page("/metrics"))?.text ?? "";
   const samples = samplesOf(page, performance.now());
   const load = await readLoad(member, request);
+
+  const errors = [...message.texts("errors")];
+  if (typeof read !== "number") errors.push(`cannot read: ${read.message}`);
+  if (load instanceof EtcdError) errors.push(`cannot report its load: ${load.message}`);
+
   const { memberId, revision } = headerOf(message);
   const follower = message.flag("isLearner") ? "learner" : "follower";
   return {
@@ -61,11 +68,7 @@ export async function readStatus(
     samples,
     slowedClients: slowedClientsOf(page),
     load: load instanceof EtcdError ? undefined : load,
-    errors: [
-      ...message.texts("errors"),
-      ...(typeof read === "number" ? [] : [`cannot read: ${read.message}`]),
-      ...(load instanceof EtcdError ? [`cannot report its load: ${load.message}`] : []),
-    ],
+    errors,
   };
 }
 

@@ -1,4 +1,4 @@
-// The numbers on a member's page of metrics, and how they changed between two looks.
+// The numbers on a member's page of metrics, and how they changed between two scrapes.
 import { type MetricValues, metricValues } from "../metrics/metricValues.ts";
 
 export interface Samples {
@@ -37,7 +37,7 @@ export class Trend {
     return rise >= 0 ? (1_000 * rise) / passedMs : Number.NaN;
   }
 
-  /** Of what was observed between the looks. */
+  /** Returns the mean of the values that the histogram observed between the two scrapes. */
   mean(histogram: string): number {
     return this.perSec(`${histogram}_sum`) / this.perSec(`${histogram}_count`);
   }

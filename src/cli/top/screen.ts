@@ -24,7 +24,7 @@ export type Row =
 export interface View {
   readonly rows: readonly Row[];
   readonly alarms: readonly string[];
-  /** Undefined if no member reports its load. */
+  /** The load of the cluster, if any member reports its load. */
   readonly load?: ClusterLoad | undefined;
   /** Replaces `load` on request: writes per second by prefix, in descending order. */
   readonly prefixes: readonly { readonly prefix: string; readonly perSec: number }[] | undefined;
@@ -32,7 +32,7 @@ export interface View {
 
 interface Column {
   readonly title: string;
-  /** undefined if the rows cannot be sorted by this column. */
+  /** Returns a row's sort key. Without it, the rows cannot be sorted by this column. */
   readonly order?: (row: ReachableRow) => number;
   text(row: ReachableRow, indexMax: number): string;
 }
@@ -73,7 +73,7 @@ const columns: readonly Column[] = [
 const requests = "etcd_server_request_duration_seconds";
 const waitingCommands = "quorlet_pending_commands";
 
-/** The second table, of members that are Quorlet's. */
+/** The columns of the second table, which lists only members that run Quorlet. */
 const ownColumns: readonly Column[] = [
   numbers("REQUESTS/S", ({ trend }) => trend.perSec(`${requests}_count`)),
   numbers("LATENCY", ({ trend }) => trend.mean(requests), msText),
@@ -113,6 +113,7 @@ export function screenLines(
   const order = columns.find(({ title }) => title.toLowerCase() === sortBy)?.order;
   const reachable = rows.filter((row) => row.status !== undefined);
   if (order !== undefined) reachable.sort((a, b) => order(a) - order(b));
+
   const silent = rows.filter((row) => row.status === undefined);
   const own = reachable.filter(({ status }) => status.samples.values.has(waitingCommands));
   const errors = reachable.flatMap(({ endpoint, status }) =>
@@ -120,14 +121,16 @@ export function screenLines(
       (error) => `${endpoint}: ${error}`,
     ),
   );
+
   const lines = [
     ...fittedTable(columns, reachable, width),
     ...silent.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
-    ...(own.length > 0 ? ["", ...fittedTable(ownColumns, own, width)] : []),
-    ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
-    ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
+  if (own.length > 0) lines.push("", ...fittedTable(ownColumns, own, width));
+  if (alarms.length + errors.length > 0) lines.push("", ...alarms, ...errors);
+  if (prefixes) lines.push("", "WRITES/S  PREFIX", ...prefixes.map(prefixLine));
   if (load === undefined) return lines;
+
   for (const { endpoint, status } of reachable) {
     if (status.load === undefined) lines.push(`The load below does not include ${endpoint}.`);
   }
@@ -135,7 +138,7 @@ export function screenLines(
   return [...lines, ...loadLines(sortedLoad(load, sortBy), rest)];
 }
 
-/** The most recent ones of each member, so that the tables of the load stay on the screen. */
+/** Only each member's most recent ones are shown, so that the load tables stay on the screen. */
 const slowedClientsShown = 3;
 
 /** Columns that a narrow terminal omits, least important first. */
