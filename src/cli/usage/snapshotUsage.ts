@@ -7,7 +7,7 @@ import type { SnapshotKeys } from "../../restore/snapshotKeys.ts";
 import { KeyTable } from "../../state/mvcc/index/keyTable.ts";
 import { sortByKey } from "../../state/mvcc/index/sortByKey.ts";
 
-/** Places among the numbers of one key. */
+/** The offsets of the numbers that are kept for each key. */
 const Field = { liveBytes: 0, historyBytes: 1, revisions: 2 } as const;
 const fields = 3;
 
@@ -25,22 +25,24 @@ export function snapshotUsage(snapshot: SnapshotKeys, request: UsageRequest): Us
     const { key, value, version } = keyValue;
     lastRevision = Math.max(lastRevision, revision);
     if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
+
     const slot = table.findOrAdd(spanOf(key));
     if (fields * slot >= numbers.length) {
       const larger = new Float64Array(2 * numbers.length);
       larger.set(numbers);
       numbers = larger;
     }
+
     const at = fields * slot;
-    const isCompacted = revision <= compacted;
-    const replacedBytes = numberOf(slot, Field.liveBytes) + (isDeletion ? key.length : 0);
+    if (revision <= compacted) {
+      numbers[at + Field.historyBytes] = 0;
+      numbers[at + Field.revisions] = isDeletion ? 0 : 1;
+    } else {
+      const replacedBytes = numberOf(slot, Field.liveBytes) + (isDeletion ? key.length : 0);
+      numbers[at + Field.historyBytes] = numberOf(slot, Field.historyBytes) + replacedBytes;
+      numbers[at + Field.revisions] = numberOf(slot, Field.revisions) + 1;
+    }
     numbers[at + Field.liveBytes] = isDeletion ? 0 : key.length + value.length;
-    numbers[at + Field.historyBytes] = isCompacted
-      ? 0
-      : numberOf(slot, Field.historyBytes) + replacedBytes;
-    numbers[at + Field.revisions] = isCompacted
-      ? Number(!isDeletion)
-      : numberOf(slot, Field.revisions) + 1;
     table.setVersion(slot, isDeletion ? 0 : version);
   }
 

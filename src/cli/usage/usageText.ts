@@ -38,6 +38,7 @@ export function prefixTable(report: UsageReport): Table {
     ifHistory(countText(counts.revisions)),
     name,
   ];
+
   const rows = prefixTree(report).map((prefix) =>
     rowOf(prefix, "  ".repeat(prefix.depth - 1) + nameText(prefix.name)),
   );
@@ -65,6 +66,7 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
     keyTable("LARGEST KEYS", largestKeys),
     keyTable("MOST REWRITTEN KEYS", mostRewrittenKeys),
   ].filter(({ rows }) => rows.length > 0);
+
   const allRows = tables.flatMap(({ head, rows }) => [head, ...rows]);
   const widths = [0, 1, 2, 3].map((at) => maxOf(allRows.map((row) => row[at]?.length ?? 0)));
   const lineOf = (row: readonly string[]): string => {
@@ -72,6 +74,7 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
     const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length);
     return numbers + shortened(row.at(-1) ?? "", nameWidth);
   };
+
   const [prefixes = [], ...keys] = tables.map(({ head, rows }) => [head, ...rows].map(lineOf));
   if (omittedPrefixes > 0) {
     const subject = omittedPrefixes === 1 ? "prefix is" : "prefixes are";
@@ -100,12 +103,11 @@ export function quotaTable(quotas: readonly QuotaStatus[]): Table {
 /** @param columns as in `usageLines`. */
 export function quotaLines(quotas: readonly QuotaStatus[], columns: number | undefined): string[] {
   if (quotas.length === 0) return [];
+
   const { head, rows } = quotaTable(quotas);
   const all = [head, ...rows];
-  return alignedLines(
-    all.map((row) => row.slice(0, -1)),
-    head.length,
-  ).map((numbers, at) => {
+  const numberRows = all.map((row) => row.slice(0, -1));
+  return alignedLines(numberRows, head.length).map((numbers, at) => {
     const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length - 2);
     return `${numbers}  ${shortened(all[at]?.at(-1) ?? "", nameWidth)}`;
   });
