@@ -13,6 +13,7 @@ export async function certificateWarning(
 ): Promise<string | undefined> {
   const cluster = await call.cluster();
   if (!cluster.usesTls) return undefined;
+
   const timeoutMs = call.globals()["command-timeout"];
   const channel = await cluster.connect(timeoutMs);
   const request = Buffer.from(JSON.stringify({ name }));
@@ -20,12 +21,13 @@ export async function certificateWarning(
     .unary(credentialsPath("List"), request, { timeoutMs })
     .then((response) => JSON.parse(utf8Text(response)).certificates)
     .catch(() => []);
-  // Release 0.7.0 lists all names.
-  if (
-    !certificates.some((one) => one.name === name && !one.revoked && one.expiresMs > Date.now())
-  ) {
-    return undefined;
-  }
+
+  // Release 0.7.0 lists the certificates of all names.
+  const hasValidCertificate = certificates.some(
+    (one) => one.name === name && !one.revoked && one.expiresMs > Date.now(),
+  );
+  if (!hasValidCertificate) return undefined;
+
   const { given } = call.line;
   const repeated = given.has("data-dir") ? /^data-dir$/ : /^(endpoints|cacert|cert|key|user)$/;
   const flags = connectionFlags(call.line).filter((one) =>

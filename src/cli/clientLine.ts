@@ -36,6 +36,7 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   const link = programName(argv);
   const named = toolNames.find((name) => name === link);
   if (named !== undefined) return { tool: named, args, isLinked: true };
+
   const [first = "", ...rest] = args;
   const tool = toolAliases.get(first);
   if (tool !== undefined) return { tool, args: rest };
@@ -44,10 +45,11 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
 
 function isForServer([first, ...rest]: readonly string[], program: string): boolean {
   if (first === undefined) return true;
+
   // Servers and commands both have this flag, so the argument after it decides.
   if (first === "--http-proxy") return isForServer(rest.slice(1), program);
   if (first.startsWith("--http-proxy=")) return isForServer(rest, program);
-  const [second = "-"] = rest;
+
   // Under the name etcd, the help lists the server's flags, because scripts search it for them.
   const isEtcd = program.startsWith("etcd");
   if (first === "help") {
@@ -55,13 +57,15 @@ function isForServer([first, ...rest]: readonly string[], program: string): bool
     return subject === undefined ? isEtcd : isServerWord(subject);
   }
   if (rest.length === 0 && /^--?(h|help)$/.test(first)) return isEtcd;
+
+  const [second = "-"] = rest;
   // Only the benchmark's bundle knows its commands.
   if (first === "__complete") return second === "bench" && rest.length > 1;
   if (first === "member") return second.startsWith("-");
   return first.startsWith("-") ? !clientFlag.test(first) : isServerWord(first);
 }
 
-/** Whether the command is put, get or del. False also if telling that needs the table of flags. */
+/** Whether the command is put, get or del. Returns false if deciding needs the table of flags. */
 export function isKeyValueLine({ args }: ClientLine): boolean {
   let at = 0;
   for (;;) {

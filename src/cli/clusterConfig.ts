@@ -77,18 +77,20 @@ async function readAt<T>(
 
 export interface MemberConfig {
   readonly name: string;
-  /** Undefined if the member did not respond. */
+  /** The member's settings, or undefined if it did not respond. */
   readonly config: ConfigList | undefined;
 }
 
 export async function surveyConfig(cluster: ClusterConnection): Promise<readonly MemberConfig[]> {
   const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
   const members = message.parts("members");
+
   // The given endpoints may be reachable from here when the advertised ones are not.
   const urls = new Set([...cluster.endpoints, ...advertisedUrls(cluster, message)]);
   const configs = await Promise.all(
     [...urls].map((url) => readAt(cluster, url, (member) => listConfig(member, true))),
   );
+
   return members
     .map((member) => ({
       name: member.text("name") || member.id("ID").toString(16),
@@ -110,7 +112,7 @@ export const overridesOf = (
       .map((override) => ({ member: name, ...override })),
   );
 
-/** Such as "m1, m2: 1h (--auto-compaction-retention)". */
+/** Returns a text such as "m1, m2: 1h (--auto-compaction-retention)". */
 export function overridesText(overrides: readonly MemberOverride[]): string {
   const texts = [...new Set(overrides.map(({ text }) => text))].map((value) => {
     const names = overrides.filter(({ text }) => text === value).map(({ member }) => member);

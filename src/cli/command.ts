@@ -20,16 +20,18 @@ export type Tool = "quorlet" | "etcdctl" | "etcdutl";
 export interface Call<Table extends FlagTable = FlagTable> {
   readonly tool: Tool;
   readonly flags: FlagValues<Table>;
-  /** Includes the global flags. */
+  /** The parsed line, including the global flags. */
   readonly line: ParsedLine;
   /** The arguments that are not flags, without the name of the command. */
   readonly words: readonly string[];
+
   readonly io: CommandIo;
   /**
-   * Runs a program, in which `quorlet` does not mistake the host's member for this command's
+   * Runs a program. If that calls `quorlet`, the host's member is not mistaken for this command's
    * cluster.
    */
   readonly execute: CommandIo["execute"];
+
   /**
    * Reads the variables at the first call, so that errors in the command's own arguments are
    * reported first.
@@ -45,6 +47,7 @@ export interface Call<Table extends FlagTable = FlagTable> {
    * @param globals flags of another cluster. Default: those of this command.
    */
   client(globals?: Globals): Promise<Client>;
+
   /** Formats another command for the same cluster, for the user to run. */
   readonly commandText: CommandText;
   /** Prints the report in the selected format. */
@@ -64,12 +67,12 @@ export type Topic =
   | "Other";
 
 export interface CommandDescription {
-  /** The arguments, without flags. Absent if the command takes none. */
+  /** The arguments without the flags, if the command takes any. */
   readonly usage?: string;
   readonly summary: string;
   /** A complete line, without the name of the tool. */
   readonly example: string;
-  /** Default: that of the command's group, or "Other". */
+  /** The heading in the help. It defaults to that of the command's group, or "Other". */
   readonly topic?: Topic;
   /** Other names of the command. */
   readonly aliases?: readonly string[];
@@ -100,7 +103,7 @@ interface DelegatedRow extends CommandDescription {
 
 export type CommandRow = ClientRow | ServerRow | DelegatedRow;
 
-/** By the full name of the command: "lease grant". */
+/** The keys are the full names of the commands, such as "lease grant". */
 export type CommandTable<Row = ClientRow> = Readonly<Record<string, Row>>;
 
 /** A command without the types of its flags. */

@@ -3,6 +3,7 @@ export interface CommandIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The whole input. Do not combine it with `readLine`. */
   readonly input: AsyncIterable<Uint8Array>;
+
   /** Whether the output goes to a terminal, which supports colours and progress lines. */
   readonly isTerminal: boolean;
   /** Whether errors and warnings go to a terminal. */
@@ -10,11 +11,13 @@ export interface CommandIo {
   /** The width of the terminal, if known. */
   readonly columns?: number | undefined;
   readonly rows?: number | undefined;
+
   write(output: string | Uint8Array): void;
   /** Resolves when the reader of the output has caught up. */
   drained?(): Promise<void>;
   /** Writes errors and warnings. */
   writeError(text: string): void;
+
   /** @returns the next line of the input with its line break; undefined at the end. */
   readLine(): Promise<string | undefined>;
   /**
@@ -24,19 +27,19 @@ export interface CommandIo {
   promptSecret(prompt: string): Promise<string | undefined>;
   /**
    * Calls the listener for each key pressed in a terminal.
-   * @returns a function that ends this.
+   * @returns a function that removes the listener.
    */
   onKey(listener: (key: string) => void): () => void;
+
   /**
-   * Runs a program with additional environment variables. Its output goes to the output of this
-   * command.
+   * Runs a program with additional environment variables. It shares this command's output.
    *
    * @throws {Failure} with the program's exit code if it fails.
    */
   execute(command: readonly string[], variables: Readonly<Record<string, string>>): Promise<void>;
   /**
-   * Aborted when the user or the system stops the command. After the first call, the process no
-   * longer ends automatically.
+   * Returns a signal that is aborted when the user or the system stops the command. After the first
+   * call, the process no longer ends automatically.
    */
   interrupted(): AbortSignal;
 }

@@ -19,7 +19,7 @@ const signalCode = 255;
 
 export interface ExecuteOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Receives the output. Missing: the output of this command is used. */
+  /** Receives the program's output, which otherwise goes to the output of this command. */
   readonly onOutput?: (chunk: Uint8Array) => void;
 }
 
@@ -32,10 +32,12 @@ function withExactBytes(
   if (withNul !== undefined) {
     throw new Failure(`exec: an argument must not contain a NUL byte, got ${quoted(withNul)}`);
   }
+
   const variables = Object.entries(environment)
     .map(([name, value]) => `${name}=${value}`)
     .filter((entry) => !isUtf8(entry));
   if (variables.length === 0 && command.every(isUtf8)) return command;
+
   const exports = variables.map((entry) => `export ${shellWord(entry)}; `).join("");
   return ["/bin/sh", "-c", `${exports}exec ${command.map(shellWord).join(" ")}`];
 }
@@ -60,6 +62,7 @@ export function execute(
     if (onOutput) {
       for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
     }
+
     child.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" && !program.includes("/");
       const reason = isMissing ? "executable file not found in $PATH" : error.message;

@@ -1,6 +1,6 @@
 // Errors that end a command, with their exit codes.
 
-/** The same as etcdctl's, since scripts check them. */
+/** The exit codes are etcdctl's, since scripts check them. */
 export const ExitCode = {
   success: 0,
   error: 1,
@@ -16,9 +16,7 @@ export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 /** Ends the command. The message, if any, is printed after "Error: ". */
 export class Failure extends Error {
   override readonly name = "Failure";
-  /**
-   * Not limited to ExitCode, since a command may return the code of a process that it has started.
-   */
+  /** This can be any number, since a command may pass on the exit code of a child process. */
   readonly exitCode: number;
 
   constructor(message: string, exitCode: number = ExitCode.error, options?: ErrorOptions) {

@@ -45,16 +45,17 @@ export const credentialsFlag = {
   credentials: { kind: "text", help: "connect with a directory from quorlet credentials" },
 } as const satisfies FlagTable;
 
-/** It has no variable. */
+/** This flag has no environment variable. */
 const dataDirFlag = {
   "data-dir": { kind: "text", help: "connect as root with the keys of this host's member" },
 } as const satisfies FlagTable;
 
 /** Adds the flags that etcdctl lacks. A command's own --data-dir has priority. */
-export const clientFlagsOf = (tool: string, own: FlagTable): FlagTable =>
-  tool === "quorlet"
-    ? { ...own, ...credentialsFlag, ...(!("data-dir" in own) && dataDirFlag) }
-    : own;
+export function clientFlagsOf(tool: string, own: FlagTable): FlagTable {
+  if (tool !== "quorlet") return own;
+  if ("data-dir" in own) return { ...own, ...credentialsFlag };
+  return { ...own, ...credentialsFlag, ...dataDirFlag };
+}
 
 export type Globals = FlagValues<typeof globalFlags>;
 
@@ -77,21 +78,23 @@ export function globalsOf(
     const variable = variableOf(name);
     const text = environment[variable];
     if (!text) continue;
+
     if (given.has(name)) {
       if (!isStrict) continue;
       throw new Failure(
         `conflicting environment variable ${quoted(variable)} is shadowed by corresponding command-line flag (either unset environment variable or disable flag)`,
       );
     }
+
     const problem = valueErrorOf(flag, text);
     if (problem === undefined) {
       all.set(name, text);
-    }
-    // etcdctl ignores an invalid variable.
-    else if (!isStrict) {
+    } else if (!isStrict) {
+      // etcdctl ignores an invalid variable.
       throw new Failure(`invalid value ${quoted(text)} of ${variable}: ${problem}`);
     }
   }
+
   return valuesOf(globalFlags, all);
 }
 

@@ -3,7 +3,7 @@
 // to the pipes of a task runner must end with that runner.
 import { fstatSync, readSync, statSync } from "node:fs";
 
-/** Call it at startup, since a closed terminal is no longer recognized as one. */
+/** This must be called at startup, since a closed terminal is no longer recognized as one. */
 export function ignoresHangup(): boolean {
   if (process.platform === "win32") return false;
   // The nohup of BSD and macOS does not redirect the input.
@@ -20,6 +20,7 @@ export function explainHangup(): void {
   // The signal does not end the first process of a container.
   if (process.platform === "win32" || process.pid === 1) return;
   if (process.listenerCount("SIGHUP") > 0) return;
+
   process.once("SIGHUP", async () => {
     const isHandled = process.listenerCount("SIGHUP") > 0;
     try {
@@ -41,10 +42,7 @@ function isNull(descriptor: number): boolean {
   );
 }
 
-/**
- * GNU nohup replaces a terminal's input with /dev/null, opened only for writing, also in a
- * pipeline.
- */
+/** GNU nohup replaces a terminal's input with a write-only /dev/null, also in a pipeline. */
 function hasNohupInput(): boolean {
   if (!isNull(0)) return false;
   try {

@@ -17,7 +17,7 @@ import { Writer } from "../protocol/proto/writer.ts";
 /** 64-bit integers are bigints, enums and shorter integers are numbers. */
 export type Value = bigint | number | boolean | string | Uint8Array | Message;
 
-/** By field name: a list of `Value`s when decoded, and an `Input` when encoded. */
+/** Maps each field name to a list of `Value`s when decoding, and to an `Input` when encoding. */
 type Values = Record<string, unknown>;
 
 export class Message {
@@ -104,6 +104,7 @@ const codecs = new Map<MessageDescriptor, schema.MessageType<Values>>();
 function codecOf(type: MessageDescriptor): schema.MessageType<Values> {
   const known = codecs.get(type);
   if (known !== undefined) return known;
+
   const codec = schema.message<Values>(
     Object.fromEntries(type.fields.map((field) => [field.name, listOf(field)])),
     new Map(type.fields.map(({ number, name }) => [number, name])),
@@ -133,6 +134,7 @@ function itemOf({ kind, repeated, message: type }: FieldDescriptor): schema.Fiel
         codecOf(type).write(writer, tag, checked(type, fields)),
     };
   }
+
   switch (kind) {
     case FieldKind.int64:
       return schema.mapped(schema.id, (value) => BigInt.asIntN(64, value), BigInt);

@@ -12,6 +12,7 @@ import { hideProxyPassword } from "./serve/processName.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   if (isLongRunning(line)) explainHangup();
+
   const stdout = new StandardOutput();
   let code: number;
   try {
@@ -25,5 +26,6 @@ export async function runInProcess(line: ClientLine): Promise<void> {
     process.stderr.write(`Error: ${error.message}\n`);
     code = error.exitCode;
   }
+
   stdout.flush(() => process.exit(code));
 }

@@ -14,6 +14,7 @@ export function processIo(stdout: StandardOutput): CommandIo {
     lines ??= new LineReader(process.stdin);
     return lines;
   };
+
   return {
     environment: process.platform === "win32" ? process.env : exactVariables(),
     input: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
@@ -31,12 +32,15 @@ export function processIo(stdout: StandardOutput): CommandIo {
     },
     write: (output) => stdout.write(output),
     drained: () => new Promise((resolve) => stdout.flush(resolve)),
-    writeError: (text) => void process.stderr.write(`${text}\n`),
+    writeError: (text) => {
+      process.stderr.write(`${text}\n`);
+    },
     readLine: async () => await (await reader()).next(),
     promptSecret: async (prompt) => {
       const input = await reader();
       const showPrompt = (): void => stdout.write(prompt);
       const { stdin } = process;
+
       if (!stdin.isTTY) showPrompt();
       const typed = stdin.isTTY
         ? await input.secret(stdin, showPrompt)
@@ -49,6 +53,7 @@ export function processIo(stdout: StandardOutput): CommandIo {
       const onData = (typed: Buffer): void => {
         for (const key of typed.toString("utf8")) listener(key);
       };
+
       if (stdin.isTTY) stdin.setRawMode(true);
       stdin.on("data", onData);
       return () => {

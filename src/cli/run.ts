@@ -45,12 +45,14 @@ export async function run(
     for (const word of await completions(tool, args.slice(1))) io.write(`${word}\n`);
     return ExitCode.success;
   }
+
   const requestsVersion = args.length === 1 && args[0] === "--version";
   const found = await resolveCommand(commandsOf(tool), requestsVersion ? ["version"] : args);
   if (found.kind === "none") {
     const { helpFor } = await import("./catalog/help.ts");
     return helpFor(found, { tool, args, io });
   }
+
   const { flags: own, run: runCommand } = await found.row.load();
   const flags = clientFlagsOf(tool, own);
   const open: Open[] = [];
@@ -63,6 +65,7 @@ export async function run(
     } else {
       warnOfRepeated(line, io.writeError);
       validateEncoding(line, found.row.firstBinaryArgument);
+
       const given = tool === "quorlet" ? line.given.get("data-dir") : undefined;
       // As a command's own flag, an empty --data-dir is the same as none.
       const dataDir = "data-dir" in own ? given || undefined : given;
@@ -83,11 +86,10 @@ export async function run(
     } else {
       throw error;
     }
+
     if (failures.size > 0) {
-      const hint = (await import("./connection/dataDirHint.ts")).dataDirHint(
-        failures,
-        io.environment,
-      );
+      const { dataDirHint } = await import("./connection/dataDirHint.ts");
+      const hint = dataDirHint(failures, io.environment);
       if (hint !== undefined) io.writeError(hint);
     }
     return error instanceof Failure ? error.exitCode : ExitCode.error;
@@ -147,21 +149,26 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
   let typed: Globals | undefined;
   let cluster: Promise<ClusterConnection> | undefined;
   let printer: Promise<Printer> | undefined;
+
   const settings = (): Globals => {
     typed ??= readGlobals(line, tool, io);
     return typed;
   };
+
   const format = (): Format => {
     const wanted = settings()["write-out"];
     const found = formats.find((name) => name === wanted);
     if (found === undefined) throw badFeature("unsupported output format");
     return found;
   };
-  const explicit = (name: "command-timeout" | "dial-timeout"): number | undefined =>
-    (line.given.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
-      ? settings()[name]
-      : undefined;
+
+  const explicit = (name: "command-timeout" | "dial-timeout"): number | undefined => {
+    const isGiven = line.given.has(name) || io.environment[variableOf(name)];
+    return isGiven && settings()[name] > 0 ? settings()[name] : undefined;
+  };
+
   const openCluster = async (globals: Globals, local?: LocalFlags): Promise<ClusterConnection> => {
+    // An unknown output format must fail before anything is sent.
     format();
     const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
     const chosen = await settingsOf(globals, { tool, io, local });
@@ -170,16 +177,19 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     open.push(opened);
     return opened;
   };
+
   const memberDirectory = async (): Promise<string | undefined> => {
     if (context.findsMember) hostMember ??= findAndAnnounce(line, io);
     return context.dataDir ?? (await hostMember);
   };
+
   const ownCluster = (): Promise<ClusterConnection> => {
     cluster ??= memberDirectory().then((dataDir) =>
       openCluster(settings(), dataDir === undefined ? undefined : { dataDir, given: line.given }),
     );
     return cluster;
   };
+
   return {
     tool,
     line,
