@@ -31,7 +31,7 @@ import { type ClusterSeed, hasAllInitialMembers } from "./identity.ts";
 import { MemberGroup } from "./memberGroup.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-/** Longest wait for a leader; an election takes a second or two. */
+/** The longest wait for a leader. An election takes a second or two. */
 const settleMsMax = 10_000;
 
 export class Cluster implements AsyncDisposable {
@@ -73,20 +73,24 @@ export class Cluster implements AsyncDisposable {
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     checkOptions(options);
+
     const seed = await planCluster(options.members ?? 3, options.dataDir);
     if (!hasAllInitialMembers(seed)) {
       throw new StartError(
         `${options.dataDir} holds one member of a larger cluster: start it with quorlet --name NAME --data-dir DIR`,
       );
     }
+
     const count = seed.members.filter(({ removed }) => !removed).length;
     const wanted = options.members ?? count;
     if (count !== wanted) {
       throw new StartError(`${options.dataDir} holds a cluster of ${count} members, not ${wanted}`);
     }
+
     const cluster = new Cluster(options, seed);
     const giveUp = (): void => void cluster.close();
     options.signal?.addEventListener("abort", giveUp, { once: true });
+
     try {
       options.signal?.throwIfAborted();
       await startMembers(cluster.#group, options);
@@ -102,7 +106,7 @@ export class Cluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** host:port of each member for clients, in the order of `member`, but without an arbiter. */
+  /** The client address (host:port) of each member except an arbiter, in the order of `members`. */
   get endpoints(): readonly string[] {
     return this.#group.supervisors
       .filter(({ isArbiter }) => !isArbiter)
@@ -110,8 +114,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * The certificate created for `tls: "self-signed"`: `connect(cluster.endpoints, { tls: { ca:
-   * cluster.ca } })`.
+   * The certificate that was created for `tls: "self-signed"`, which clients must trust.
+   * @example
+   * connect(cluster.endpoints, { tls: { ca: cluster.ca } });
    */
   get ca(): string | undefined {
     return this.#group.ca;
@@ -155,9 +160,11 @@ export class Cluster implements AsyncDisposable {
    */
   async leader(options: { readonly except?: string } & WaitOptions = {}): Promise<MemberHandle> {
     warnUnknownOptions("cluster.leader", options, { except: true, ...waitOptions });
+
     const { except } = options;
     const leads = ({ name, role }: Supervisor): boolean => role === "leader" && name !== except;
     await whileHeld(() => within(this.#group.untilAny(leads), options));
+
     // A paused or partitioned leader may not know yet that it has been replaced.
     const term = Math.max(...this.#group.supervisors.filter(leads).map((member) => member.term));
     return this.member(
@@ -178,8 +185,10 @@ export class Cluster implements AsyncDisposable {
     const name = this.#group.reserveName();
     const peerUrls = [`inproc://${name}`];
     const request = encodeMemberAddRequest(new Writer(), { peerUrls, isLearner: learner });
+
     const response = await this.#changeMembers("MemberAdd", request);
     const id = MemberId(parsed(decodeMemberAddResponse(response)).member.id);
+
     const supervisor = await this.#group.add({ name, id, peerUrls, joined: true });
     return this.member(this.#group.supervisors.indexOf(supervisor));
   }
@@ -201,6 +210,7 @@ export class Cluster implements AsyncDisposable {
       // A member that removes itself may be disconnected before its response arrives.
       if (!wasMember || !this.#group.isRemoved(MemberId(id))) throw error;
     }
+
     await this.#group.stopRemoved(MemberId(id));
   }
 

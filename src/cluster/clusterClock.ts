@@ -9,10 +9,7 @@ import type { Faults } from "./faults/faults.ts";
 import { whileHeld } from "./heldProcess.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-/**
- * Members check their history several times per period, so a long time is advanced in this many
- * steps.
- */
+/** Members check their history several times per compaction period, so time advances in steps. */
 const stepsWithCompaction = 60;
 
 /** @internal */
@@ -42,7 +39,7 @@ export class ClusterClock {
    * use real time. After a change of the leader, leases last an election timeout longer.
    *
    * @param span milliseconds, or text such as "90s" and "1h30m".
-   * @throws {RangeError}
+   * @throws {RangeError} if `span` is negative or not a duration.
    */
   async advance(span: number | string): Promise<void> {
     const ms = msOf(span);
@@ -53,16 +50,20 @@ export class ClusterClock {
     const { compacts, timing = defaultTiming, clients, settled } = this.#parts;
     // Members end a lease half an election timeout after its expiry (src/docs/internals/leases.md).
     const graceMs = (timing.electionTicks * timing.tickMs) / 2;
+
     // A new leader starts to count time with its first commit.
     await settled();
     await this.#step(0);
+
     const steps = compacts() ? stepsWithCompaction : 1;
     for (let step = 1; step <= steps; step++) {
       await this.#step(ms / steps + (step === steps ? graceMs : 0));
     }
+
     await Promise.all([...clients()].map((client) => client.timePassed()));
   }
 
+  /** Advances the clocks once, and then polls until no member has overdue work. */
   async #step(ms: number): Promise<void> {
     const { supervisors, faults } = this.#parts;
     for (let aheadMs = ms; ; aheadMs = 0) {

@@ -18,126 +18,170 @@ import { type StoreEngine, storeEngineOf, storeEngines } from "../storage/engine
 import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
 
+/** The options of `Cluster.start`. */
 export interface ClusterOptions {
   /**
-   * Number of Raft members, at least 1. It must match an existing data directory. Default: the
-   * stored number, or 3.
+   * The number of members, at least 1. It must match an existing data directory. Default: the
+   * number in that directory, or 3 for a new cluster.
    */
   readonly members?: number;
   /**
-   * Makes the last of those members an arbiter: it votes and keeps all data, but leads only if no
-   * other member can. Clients do not use it, and `endpoints` omits it. Default false.
+   * Makes the last initial member an arbiter: it votes and keeps all data, but leads only if no
+   * other member can. Clients do not use it, and `endpoints` omits it. This requires at least three
+   * members. Default: false.
    */
   readonly arbiter?: boolean;
   /**
    * Connects the members by MessagePorts ("port"), or by WebSockets on free ports of 127.0.0.1
-   * ("ws"). Both have the same faults and use the same data. Default "port".
+   * ("ws"). Both support the same faults and data directories. Default: "port".
    */
   readonly transport?: Transport;
-  /** Data directory, created if missing. Without it, everything stays in memory. */
+
+  /** The data directory, which is created if it is missing. Default: all data stays in memory. */
   readonly dataDir?: string;
-  /** Separate directory for the write-ahead logs, with a subdirectory for each member. */
+  /**
+   * A separate directory for the write-ahead logs, with a subdirectory for each member. It requires
+   * `dataDir`. Default: existing logs stay where they are, and new ones are created in `dataDir`.
+   */
   readonly walDir?: string;
-  /** Client ports, one per member; 0 or missing: any free port. */
+
+  /**
+   * The client port of each member, where 0 or no entry means any free port. Default: free ports.
+   */
   readonly clientPorts?: readonly number[];
-  /** Address to listen on. Default 127.0.0.1. */
+  /** The address on which the members listen for clients. Default: "127.0.0.1". */
   readonly host?: string;
-  /** Most client connections of each member. Default 10,000, or fewer if memory is short. */
+  /** The limit of client connections per member. Default: 10,000, or fewer if memory is short. */
   readonly clientConnectionsMax?: number;
   /**
-   * The memory that the members divide, at least 128 MiB. Set it to leave memory to the program.
-   * Default: the limit of the container or the machine.
+   * The memory that the members share, in bytes and at least 128 MiB. Set it to leave memory for
+   * the rest of the program. Default: the limit of the container or the machine.
    */
   readonly memoryBudgetBytes?: number;
+
   /**
-   * Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the
-   * members' own.
+   * The origins whose web pages may connect, such as `["https://app.example"]`, or `["*"]` for all.
+   * Default: all origins for the JSON gateway, but only the members' own for WebSockets.
    */
   readonly cors?: readonly string[];
   /**
-   * Host names that HTTP requests without TLS may use, as in `["localhost", "127.0.0.1"]`. Default:
-   * all.
+   * The host names that HTTP requests without TLS may use, such as `["localhost", "127.0.0.1"]`.
+   * Default: all names.
    */
   readonly hostWhitelist?: readonly string[];
   /**
-   * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
-   * Default: no TLS.
+   * Serves clients over TLS, with a certificate from files or a self-signed one that is created at
+   * startup (see `Cluster.ca`). Default: no TLS.
    */
   readonly tls?: "self-signed" | ClusterTls;
-  /** The dashboard under /ui/ of each member; "write" allows edits and faults. Default "off". */
+  /**
+   * Serves the dashboard under /ui/ on each member. It is read-only with "read", and allows edits
+   * and faults with "write". Default: "off".
+   */
   readonly ui?: UiMode;
+
   /**
    * The Raft tick interval, and the election timeout and heartbeat interval in ticks. Default:
    * `{ tickMs: 100, electionTicks: 10, heartbeatTicks: 1 }`.
    */
   readonly timing?: MemberTiming;
   /**
-   * When to reject membership changes, and whether learners are promoted automatically. The
-   * defaults are etcd's: `{ strict: true, learnersMax: 1, promoteLearners: false }`.
+   * Determines which membership changes are rejected, and whether learners are promoted
+   * automatically. Default: `{ strict: true, learnersMax: 1, promoteLearners: false }`, as in etcd.
    */
   readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded" | "requiresTls">>;
   /**
    * Lets the leader serve linearizable reads without a quorum round trip. This is safe only if the
-   * clocks of all members run at nearly the same rate. Default false.
+   * clocks of all members run at nearly the same rate. Default: false.
    */
   readonly leaseReads?: boolean;
+
   /**
    * Keeps the threads of in-memory members after `close`, so that later clusters with this option
-   * start faster. Nothing of a member remains in them. Default false, but true in the test kit.
+   * start faster. Nothing of a member remains in them. Default: false, but true in the test kit.
    */
   readonly reuseThreads?: boolean;
-  /** @deprecated Ignored. */
+  /** @deprecated This option has no effect. */
   readonly warmUp?: boolean;
-  /** The LMDB binding. Stores written by the other binding are converted. Default "auto". */
+
+  /**
+   * The LMDB binding that opens the stores in `dataDir`: "node-lmdb", "lmdb" or "auto". Stores that
+   * the other binding wrote are converted. Default: "auto".
+   */
   readonly storeEngine?: StoreEngine;
   /**
-   * Compacts history automatically: what is older than a time, or all but a number of revisions.
-   * Default: off.
+   * Compacts the history automatically, and keeps either a period of time or a number of revisions.
+   * Default: the cluster's setting `retention` if it is set, and otherwise no compaction.
    */
   readonly autoCompaction?: AutoCompaction;
   /**
-   * Size limit of each store in bytes; writes beyond it are rejected. With `isManual`, an operator
-   * must clear the alarm. Default: none.
+   * The size limit of each store in bytes, beyond which writes are rejected. With `isManual`, an
+   * operator must clear the alarm. Default: the cluster's setting `storage-quota` if it is set, and
+   * otherwise no limit.
    */
   readonly quota?: QuotaSettings;
   /**
-   * Settings of the cluster, as in `quorlet config set`: `{ retention: "72h" }`. They are set at
-   * each start and stay in the data. The options `autoCompaction` and `quota` override them.
+   * The cluster's settings, as in `quorlet config set`: `{ retention: "72h" }`. They are set at
+   * each start and stored with the data. The options `autoCompaction` and `quota` override them.
+   * Default: no setting is changed.
    */
   readonly config?: { readonly [Name in SettingName]?: string | number };
-  /** Quotas by prefix, set in the same way: `{ "/team-a/": { bytes: "500MB", keys: 100_000 } }`. */
-  readonly prefixQuotas?: Readonly<Record<string, QuotaLimits>>;
-  /** Limits for requests. The defaults are etcd's: 128 operations per transaction, and 1.5 MiB. */
-  readonly requests?: Partial<RequestLimits>;
-  /** Password hashing and tokens. The defaults are etcd's: cost 10, and simple tokens for 300 s. */
-  readonly auth?: AuthSettings;
-  /** Interval of progress messages to an idle watcher. Default 10 minutes. */
-  readonly watchProgressMs?: number;
   /**
-   * Entries that a log may hold beyond `catchUpEntries` before it is compacted. Default 100,000.
+   * Quotas by key prefix, such as `{ "/team-a/": { bytes: "500MB", keys: 100_000 } }`. They are set
+   * at each start and stored with the data. Default: no quota is changed.
+   */
+  readonly prefixQuotas?: Readonly<Record<string, QuotaLimits>>;
+
+  /** The limits of a request. Default: 128 operations per transaction and 1.5 MiB, as in etcd. */
+  readonly requests?: Partial<RequestLimits>;
+  /**
+   * Configures password hashing and tokens, but does not enable authentication. Default: a bcrypt
+   * cost of 10, and simple tokens that last 300 seconds, as in etcd.
+   */
+  readonly auth?: AuthSettings;
+  /**
+   * The interval of progress notifications to an idle watcher that requests them, in milliseconds.
+   * Default: 600,000 (10 minutes).
+   */
+  readonly watchProgressMs?: number;
+
+  /**
+   * The number of entries that a Raft log may hold beyond `catchUpEntries` before it is compacted.
+   * A log of large entries is compacted earlier. A single member without `dataDir` keeps its
+   * whole log. Default: 100,000.
    */
   readonly snapshotEntries?: number;
   /**
-   * Entries that always stay in the log, for members that lag; a member that lags more gets a
-   * snapshot. Default 10,000.
+   * The number of entries that a compaction of the Raft log keeps for lagging members, up to 64
+   * MiB. A member that lags further may need a snapshot. Default: 10,000.
    */
   readonly catchUpEntries?: number;
-  /** Minimum level of the log on stderr. Default "silent". */
+
+  /** The lowest level that is logged. Default: "silent", but "info" in the test kit. */
   readonly logLevel?: LogLevel;
-  /** Default "json"; "text" is easier to read for people. */
+  /** The format of log lines, "json" or "text". Default: "json", but "text" in the test kit. */
   readonly logFormat?: LogFormat;
-  /** Receives the lines of the log instead of stderr. */
+  /**
+   * Receives each log line that `logLevel` permits. Default: lines go to stderr, but the test kit
+   * collects them for the output of failed tests.
+   */
   readonly onLog?: (line: string) => void;
-  /** Called when a member goes down, serves again, fails permanently or is removed. */
+
+  /**
+   * Called when a member goes down, serves again, fails permanently or is removed. Default: none.
+   */
   readonly onMember?: (event: MemberNotice) => void;
-  /** Called periodically with a progress message during a slow startup. */
+  /** Called with a progress message every 10 seconds of a slow startup. Default: none. */
   readonly onWaiting?: (awaited: string) => void;
-  /** Abort it to cancel the start of the cluster. */
+  /** Cancels the startup when it is aborted. It has no effect afterwards. Default: none. */
   readonly signal?: AbortSignal;
 }
 
+/** A change of a member's state, as `onMember` receives it. */
 export interface MemberNotice {
+  /** The member's name, such as "m1". */
   readonly name: string;
+  /** The new state. A member has "failed" if an automatic restart cannot help. */
   readonly kind: "down" | "serving" | "failed" | "removed";
   /** The cause of the change: a message or a stack trace. Empty for "serving". */
   readonly reason: string;
@@ -149,12 +193,13 @@ export interface MemberNotice {
 export interface MemberHandle {
   readonly name: string;
   readonly id: bigint;
-  /** host:port for clients. */
+  /** The address for clients, as host:port. */
   readonly endpoint: string;
-  /** Where it accepts its peers with `transport: "ws"`, until its thread ends. */
+  /** With `transport: "ws"`, the URL at which the member's current thread accepts its peers. */
   readonly peerUrl?: string | undefined;
   readonly state: MemberState;
   readonly role: "leader" | "follower";
+
   /** Crashes its thread, which writes nothing more. The member stays down until `restart`. */
   kill(): Promise<void>;
   /** Starts the member again; resolves when it serves. */
@@ -190,6 +235,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   signal: true,
   config: true,
   prefixQuotas: true,
+
   tls: {
     certFile: true,
     keyFile: true,
@@ -224,6 +270,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
 /** @throws {RangeError} for an invalid option value. */
 export function checkOptions(options: ClusterOptions): void {
   warnUnknownOptions("Cluster.start", options, clusterOptions);
+
   const { members = 1, clientConnectionsMax = 1, storeEngine = "auto" } = options;
   for (const [name, value] of Object.entries({ members, clientConnectionsMax })) {
     if (Number.isInteger(value) && value >= 1) continue;
@@ -232,12 +279,14 @@ export function checkOptions(options: ClusterOptions): void {
   if (options.arbiter && options.members !== undefined && members < 3) {
     throw new RangeError(`arbiter requires at least 3 members; received ${members}`);
   }
+
   const { memoryBudgetBytes: bytes = 0 } = options;
   if (bytes !== 0 && !(Number.isInteger(bytes) && bytes >= configuredBytesMin)) {
     throw new RangeError(
       `memoryBudgetBytes must be an integer of at least ${configuredBytesMin}; received ${describe(bytes)}`,
     );
   }
+
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(
       `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
@@ -258,25 +307,29 @@ export function checkOptions(options: ClusterOptions): void {
       `ui must be one of ${uiModes.join(", ")}; received ${describe(options.ui)}`,
     );
   }
+
   if (options.tls && options.tls !== "self-signed" && typeof options.tls !== "object") {
     throw new RangeError(
       `tls must be "self-signed" or an object with certFile and keyFile; received ${describe(options.tls)}`,
     );
   }
+
   for (const name of ["dataDir", "walDir"] as const) {
     if (options[name] === "") throw new RangeError(`${name} must be a directory path; received ""`);
   }
+
   for (const [name, value] of Object.entries(options.config ?? {})) {
     if (value !== undefined) normalizeSetting(name, `${value}`);
   }
   for (const limits of Object.values(options.prefixQuotas ?? {})) limitsOf(limits);
+
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");
   }
 }
 
 /**
- * An option sets the server setting of the same name.
+ * Each option sets the server setting of the same name.
  * @internal
  */
 export function settingsOf(options: ClusterOptions, { arbiter = false } = {}): ServerSettings {

@@ -16,6 +16,7 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   const { dataDir, storeEngine, walDir } = options;
   const usesSockets = options.transport === "ws";
   checkOpenFiles(supervisors.length, openFilesMax(), usesSockets);
+
   for (const supervisor of supervisors) supervisor.spawn();
   await group.until(() => supervisors.every(({ state }) => state === "bound"));
 
@@ -28,7 +29,9 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   });
   await group.bootAll(location);
   await untilMajorityServes(group);
+
   if (usesSockets) await untilConnected(group);
+
   // All logs are known, so the best candidate need not wait for an election timeout.
   group.newestLogOwner?.post({ kind: "campaign" });
   await untilLeaderCommits(group);
@@ -36,7 +39,9 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   group.markReady();
 }
 
-/** Otherwise, a member that a test partitions at once would not respond to serializable reads. */
+/**
+ * Without this wait, a member that a test partitions at once could not serve serializable reads.
+ */
 function untilAllServeClients(group: MemberGroup): Promise<void> {
   const { supervisors } = group;
   return group.until(
@@ -68,6 +73,7 @@ function untilConnected(group: MemberGroup): Promise<void> {
  */
 async function untilLeaderCommits(group: MemberGroup): Promise<void> {
   await group.until(() => group.supervisors.some(({ role }) => role === "leader"), []);
+
   const client = new Client(group.clients.connect("owner"));
   const reading = new AbortController();
   const { signal } = reading;

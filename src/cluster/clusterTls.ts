@@ -3,19 +3,27 @@
 import type { ClientListeners } from "../server/host/control.ts";
 import { makeCertificate } from "../server/tls/selfSigned.ts";
 
-/** Paths of files, which are read again when they change. */
+/** The TLS configuration for clients. Its files are read again when they change. */
 export interface ClusterTls {
+  /** The path of the members' certificate, in PEM format. Required. */
   readonly certFile: string;
+  /** The path of the certificate's private key, in PEM format. Required. */
   readonly keyFile: string;
-  /** Authority of the clients' certificates. */
+  /**
+   * The path of the CAs that issue client certificates, in PEM format. If it is set, every client
+   * must present a certificate. Default: none, so `clientCertAuth` uses the system's CAs.
+   */
   readonly trustedCaFile?: string;
-  /** Whether clients without a certificate are refused. */
+  /**
+   * Requires a certificate from every client, and accepts its common name as the user when
+   * authentication is enabled. Default: false.
+   */
   readonly clientCertAuth?: boolean;
 }
 
 /**
  * Creates the TLS settings, with one certificate for all members.
- * @param host on which the members listen.
+ * @param host the address on which the members listen.
  * @internal
  */
 export function clientTlsOf(

@@ -1,5 +1,4 @@
-// Keeps the members' data between two starts: in a data directory, or in the memory of this
-// process.
+// Keeps the members' data between starts, in a data directory or in the memory of this process.
 
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
@@ -24,15 +23,16 @@ import { isSecured } from "./securedDirectory.ts";
 /** The parameters of one start of a member. */
 export interface Boot {
   readonly incarnation: number;
-  /** Random number of the log with which the member began. */
+  /** The random ID of the log with which the member began. */
   readonly logId: number;
-  /** Undefined: in memory. */
+  /** The member's folders, or undefined if its data is in memory. */
   readonly folders: MemberFolders | undefined;
   /** Whether the log may be missing. */
   readonly mayCreate: boolean;
   /** Whether --from-etcd has created the data. */
   readonly isImported: boolean;
-  /** Call it when log and store are open. */
+
+  /** Must be called when the log and the store are open. */
   started(): Promise<void>;
   /** Makes releases without this feature level reject the data before they open it. */
   raiseFeatureLevel(level: number): Promise<void>;
@@ -68,6 +68,7 @@ export async function planCluster(
       `${dataDir} was set up by quorlet init or join and requires mutual TLS: run quorlet --data-dir ${shellWord(dataDir)}`,
     );
   }
+
   const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);
   if (state?.kind === "ours") return seedOf(state.marker);
   // The random token distinguishes clusters whose members have the same names.
@@ -77,7 +78,7 @@ export async function planCluster(
 export interface DataLocationOptions extends ClaimOptions {
   /** The result of `chooseEngine`. Default: its automatic choice, in this thread. */
   readonly engine?: EngineName | undefined;
-  /** Folder for a member's log from now on; missing: it stays where it is. */
+  /** Returns the new folder for a member's log. By default, the log stays where it is. */
   readonly logDirectoryOf?: ((id: MemberId) => string) | undefined;
 }
 
@@ -93,13 +94,15 @@ export async function openDataLocation(
   { engine, logDirectoryOf, ...options }: DataLocationOptions = {},
 ): Promise<DataLocation> {
   if (dataDir === undefined) return new MemoryLocation();
+
   engine ??= await chooseEngine(dataDir);
   const format = formatOf[engine];
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
+
   try {
     if (format > (directory.marker.format ?? 1)) await directory.setFormat(format);
-    // A directory with another name may also hold the user's files. The cluster works without this
-    // one.
+    // A directory with another name may also hold the user's files, which Git must not ignore. The
+    // cluster works without a .gitignore, so a failure to write it does not matter.
     if (basename(dataDir) === ".quorlet") {
       await writeFile(join(dataDir, ".gitignore"), "*\n", { flag: "wx" }).catch(() => {});
     }
@@ -110,9 +113,7 @@ export async function openDataLocation(
   }
 }
 
-/**
- * Format of directories whose stores the package writes; each package also reads the other format.
- */
+/** The directory format that each engine writes. Each engine can also read the other format. */
 const formatOf: { readonly [E in EngineName]: DataFormat } = { "node-lmdb": 1, lmdb: 2 };
 
 interface EngineChooser {
@@ -122,7 +123,7 @@ interface EngineChooser {
 /**
  * Chooses the package that opens the stores of a data directory.
  *
- * @param thread tries the packages. A member's thread needs one anyway.
+ * @param thread tries to load the packages. A member's thread has to load one anyway.
  * @throws {StartError} if no package can open a store.
  */
 export async function chooseEngine(
@@ -133,12 +134,14 @@ export async function chooseEngine(
   const state = await inspectDataDir(dataDir);
   const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
   let choice = await thread.chooseEngine({ wanted, found });
+
   // node-lmdb registers itself only when the system loads its library, and Node forgets that when
   // the last thread that uses it ends. If the system keeps the library in memory, no later thread
   // could load it.
   if ("name" in choice && choice.name === "node-lmdb") {
     choice = engineChoiceOf({ wanted: choice.name, found });
   }
+
   if ("error" in choice) throw new StartError(choice.error);
   return choice.name;
 }
@@ -200,6 +203,7 @@ class DiskLocation implements DataLocation {
   /** After the last store was converted, release 0.1.0 can use the directory again. */
   async #onOpened(member: MemberId): Promise<void> {
     this.#opened.add(member);
+
     const { marker } = this.#directory;
     const format = formatOf[this.#engine];
     const isOpened = marker.members.every(({ id, removed }) => removed || this.#opened.has(id));

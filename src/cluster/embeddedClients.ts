@@ -9,7 +9,7 @@ import { portOfEmbedded } from "./embeddedPort.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 export class EmbeddedClients {
-  /** Of the cluster, which changes it. */
+  /** The cluster's own array, which it updates when the membership changes. */
   readonly #supervisors: readonly Supervisor[];
   readonly #kinds = new Map<BatchChannel, ClientKind>();
 

@@ -11,6 +11,7 @@ export function findMember<T extends { readonly name: string }>(
 ): T {
   const found = members.find(({ name }, i) => name === wanted || `${i}` === `${wanted}`);
   if (found !== undefined) return found;
+
   const names = members.map(({ name }) => name).join(", ");
   throw new RangeError(
     typeof wanted === "number"

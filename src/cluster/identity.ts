@@ -18,7 +18,8 @@ export interface ClusterSeed {
 }
 
 /**
- * Members m1, m2, ... of one process. With either transport, `inproc://` names the thread.
+ * Creates the members m1, m2, ... of one process. With either transport, their peer URLs are
+ * `inproc://NAME`.
  *
  * @param token distinguishes this cluster from others with the same names.
  */
@@ -30,7 +31,7 @@ export function seedCluster(memberCount: number, token: string): ClusterSeed {
   );
 }
 
-/** Members given by name and peer URLs, in any number of processes. */
+/** Computes the IDs of members from their peer URLs. They may run in any number of processes. */
 export function seedMembers(
   members: readonly Omit<MemberSeed, "id">[],
   token: string,
@@ -44,13 +45,13 @@ export function seedMembers(
 }
 
 /**
- * The token of members that begin with a state. Members with different states thus get different
- * ids, and never form one cluster.
+ * Returns the token for members that begin with existing data. Members with different data get
+ * different IDs, and so never form one cluster.
  */
 export const tokenFor = (token: string, begunWith: string | undefined): string =>
   begunWith === undefined ? token : `${token}/${begunWith}`;
 
-/** The same for the members in a data directory. */
+/** Rebuilds the seed of a cluster in one process from the marker of its data directory. */
 export function seedOf(marker: {
   readonly clusterId: bigint;
   readonly members: readonly Omit<MemberSeed, "peerUrls">[];
@@ -70,7 +71,7 @@ export function hasAllInitialMembers({ clusterId: id, members }: ClusterSeed): b
   return id === clusterId(members.filter(({ joined }) => !joined).map((member) => member.id));
 }
 
-/** First 8 bytes of SHA-1 over the sorted peer URLs and the token. */
+/** Returns the first 8 bytes of the SHA-1 of the sorted peer URLs and the token. */
 export function memberId(peerUrls: readonly string[], token: string): MemberId {
   const hash = createHash("sha1");
   hash.update([...peerUrls].sort().join(""));
@@ -78,11 +79,11 @@ export function memberId(peerUrls: readonly string[], token: string): MemberId {
   return MemberId(hash.digest().readBigUInt64BE(0));
 }
 
-/** First 8 bytes of SHA-1 over the ascending ids, 8 bytes each, big endian. */
+/** Returns the first 8 bytes of the SHA-1 of the ascending IDs, each as 8 big-endian bytes. */
 export function clusterId(ids: readonly MemberId[]): bigint {
   const hash = createHash("sha1");
   const bytes = Buffer.alloc(8);
-  for (const id of [...ids].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))) {
+  for (const id of [...ids].sort((a, b) => Number(a - b))) {
     bytes.writeBigUInt64BE(id);
     hash.update(bytes);
   }

@@ -22,7 +22,7 @@ export interface WantedMember {
   readonly token: string;
   readonly dataDir: string;
   readonly initialState: "new" | "existing";
-  /** For peers with https URLs. */
+  /** The TLS settings for peers with https URLs. */
   readonly tls?: PeerTls;
 }
 
@@ -44,7 +44,7 @@ export async function planMember(wanted: WantedMember): Promise<PlannedMember> {
 }
 
 /**
- * A later start. The member's store knows the others, unless it never had contact with a leader.
+ * Plans a restart. The member's store knows the others, unless it has never reached a leader.
  */
 function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
   const { clusterId, members, peers, begunWith } = marker;
@@ -56,6 +56,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
       `${dataDir} holds the members ${names}: start them with quorlet dev --data-dir ${shellWord(dataDir)}`,
     );
   }
+
   const self = { ...own, name, peerUrls };
   const configured = seedMembers(wanted.members, tokenFor(wanted.token, begunWith));
   const matchesFlags =
@@ -63,6 +64,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
   // Directories of release 0.1.0 do not contain the other members.
   const known = peers ?? (configured.clusterId === clusterId ? configured.members : []);
   const others = known.filter(({ id }) => id !== own.id);
+
   return {
     seed: { clusterId, members: [...others, self] },
     self,
@@ -72,7 +74,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
   };
 }
 
-/** One of the initial members, at any start. */
+/** Plans the first start of one of the initial members. */
 function bootstrapping({ name, members, token }: WantedMember): PlannedMember {
   const seed = seedMembers(members, token);
   const self = seed.members.find((member) => member.name === name);
@@ -80,7 +82,7 @@ function bootstrapping({ name, members, token }: WantedMember): PlannedMember {
   return { seed, self };
 }
 
-/** The first start of a member that was added. */
+/** Plans the first start of a member that was added to a running cluster. */
 async function joining(wanted: WantedMember): Promise<PlannedMember> {
   const { name, peerUrls: urls } = wanted;
   const own = urls.map(linkUrl);
@@ -88,6 +90,7 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
   // Stock clients add members only with http URLs; for a link, http and ws are the same.
   const isOwn = (url: string): boolean => own.includes(linkUrl(url));
   const selfIn = (seed: ClusterSeed) => seed.members.find(({ peerUrls }) => peerUrls.some(isOwn));
+
   const running = await queryPeers(
     others.flatMap(({ peerUrls }) => peerUrls),
     { tls: wanted.tls, isBest: (seed) => selfIn(seed) !== undefined },
@@ -103,12 +106,13 @@ async function joining(wanted: WantedMember): Promise<PlannedMember> {
       `member ${self.id.toString(16)} has already been bootstrapped, and this data directory is empty: remove it from the cluster and add it again`,
     );
   }
+
   return { seed: running, self: { ...self, name, joined: true } };
 }
 
 /**
- * Returns the first of the best responses, else the first of all: a member that lags may not know
- * the new one yet.
+ * Returns the first response that satisfies `isBest`, or else the first of all. A member that lags
+ * may not know the new one yet.
  * @throws {StartError} with the error of each URL if none responds.
  */
 async function queryPeers(
@@ -123,13 +127,14 @@ async function queryPeers(
     const seed = await response;
     return isBest(seed) ? seed : Promise.reject(new Error("the member list may be outdated"));
   });
+
   return Promise.any(best)
     .catch(() => Promise.any(responses))
     .catch(({ errors }: AggregateError) => {
       const reasons = urls.map((url, at) => {
         const reason = `${errors[at].message || errors[at].code}`.trim();
         const { hint } = outgoingHint(url, reason);
-        return `; ${url}: ${reason}${hint ? ` (${hint})` : ""}`;
+        return hint ? `; ${url}: ${reason} (${hint})` : `; ${url}: ${reason}`;
       });
       throw new StartError(
         `no member of the initial cluster returned the list of members${reasons.join("")}`,

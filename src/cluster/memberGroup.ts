@@ -28,18 +28,21 @@ export class MemberGroup {
   /** Settings for clients' connections. */
   readonly #listeners: ClientListeners;
   readonly log: Log;
+
   readonly seed: ClusterSeed;
-  /** Follows the membership; other objects share this array. */
+  /** The current members. Other objects share this array, so it is changed in place. */
   readonly supervisors: Supervisor[];
   /** The members' initial data, by id. */
   readonly #seeds: Map<MemberId, MemberSeed>;
   readonly #mesh: Mesh | SocketMesh;
   readonly clients: EmbeddedClients;
+
   /** The end of each member's log when it began to serve. */
   readonly #logEnds = new Map<MemberId, { lastIndex: number; lastTerm: number }>();
-  /** Woken after every change of a member's state. */
+  /** The waiters are woken after every change of a member's state. */
   readonly #waiters: Waiters;
   #location: DataLocation | undefined;
+
   /**
    * Members that are being removed. The caller of `removeMember` and the report of another member
    * share one promise.
@@ -51,7 +54,8 @@ export class MemberGroup {
   readonly #failures = new Map<MemberId, string>();
   /** Settles when the latest thread of a member serves the client proxies. */
   readonly #proxiesBound = new WeakMap<Supervisor, Promise<unknown>>();
-  /** Whether members that bind their ports now are restarting. */
+
+  /** Whether all members have booted, so that one that binds its ports now is restarting. */
   #started = false;
   /** Whether the first start has succeeded. */
   #ready = false;
@@ -60,6 +64,7 @@ export class MemberGroup {
   constructor(options: ClusterOptions, seed: ClusterSeed, onAction: ActionHandler) {
     this.#onAction = onAction;
     this.#options = options;
+
     const { cors, host = "127.0.0.1", tls, ui = "off", clientConnectionsMax } = options;
     this.#listeners = {
       ui,
@@ -68,8 +73,10 @@ export class MemberGroup {
       ...(options.hostWhitelist && { hostWhitelist: options.hostWhitelist }),
       ...(tls && { tls: clientTlsOf(tls, host) }),
     };
+
     this.seed = seed;
     this.#names = new Set(seed.members.map(({ name }) => name));
+
     this.log = systemLog({
       level: options.logLevel ?? "silent",
       caller: "cluster",
@@ -80,17 +87,20 @@ export class MemberGroup {
       log: this.log,
       ...(options.onWaiting && { onWaiting: options.onWaiting }),
     });
+
     this.#mesh =
       options.transport === "ws"
         ? new SocketMesh((member) => this.#supervisor(member))
         : new Mesh((member, { peer, port }) =>
             this.#supervisor(member).post({ kind: "peer", peer, port }),
           );
+
     const present = seed.members.filter(({ removed }) => !removed);
     this.#seeds = new Map(present.map((member) => [member.id, member]));
     this.supervisors = present.map((member, i) =>
       this.#newSupervisor(member, options.clientPorts?.[i] ?? 0),
     );
+
     this.clients = new EmbeddedClients(this.supervisors);
     const { ca } = this;
     this.faults = new Faults(this.supervisors, { host, tls: tls && { ...(ca && { ca }) } });
@@ -126,6 +136,7 @@ export class MemberGroup {
     // If the cluster was closed meanwhile, nothing else would release the directory.
     if (this.#closing !== undefined) await location.release();
     this.#throwIfRemoved([]);
+
     for (const supervisor of this.supervisors) await this.#boot(supervisor);
     this.#mesh.connect(this.supervisors.map((supervisor) => supervisor.id));
     this.#started = true;
@@ -156,10 +167,12 @@ export class MemberGroup {
    */
   async add(seed: MemberSeed): Promise<Supervisor> {
     await this.#location?.addToMarker(seed);
+
     const supervisor = this.#newSupervisor(seed, 0);
     this.#seeds.set(seed.id, seed);
     this.supervisors.push(supervisor);
     supervisor.spawn();
+
     await this.until(
       () => supervisor.state === "serving" && supervisor.leader !== 0n,
       [supervisor],
@@ -204,9 +217,11 @@ export class MemberGroup {
     const i = this.supervisors.findIndex((supervisor) => supervisor.id === id);
     const [supervisor] = i < 0 ? [] : this.supervisors.splice(i, 1);
     if (supervisor === undefined) return;
+
     this.#seeds.delete(id);
     this.#failures.delete(id);
     this.#detach(id);
+
     await supervisor.stop({ handOver: false });
     await this.#location?.retire(id);
     this.#notify(supervisor, "removed", `${supervisor.name} was removed from the cluster`);
@@ -231,6 +246,7 @@ export class MemberGroup {
       usesLoopback: this.#options.transport === "ws",
       reusesThread: this.#options.reuseThreads === true,
     };
+
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));
     return new Supervisor(data, { log: this.log, hooks: this.#hooks(), newLogFeed });
@@ -240,10 +256,13 @@ export class MemberGroup {
     this.clients.close();
     for (const proxy of this.faults.proxies.all) proxy.closeNow();
     this.faults.heal();
-    // Their keys would block the locks after the next start, and removing them needs a quorum.
+
+    // The keys of lock waiters would block their locks after the next start, and removing them
+    // needs a quorum.
     if (this.#options.dataDir !== undefined) {
       await Promise.all(this.supervisors.map((supervisor) => supervisor.endWaiters()));
     }
+
     await Promise.all(this.supervisors.map((supervisor) => supervisor.stop({ handOver: false })));
     await this.#location?.release();
     this.#waiters.wake();
@@ -315,11 +334,13 @@ export class MemberGroup {
 
   async #rejoin(supervisor: Supervisor): Promise<void> {
     if (!(await this.#boot(supervisor))) return;
+
     const bind = (proxy: ClientProxy): Promise<void> =>
       proxy.bind(supervisor).catch((error: unknown) => {
         this.log.warn("failed to open a proxy", { member: supervisor.name, why: String(error) });
       });
     this.#proxiesBound.set(supervisor, Promise.all(this.faults.proxies.all.map(bind)));
+
     this.faults.onBound(supervisor);
     this.#mesh.reconnect(supervisor.id);
     this.clients.attach(supervisor);
@@ -384,7 +405,7 @@ export class MemberGroup {
   }
 }
 
-/** What the members that do not serve yet are doing. */
+/** Describes what the members that do not serve yet are doing. */
 function startupStatusOf(members: readonly Supervisor[]): string {
   const late = members.filter(({ state }) => state === "binding" || state === "bound");
   if (late.length === 0) return "waiting for a leader";

@@ -17,7 +17,7 @@ import { PooledThread } from "./threadPool.ts";
 
 /** A thread that has not ended after this time is terminated. */
 const leaveMsMax = 3_000;
-/** Longer limit for a thread with a batch under way, since the disk or the machine may be slow. */
+/** A thread that is writing a batch gets more time, since the disk or the machine may be slow. */
 const batchMsMax = 60_000;
 const terminateRetryMs = 50;
 
@@ -32,6 +32,7 @@ export class MemberThread {
   readonly #gate = new ThreadGate();
   readonly #exited: Promise<void>;
   readonly #drainMs: number;
+
   #onDrained: (() => void) | undefined;
   #onWaitersEnded: (() => void) | undefined;
   /** Time that the member has requested in addition to the limit of its stop. */
@@ -43,15 +44,15 @@ export class MemberThread {
   constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
     this.#drainMs = handOverMsMax + drainMsMax(data.settings.timing);
     const files = reserveFiles();
-    // The running threads include those of other clusters, but not yet all of this one.
-    // A configured budget belongs to one cluster.
-    const {
-      localMembers = 1,
-      settings: { memoryBudgetBytes },
-    } = data;
+
+    // The memory is divided among the running threads. They include those of other clusters, but
+    // not yet all of this one. A configured budget belongs to this cluster alone.
+    const { localMembers = 1 } = data;
+    const { memoryBudgetBytes } = data.settings;
     const others = memoryBudgetBytes > 0 ? 0 : Atomics.load(files.members, 0);
     const memory = memoryBudgetOf(Math.max(localMembers, others), memoryBudgetBytes);
     const settings = { ...data.settings, memory };
+
     const Thread = data.reusesThread ? PooledThread : Worker;
     try {
       this.#worker = new Thread(threadFile(import.meta.url), {
@@ -65,6 +66,7 @@ export class MemberThread {
       releaseFiles(files);
       throw error;
     }
+
     this.#worker.on("message", (message: FromMember) => {
       if (message.kind === "drained") this.#onDrained?.();
       else if (message.kind === "waitersEnded") this.#onWaitersEnded?.();
@@ -74,6 +76,7 @@ export class MemberThread {
     this.#worker.on("error", (error: unknown) => {
       this.#error = isError(error) ? error : new Error(String(error));
     });
+
     const onEnded = endBeforeExit({
       gate: this.#gate,
       requestEnd: () => {
@@ -125,7 +128,7 @@ export class MemberThread {
     }).finally(() => realTime.stop(timer));
   }
 
-  /** Stops the member in order; resolves when the thread has ended. */
+  /** Stops the member gracefully. Resolves when the thread has ended. */
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     this.post({ kind: "stop", handOver });
     // After a drain, clients may still be reading their responses.
@@ -148,6 +151,7 @@ export class MemberThread {
       else timer = realTime.start(retryTerminate, terminateRetryMs);
     };
     let timer = realTime.start(retryTerminate, extraMs + leaveMsMax);
+
     await this.#exited;
     realTime.stop(timer);
   }
@@ -158,12 +162,8 @@ export class MemberThread {
  * than 48 MiB saves no CPU, and makes full collections more frequent with large values.
  */
 export function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
-  return {
-    maxYoungGenerationSizeMb: Math.min(
-      48,
-      Math.max(12, Math.floor((24 * bytes) / supportedMemoryBytes)),
-    ),
-  };
+  const proportionalMb = Math.floor((24 * bytes) / supportedMemoryBytes);
+  return { maxYoungGenerationSizeMb: Math.min(48, Math.max(12, proportionalMb)) };
 }
 
 /**

@@ -24,16 +24,18 @@ export function endBeforeExit(thread: RunningThread): () => void {
   const realProcess: NodeJS.Process = runInThisContext("process");
   if (threads.size === 0) realProcess.on("exit", endThreads);
   threads.add(thread);
+
   return () => {
     threads.delete(thread);
     if (threads.size === 0) realProcess.off("exit", endThreads);
   };
 }
 
-/** It blocks, since the event loop no longer runs. */
+/** Blocks until the threads have ended, since the event loop no longer runs. */
 function endThreads(): void {
   const startMs = realTime.nowMs();
   for (const thread of threads) thread.requestEnd();
+
   for (const { gate } of threads) {
     while (!gate.waitForEnd(retryMs)) {
       const elapsedMs = realTime.nowMs() - startMs;

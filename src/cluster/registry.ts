@@ -1,5 +1,4 @@
-// Finds the members of a new cluster in a registry: keys in another cluster, in the format of etcd
-// 3.6.
+// Finds the members of a new cluster in a registry: keys in another cluster, as in etcd 3.6.
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
@@ -15,7 +14,7 @@ export interface RegistryAddress {
   /** Identifies the new cluster in the registry. It is also used as the cluster's token. */
   readonly token: string;
   readonly endpoints: readonly string[];
-  /** undefined: use TLS only for endpoints with https. */
+  /** Without these settings, only endpoints with https use TLS. */
   readonly tls: RegistryTls | undefined;
   readonly credentials: { readonly user: string; readonly password: string } | undefined;
 }
@@ -71,16 +70,19 @@ async function register(
 
   const before = await read();
   if (isFullWithout(ownKey, { pairs: before.pairs, size })) throw rejection("cluster is full");
-  const own = `${self.name}=${self.peerUrls.join(`,${self.name}=`)}`;
+  const urls = self.peerUrls.join(`,${self.name}=`);
+  const own = `${self.name}=${urls}`;
   await retryTransient(() => registry.put(ownKey, own, { signal }), signal);
 
   for (;;) {
     const { pairs, header } = await read();
     if (isFullWithout(ownKey, { pairs, size })) throw rejection("cluster is full");
     if (pairs.length >= size) return inOrder(pairs).slice(0, size).map(memberOf);
+
     query.onWaiting(`${pairs.length} of ${size} members are in the registry`);
     const watch = registry.watch(members, { from: header.revision + 1, signal });
     try {
+      // Wait for the next change.
       for await (const _change of watch.batches()) break;
     } catch (error) {
       if (!isCompacted(error)) throw error;
@@ -102,6 +104,7 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
       });
     }
   };
+
   return {
     ...(caFile !== undefined && { ca: read(caFile) }),
     ...(certFile !== undefined && { cert: read(certFile) }),
@@ -113,6 +116,7 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
 async function sizeOf(registry: Client, key: string, signal: AbortSignal): Promise<number> {
   const pair = await retryTransient(() => registry.get(key, { signal }), signal);
   if (pair === undefined) throw rejection("size key not found");
+
   const text = pair.text();
   const size = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (size === 0) throw rejection("size key is bad");

@@ -11,7 +11,7 @@ import { shellWord } from "../base/text/shellWord.ts";
 import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directory/dataDir.ts";
 import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
 
-/** Stored beside the data, so that a copy of the data without the keys is recognized too. */
+/** The marker is beside the data, so that a copy of the data without the keys is recognized too. */
 const markerOf = (dataDir: string): string => path.join(stateDirectory(dataDir), "requires-tls");
 
 /** Whether a member has started on this data with its keys. A restore does not write the marker. */
@@ -33,6 +33,7 @@ export async function isSecured(dataDir: string): Promise<boolean> {
       );
     }
   }
+
   if ((await hasKeys(dataDir)) || existsSync(markerOf(dataDir))) return true;
   // An `init` or `join` that failed early leaves the folder, even beside the data of other members.
   return existsSync(path.join(dataDir, pkiName)) && !isInUse(dataDir);

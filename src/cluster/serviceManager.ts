@@ -1,4 +1,4 @@
-// Reports start and end of this process to systemd, which waits for that with Type=notify.
+// Reports the start and end of this process to systemd, which waits for that with Type=notify.
 //
 // systemd listens on a unix datagram socket, while Node only supports unix stream sockets, so an
 // external program sends the messages. Systems with systemd have systemd-notify. Containers to
@@ -6,13 +6,11 @@
 import { execFile } from "node:child_process";
 import { type EachSecond, systemSeconds } from "./waiters.ts";
 
-/** Requests more time at least this often, even without progress. */
+/** The process requests more time at least this often, even without progress. */
 export const extendEverySec = 15;
-/**
- * How long systemd waits for the next request; generous, since a machine under load may be late.
- */
+/** How long systemd waits for the next request. A machine under load may send it late. */
 const extendByUsec = 60_000_000;
-/** Longest delay of the process's end for its last message. */
+/** The longest time for which the last message may delay the exit. */
 const finalMessageMsMax = 1_000;
 const sendMsMax = 10_000;
 
@@ -74,7 +72,7 @@ export class ServiceManager {
     });
   }
 
-  /** @param status progress of the start. */
+  /** Reports the progress of the startup, and requests more time. */
   starting(status: string): void {
     this.#extend({ STATUS: status });
   }
@@ -91,6 +89,7 @@ export class ServiceManager {
   async stopping(): Promise<void> {
     this.#endStart();
     this.#notify({ STOPPING: 1, STATUS: "stops" });
+
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<void>((resolve) => {
       timer = setTimeout(resolve, finalMessageMsMax);
@@ -116,6 +115,7 @@ export class ServiceManager {
       this.#unsent.clear();
       const reason = await this.#sendLines(lines);
       if (reason === undefined || this.#hasWarned) continue;
+
       this.#hasWarned = true;
       this.#onWarning(reason);
     }

@@ -1,6 +1,5 @@
-// Ends a server's process on a signal after closing everything, from the first moment on. It
-// handles the signals because they do not end a process with PID 1, which a server in a container
-// usually is, unless it has a handler.
+// Shuts a server down gracefully on a signal, even during its startup. A server in a container
+// usually has PID 1, and such a process ignores the signals for which it has no handler.
 import { constants } from "node:os";
 import type { ServiceManager } from "./serviceManager.ts";
 
@@ -11,7 +10,7 @@ const signals = ["SIGINT", "SIGTERM"] as const;
 const duplicateSignalMs = 2_000;
 
 /**
- * For a wait before the server starts, when there is nothing to close.
+ * Exits at once on a signal. Use it before the server starts, when there is nothing to close.
  * @returns a function that removes the handlers.
  */
 export function exitOnSignal(): () => void {
@@ -50,7 +49,7 @@ export class GracefulShutdown {
     this.#close = close;
   }
 
-  /** @param code default: `process.exitCode`, which `process.exit(undefined)` would reset. */
+  /** @param code defaults to `process.exitCode`, which `process.exit(undefined)` would reset. */
   async exit(code?: number): Promise<never> {
     await this.beforeExit();
     return process.exit(code ?? process.exitCode);

@@ -28,9 +28,10 @@ export interface SoloOptions {
   /** The member that runs here. */
   readonly self: MemberSeed;
   readonly dataDir: string;
-  /** Folder for the log; missing: it stays where it is. */
+  /** The folder for the log. By default, the log stays where it is. */
   readonly walDir?: string;
-  /** At least one. */
+
+  /** The addresses on which the member listens for peers. There must be at least one. */
   readonly listenPeers: readonly MeshAddress[];
   readonly peerTls?: MeshEndpoint["tls"];
   readonly enrollment?: MeshEndpoint["enrollment"];
@@ -41,19 +42,18 @@ export interface SoloOptions {
    * URLs at which clients reach this member. Default: http:// and the address on which it listens.
    */
   readonly clientUrls?: readonly string[];
+
   readonly settings: ServerSettings;
-  /**
-   * Package that opens the stores in `dataDir`; stores of another one are converted. Default
-   * "auto".
-   */
+  /** The package that opens the store. It converts that of another package. Default: "auto". */
   readonly storeEngine?: StoreEngine;
   /**
-   * The other members are lost for good: remove them from the log at the first start
+   * Removes the other members at the first start, because they are permanently lost
    * (--force-new-cluster).
    */
   readonly forceAlone?: boolean;
   /** Whether the next start would have `forceAlone` too, without a person asking for it. */
   readonly isForceConfigured?: boolean;
+
   /** Creates a feed for each thread, to the main thread's LogWriter. Default: stderr. */
   readonly newLogFeed?: () => LogFeed;
   /** Called when the member goes down after it has served, serves again or fails permanently. */
@@ -62,7 +62,7 @@ export interface SoloOptions {
   readonly onWaiting?: (awaited: string) => void;
 }
 
-/** The data that the member's thread gets at its start. */
+/** Builds the data that the member's thread receives at its start. */
 function threadDataOf(
   options: SoloOptions,
 ): Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed"> {
@@ -97,23 +97,27 @@ export class SoloMember {
   readonly #supervisor: Supervisor;
   readonly #waiters: Waiters;
   #location: Promise<DataLocation> | undefined;
+
   /** Whether ports and directory were acquired, so that later starts happen automatically. */
   #started = false;
   /** Whether the member has ever served. */
   #served = false;
   #failure: string | undefined;
   #closing: Promise<void> | undefined;
-  /** Aborted by `close`. */
+  /** `close` aborts it, to end the wait for the data directory. */
   readonly #leaving = new AbortController();
 
   constructor(options: SoloOptions) {
     const { settings, newLogFeed } = options;
     const { logLevel: level, logFormat: format } = settings;
     this.#options = options;
+
     const write = newLogFeed && feedWriter(newLogFeed());
     this.#log = systemLog({ level, caller: "cluster", format, write });
+
     const { onWaiting } = options;
     this.#waiters = new Waiters({ log: this.#log, ...(onWaiting && { onWaiting }) });
+
     const parts = { log: this.#log, hooks: this.#hooks(), newLogFeed };
     this.#supervisor = new Supervisor(threadDataOf(options), parts);
   }
@@ -137,7 +141,7 @@ export class SoloMember {
     return this.#served && this.#failure !== undefined;
   }
 
-  /** Whether it has failed because it gave way to a peer with another history. */
+  /** Whether the member has stopped because its history differs from that of a peer. */
   get isExcluded(): boolean {
     return this.#supervisor.isExcluded;
   }
@@ -159,6 +163,7 @@ export class SoloMember {
       const engine = await chooseEngine(dataDir, storeEngine, this.#supervisor);
       await this.#claim(engine);
       this.#started = true;
+
       await this.#boot();
       await this.#untilStarted(() => this.state === "serving");
       this.#served = true;
@@ -213,6 +218,7 @@ export class SoloMember {
 
   async #claim(engine: EngineName): Promise<void> {
     this.#throwIfEnded();
+
     const { seed, self, dataDir, walDir } = this.#options;
     const { clusterId, members: peers } = seed;
     this.#location = openDataLocation({ clusterId, members: [self], peers }, dataDir, {
@@ -228,6 +234,7 @@ export class SoloMember {
   async #boot(): Promise<void> {
     const location = await this.#location;
     if (location === undefined) return;
+
     const { seed, self } = this.#options;
     await this.#supervisor.boot(location, () => ({
       clientUrls: this.clientUrls,

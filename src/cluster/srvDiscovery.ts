@@ -8,7 +8,7 @@ import type { MemberSeed } from "./identity.ts";
 
 export interface SrvQuery {
   readonly domain: string;
-  /** Suffix of the service name; "" for none. */
+  /** The suffix of the service name, or "" for none. */
   readonly serviceName: string;
   /** This member, whose name is not in DNS. */
   readonly self: { readonly name: string; readonly peerUrls: readonly string[] };
@@ -50,6 +50,7 @@ export async function discoverMembers(
   if (urls.length === 0) {
     throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);
   }
+
   const own = await ownPlaces(self.peerUrls, resolver);
   const members: Omit<MemberSeed, "id">[] = [];
   let found = false;
@@ -58,6 +59,7 @@ export async function discoverMembers(
     found ||= isOwn;
     members.push({ name: isOwn ? self.name : String(members.length), peerUrls: [url] });
   }
+
   if (!found) {
     throw new StartError(`the SRV records of ${domain} do not include ${self.peerUrls.join()}`);
   }
@@ -83,7 +85,7 @@ async function isAmong(
   return (await placesOf(url, resolver)).some((place) => places.has(place));
 }
 
-/** Scheme, address and port of a URL; empty if its host has no address. */
+/** Returns the scheme, IP address and port for each address of the URL's host, if it has any. */
 async function placesOf(url: string, resolver: SrvResolver): Promise<readonly string[]> {
   const { protocol, hostname, port } = new URL(url);
   const addresses = await resolver.addresses(hostname.replace(/^\[|\]$/g, "")).catch(() => []);

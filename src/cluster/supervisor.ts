@@ -1,5 +1,4 @@
-// Starts a member's thread, watches it and restarts it after a crash. Holds the state of one
-// member.
+// Starts one member's thread, tracks its state and restarts it after a crash.
 import { MemberId } from "../base/brand.ts";
 import { errorMessage } from "../base/builtins.ts";
 import type { Log } from "../base/ports.ts";
@@ -24,16 +23,14 @@ import type { Boot, DataLocation } from "./dataLocation.ts";
 import type { MemberState } from "./memberState.ts";
 import { MemberThread } from "./memberThread.ts";
 
-/** Pause before a crashed member is restarted: doubles with each crash, up to the maximum. */
+/** The delay before a crashed member is restarted doubles with each crash, up to the maximum. */
 const restartDelayMsMin = 100;
 const restartDelayMsMax = 30_000;
-/**
- * After running this long, a member counts as healthy, and the next pause is the shortest again.
- */
+/** After running this long, a member counts as healthy, and its restart delay is reset. */
 const healthyAfterMs = 60_000;
 
 export interface SupervisorHooks {
-  /** A thread has bound its port: provide incarnation, peers and clients. */
+  /** A thread has bound its port, and now needs its incarnation, peers and clients. */
   onBound(supervisor: Supervisor): void;
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
   onAcceptsClients?(): void;
@@ -42,13 +39,13 @@ export interface SupervisorHooks {
   /** `connectedPeers` has changed. */
   onConnected?(): void;
   onDown(supervisor: Supervisor, reason: string): void;
-  /** A restart cannot help. */
+  /** The member is down, and a restart cannot help. */
   onFailed(supervisor: Supervisor, reason: string): void;
   /** The member was removed from the cluster. */
   onRemoved(supervisor: Supervisor, reason: string): void;
-  /** Ids of all removed members that this one knows. */
+  /** Receives the IDs of all removed members that this one knows. */
   onOthersRemoved?(ids: readonly bigint[]): void;
-  /** The dashboard asks through this member. Never rejects. */
+  /** Runs an action that the dashboard has sent to this member. It must never reject. */
   onAction?(action: DashboardAction | undefined): Promise<ActionOutcome>;
 }
 
@@ -68,11 +65,13 @@ export class Supervisor {
   readonly #newLogFeed: (() => LogFeed) | undefined;
   /** The log of a member without a disk, which must survive a crash of its thread. */
   readonly #sharedFiles: SharedFiles = new Map();
+
   /** Callers of `advance`, in the order of their calls. */
   readonly #advanceCallbacks: ((isBehind: boolean | undefined) => void)[] = [];
   /** Callers of `openProxy`, by the name of the proxy. */
   readonly #proxyCallbacks = new Map<string, (binding: ProxyBinding) => void>();
   #onEngineChosen: ((choice: EngineChoice) => void) | undefined;
+
   #port: number;
   #thread: MemberThread | undefined;
   #state: MemberState = "down";
@@ -86,6 +85,7 @@ export class Supervisor {
   #booting: Promise<unknown> = Promise.resolve();
   #shouldRun = false;
   #isHeld = true;
+
   role: RaftRole = "follower";
   leader = 0n;
   term = 0;
@@ -124,7 +124,7 @@ export class Supervisor {
     return this.#data.settings.placement.arbiter;
   }
 
-  /** Whether the last thread has given way to a peer with another history. */
+  /** Whether the last thread has stopped because its history differs from that of a peer. */
   get isExcluded(): boolean {
     return this.#fault?.excluded === true;
   }
@@ -138,7 +138,7 @@ export class Supervisor {
     return this.#startupStatus;
   }
 
-  /** host:port for clients. The port is known once it is bound, and kept over restarts. */
+  /** The host:port for clients. The port is known once it is bound, and kept across restarts. */
   get endpoint(): string {
     return addressText({ host: this.#listen.host, port: this.#port });
   }
@@ -150,6 +150,7 @@ export class Supervisor {
     this.#state = "binding";
     this.#startupStatus = "is binding its ports";
     this.#fault = undefined;
+
     const thread = new MemberThread(
       {
         ...this.#data,
@@ -188,6 +189,7 @@ export class Supervisor {
     const thread = this.#thread;
     const isCurrent = (): boolean =>
       this.#shouldRun && thread !== undefined && thread === this.#thread;
+
     const booting = this.#booting.then(() => (isCurrent() ? location.boot(this.id) : undefined));
     this.#booting = booting.catch(() => undefined);
     const boot = await booting.catch((error: unknown) => {
@@ -195,6 +197,7 @@ export class Supervisor {
       return undefined;
     });
     if (boot === undefined || !isCurrent()) return false;
+
     this.#boot = boot;
     this.#startupStatus = "is opening its data";
     const { incarnation, logId, folders, mayCreate, isImported } = boot;
@@ -227,8 +230,8 @@ export class Supervisor {
   /**
    * Advances the member's clock.
    *
-   * @returns whether something that has expired by then has not ended yet; undefined if the member
-   * is down.
+   * @returns whether the member still has overdue work, such as an expired lease to revoke, or
+   *   undefined if it is down.
    */
   advance(ms: number): Promise<boolean | undefined> {
     if (this.#state !== "serving") return Promise.resolve(undefined);
@@ -268,8 +271,8 @@ export class Supervisor {
   }
 
   /**
-   * The start failed with `error`. A failing or full disk may work at the next attempt, a damaged
-   * directory will not.
+   * Ends the thread after a failed start. A failing or full disk may work at the next attempt, but
+   * a damaged directory will not.
    */
   giveUp(error: unknown): void {
     const message = errorMessage(error);
@@ -361,9 +364,11 @@ export class Supervisor {
   #onExit(thread: MemberThread, error: Error | undefined): void {
     if (this.#thread !== thread) return;
     this.#thread = undefined;
+
     for (const resolve of this.#advanceCallbacks.splice(0)) resolve(undefined);
     for (const resolve of this.#proxyCallbacks.values()) resolve({ error: `${this.name} is down` });
     this.#proxyCallbacks.clear();
+
     const lived = this.#state === "serving" ? systemClock.nowMs() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;
@@ -372,6 +377,7 @@ export class Supervisor {
     this.peerAddress = undefined;
     this.connectedPeers.clear();
     this.#state = "down";
+
     const reason = this.#fault?.message ?? error?.stack ?? "its thread was stopped";
     this.#onEngineChosen?.({ error: reason });
     if (this.#fault?.removed === true) {

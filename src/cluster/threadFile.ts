@@ -14,6 +14,7 @@ export function threadFile(here: string | undefined): URL {
     found.set(here, file);
     return file;
   }
+
   throw new StartError(
     here?.includes("/quorlet/.build/bundle/")
       ? 'cannot find member.cjs, the code of member threads: this copy of the package "quorlet" is incomplete; deploy all its files and dependencies (Next.js: outputFileTracingIncludes)'
@@ -24,10 +25,9 @@ export function threadFile(here: string | undefined): URL {
 function candidates(here: string): readonly URL[] {
   if (here.endsWith(".ts")) return [new URL("../../workers/source.mjs", here)];
   if (!here.endsWith("/src/cluster/memberThread.js")) return [new URL("./member.cjs", here)];
-  const [bundle, module] = ["../../bundle/member.cjs", "../../workers/member.js"].map(
-    (path) => new URL(path, here),
-  );
-  if (bundle === undefined || module === undefined) return [];
+
+  const bundle = new URL("../../bundle/member.cjs", here);
+  const module = new URL("../../workers/member.js", here);
   const directories = ["../../src/", "../../workers/"].map((path) => new URL(path, here));
   return isCurrent(bundle, directories) ? [bundle] : [module];
 }
@@ -36,6 +36,7 @@ function candidates(here: string): readonly URL[] {
 function isCurrent(bundle: URL, directories: readonly URL[]): boolean {
   const builtMs = statSync(bundle, { throwIfNoEntry: false })?.mtimeMs;
   if (builtMs === undefined) return false;
+
   return directories.filter(existsSync).every((directory) =>
     readdirSync(directory, { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".js"))

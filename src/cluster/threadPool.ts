@@ -1,6 +1,5 @@
 // Keeps the threads of stopped members for later ones, which then need not load and compile their
-// code. server/host/reusableThread.ts is the other side, and decides whether a thread may be
-// reused.
+// code. In the thread, server/host/reusableThread.ts decides whether it may be reused.
 //
 // Piscina does not fit, because it hides which thread runs a task. A member needs its own thread's
 // `unref`, exit event and resource limits, and the thread must be able to refuse further tasks.
@@ -19,8 +18,8 @@ import type { ToMember } from "../server/host/control.ts";
 import type { FromReusableThread, ToReusableThread } from "../server/host/reusableThread.ts";
 
 /**
- * Enough for a cluster of five and one of three. Beyond it, the thread that has been idle longest
- * ends.
+ * This is enough for a cluster of five and one of three. Beyond it, the thread that has been idle
+ * longest ends.
  */
 export const idleThreadsMax = 8;
 const idleMsMax = 30_000;
@@ -42,7 +41,7 @@ type ThreadOptions = Pick<
 export class PooledThread extends EventEmitter {
   readonly #pool: Pool;
   readonly #conditions: string;
-  /** Undefined after "exit", since another member may then have the thread. */
+  /** It is undefined after "exit", since another member may then have the thread. */
   #worker: Worker | undefined;
   #mustEnd = false;
 
@@ -52,6 +51,7 @@ export class PooledThread extends EventEmitter {
     this.#pool = poolOf(file);
     // A thread copies the environment at its creation, and its compiled code depends on V8's flags.
     this.#conditions = JSON.stringify([options, process.env, cachedDataVersionTag()]);
+
     const worker =
       take(this.#pool, this.#conditions) ??
       outsideTests.runInAsyncScope(() => newWorker(this.#pool, file, options));
@@ -64,6 +64,7 @@ export class PooledThread extends EventEmitter {
       void worker.terminate();
       throw error;
     }
+
     // Listeners must run in the caller's asynchronous context, and not in that of the thread.
     this.emit = AsyncResource.bind(this.emit);
     this.#worker = worker;
@@ -96,6 +97,7 @@ export class PooledThread extends EventEmitter {
       this.terminate();
       return;
     }
+
     worker.off("message", this.#onMessage).off("error", this.#onError).off("exit", this.#onExit);
     keep(this.#pool, worker, this.#conditions);
     this.#onExit();
@@ -113,12 +115,12 @@ export class PooledThread extends EventEmitter {
 }
 
 interface IdleThread {
-  /** What was fixed when the thread was created. */
+  /** The options, environment and V8 flags with which the thread was created. */
   readonly conditions: string;
   readonly timer: NodeJS.Timeout;
 }
 
-/** In the order in which the threads became idle. */
+/** The idle threads, in the order in which they became idle. */
 type Pool = Map<Worker, IdleThread>;
 
 /** An event of an idle thread, which removes it from the pool and ends it. */

@@ -2,14 +2,14 @@
 import { type Log, silentLog } from "../base/ports.ts";
 import { StartError } from "../base/startError.ts";
 
-/** Interval of messages about a start that takes long. */
+/** The interval of progress messages during a slow startup. */
 export const waitingLineSec = 10;
-/** A start without progress for this long is given up. No working disk is silent for that long. */
+/** Startup fails after this long without progress. No working disk stalls for that long. */
 export const standstillSec = 120;
 
 /**
  * Calls `run` once per second.
- * @returns a function that ends this.
+ * @returns a function that stops the calls.
  */
 export type EachSecond = (run: () => void) => () => void;
 
@@ -54,21 +54,21 @@ export class Waiters {
         }
         this.#checks.delete(check);
       };
+
       this.#checks.add(check);
       check();
     });
   }
 
   /**
-   * The same for a start, which may take any time as long as it makes progress.
+   * Waits like `until` for a startup, which may take any time as long as it makes progress.
    *
    * @param awaited what the start is waiting for, including its progress. If the text does not
    * change, there is no progress.
    * @throws {StartError} for a start without progress.
    */
   async untilStarted(reached: () => boolean, awaited: () => string): Promise<void> {
-    // Count the seconds in which this thread ran: if it was blocked itself, the start is not to
-    // blame.
+    // Count only the seconds in which this thread ran, so that blocking it cannot fail a startup.
     let seconds = 0;
     let still = { text: awaited(), seconds: 0 };
     const end = this.#eachSecond(() => {
@@ -78,6 +78,7 @@ export class Waiters {
       if (still.seconds >= standstillSec) this.wake();
       else if (seconds % waitingLineSec === 0) this.#report(text, seconds);
     });
+
     try {
       await this.until(() => {
         if (reached()) return true;

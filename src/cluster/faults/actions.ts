@@ -7,9 +7,9 @@ import type { MemberHandle } from "../clusterOptions.ts";
 import { requireLinks } from "./faultOptions.ts";
 import type { Faults } from "./faults.ts";
 
-/** As many as `quorlet dev` starts. */
+/** The largest cluster that `quorlet dev` starts. */
 const membersMax = 9;
-/** Longer than an election. */
+/** A pause lasts longer than an election. */
 const dashboardPauseMs = 5_000;
 
 interface ActionTarget {
@@ -24,7 +24,7 @@ interface Context {
   readonly faults: Faults;
   readonly pauseMs: number;
   nameOf(id: string): string;
-  /** The name of the peer, or those of all other members if its ID is empty. */
+  /** Returns the name of the peer, or the names of all other members if `peerId` is empty. */
   peersOf(id: string, peerId: string): readonly string[];
 }
 
@@ -90,12 +90,13 @@ export async function executeAction<Kind extends ActionKind>(
     if (peerId !== "") return [nameOf(peerId)];
     return cluster.members.map(({ name }) => name).filter((name) => name !== own);
   };
+
   await actions[action.kind](action, { cluster, faults: cluster.faults, pauseMs, nameOf, peersOf });
 }
 
 /**
  * The member that received the request has checked the dashboard's mode and the user.
- * @param action undefined: only report the active faults.
+ * @param action if it is undefined, the active faults are only reported.
  */
 export async function runDashboardAction(
   cluster: ActionTarget,

@@ -1,5 +1,4 @@
-// The fault schedule of `quorlet dev --chaos`: one member or proxy at a time, determined by the
-// seed.
+// The fault schedule of `quorlet dev --chaos`. A seed chooses one member or proxy at a time.
 import { errorMessage } from "../../base/builtins.ts";
 import { Prng } from "../../base/prng.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -10,8 +9,7 @@ import { pauseMsMax } from "./faultOptions.ts";
 
 const delay = { latencyMs: 100, jitterMs: 50, bytesPerSecond: 0 } as const;
 
-// The faults by their printed names, without their targets. Their order defines the schedule of a
-// seed.
+// The faults by their printed names, without targets. Reordering them changes every schedule.
 const memberFaults = {
   kill: { kind: "kill" },
   pause: { kind: "pause" },
@@ -37,7 +35,7 @@ interface ChaosStep {
   readonly kind: (typeof kinds | typeof clientKinds)[number];
   /** The name of a member or a proxy. */
   readonly target: string;
-  /** Time without faults before this one. */
+  /** The time without faults before this one. */
   readonly waitSec: number;
   readonly durationSec: number;
 }
@@ -51,8 +49,9 @@ export function* chaosSchedule(
   // Proxies do not change the member faults of a seed.
   const random = new Prng(seed);
   const clientRandom = new Prng(seed + 1);
-  // A single member has no links.
+  // A single member has no links, which "partition" and all later faults need.
   const memberKinds = members.length > 1 ? kinds : kinds.slice(0, kinds.indexOf("partition"));
+
   for (;;) {
     yield stepOf(random, memberKinds, members);
     if (proxies().length > 0) yield stepOf(clientRandom, clientKinds, proxies());
@@ -81,17 +80,23 @@ export async function runChaos(
 ): Promise<void> {
   const members = cluster.members.map(({ name }) => name);
   const proxies = (): readonly string[] => cluster.faults.proxies.all.map(({ name }) => name);
+
   for (const step of chaosSchedule(seed, members, proxies)) {
     await pause(1_000 * step.waitSec, signal);
     if (signal.aborted) return;
+
     const { kind, target, durationSec } = step;
     const isMomentary = kind === "reset-client";
-    print(`chaos: ${kind} ${target}${isMomentary ? "" : ` for ${durationSec}s`}`);
+    const duration = isMomentary ? "" : ` for ${durationSec}s`;
+    print(`chaos: ${kind} ${target}${duration}`);
+
     try {
       await executeAction(cluster, actionOf(cluster, step), pauseMsMax);
       if (isMomentary) continue;
+
       await pause(1_000 * durationSec, signal);
       if (signal.aborted) return;
+
       const isUnused =
         kind === "lose-response" && cluster.faults.proxies.find(target).isLossPending;
       if (isUnused) print(`chaos: no response was lost, since ${target} wrote nothing`);

@@ -5,16 +5,20 @@ import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.
 import type { Supervisor } from "../supervisor.ts";
 import { ClientProxy, type ClientProxyParts } from "./clientProxy.ts";
 
+/** The options of `cluster.proxy`. */
 export interface ProxyOptions {
-  /** Identifies the proxy in `quorlet fault`. Default: p1, p2 and so on. */
+  /**
+   * The name that identifies the proxy in `quorlet fault`: a lowercase letter and up to 62 more
+   * lowercase letters, digits or hyphens. Default: "p1", "p2" and so on.
+   */
   readonly name?: string;
-  /** The port of the first member; the others get the following ports. Default: free ports. */
+  /** The port for the first member. The others get the following ports. Default: free ports. */
   readonly port?: number;
 }
 
 const proxyOptions: OptionsOf<ProxyOptions> = { name: true, port: true };
 const proxiesMax = 64;
-/** A name must be usable in that of an environment variable. */
+/** A proxy's name must be usable as part of the name of an environment variable. */
 const namePattern = /^[a-z][a-z\d-]{0,62}$/;
 
 /** @internal */
@@ -41,10 +45,10 @@ export class ClientProxies {
   find(name: string): ClientProxy {
     const found = this.#proxies.get(name);
     if (found !== undefined) return found;
+
     const names = [...this.#proxies.keys()].join(", ");
-    throw new RangeError(
-      `unknown proxy ${describe(name)}; ${names ? `expected one of ${names}` : "create it with 'quorlet fault proxy'"}`,
-    );
+    const hint = names ? `expected one of ${names}` : "create it with 'quorlet fault proxy'";
+    throw new RangeError(`unknown proxy ${describe(name)}; ${hint}`);
   }
 
   /** @param credentials the default user of the proxy's clients. */
@@ -57,20 +61,25 @@ export class ClientProxies {
     warnUnknownOptions("proxy", options, proxyOptions);
     const { name = this.#freeName(), port = 0 } = options;
     this.#check(name, port);
+
     const onClose = (): void => void this.#proxies.delete(name);
     const proxy = new ClientProxy({ ...this.#parts, name, credentials, onClose });
     this.#proxies.set(name, proxy);
+
     const results = await Promise.allSettled(
       this.#parts.supervisors.map((member, i) => proxy.bind(member, port && port + i)),
     );
     const failure = results.find((result) => result.status === "rejected");
     if (failure === undefined) return this.#parts.applied().then(() => proxy);
+
     await proxy.close();
     throw failure.reason;
   }
 
   #freeName(): string {
-    while (this.#proxies.has(`p${++this.#count}`));
+    do {
+      this.#count++;
+    } while (this.#proxies.has(`p${this.#count}`));
     return `p${this.#count}`;
   }
 
@@ -85,10 +94,12 @@ export class ClientProxies {
     if (this.#proxies.size >= proxiesMax) {
       throw new RangeError(`a cluster can have at most ${proxiesMax} proxies`);
     }
+
     const portMax = 65_536 - supervisors.length;
     if (!Number.isInteger(port) || port < 0 || port > portMax) {
       throw new RangeError(`port must be between 0 and ${portMax}; received ${describe(port)}`);
     }
+
     const stopped = supervisors.find((member) => member.state !== "serving" || isPaused(member));
     if (stopped !== undefined) {
       throw new RangeError(`cannot open proxy ${name} while ${stopped.name} is down or paused`);

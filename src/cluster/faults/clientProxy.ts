@@ -16,10 +16,10 @@ import { describeDelay } from "./linkFaults.ts";
 /** @internal */
 export interface ClientProxyParts {
   readonly name: string;
-  /** Follows the membership. */
+  /** The cluster's own array, which it updates when the membership changes. */
   readonly supervisors: readonly Supervisor[];
   readonly host: string;
-  /** Undefined without TLS. */
+  /** The TLS options for clients, or undefined if the cluster has no TLS. */
   readonly tls: ConnectOptions["tls"];
   /** The default user of `client`. */
   readonly credentials: Credentials | undefined;
@@ -57,7 +57,7 @@ export class ClientProxy implements AsyncDisposable {
     this.#parts = parts;
   }
 
-  /** host:port of each member, for any etcd client. They stay the same when members restart. */
+  /** The host:port of each member, for any etcd client. They stay the same when members restart. */
   get endpoints(): readonly string[] {
     return this.#parts.supervisors.flatMap((member) => this.#endpointOf(member) ?? []);
   }
@@ -70,12 +70,14 @@ export class ClientProxy implements AsyncDisposable {
   /** Creates a client that uses this proxy and closes with it. It trusts a self-signed cluster. */
   client(options: ConnectOptions = {}): Client {
     this.#checkOpen();
+
     const { tls, credentials } = this.#parts;
     const all = {
       ...(options.user === undefined && credentials),
       ...options,
       ...(tls && { tls: { ...tls, ...options.tls } }),
     };
+
     const channel = openChannel(this.endpoints, all, "proxy.client");
     this.#channels.add(channel);
     channel.listen({ onClose: () => this.#channels.delete(channel), onTimePassed: async () => {} });
@@ -109,6 +111,7 @@ export class ClientProxy implements AsyncDisposable {
     if (![...this.#bindings].some(hasClients)) {
       throw new RangeError(`proxy ${this.name} has no open connection to reset`);
     }
+
     this.#post({ kind: "reset" });
     await this.#parts.applied();
   }
@@ -176,18 +179,20 @@ export class ClientProxy implements AsyncDisposable {
    */
   async bind(member: Supervisor, port = this.#bindings.get(member)?.port ?? 0): Promise<void> {
     if (member.isArbiter) return;
+
     const connections = newCounter();
     const counters = { connections, pendingLosses: this.#pendingLosses };
     const opening = member.openProxy(this.name, { kind: "open", port, counters });
     // The faults must be in force before the first connection.
     this.#update();
+
     const bound = await whileHeld(() => opening);
     if ("error" in bound) throw new RangeError(`cannot open proxy ${this.name}: ${bound.error}`);
     this.#bindings.set(member, { port: bound.port, connections });
     this.#update();
   }
 
-  /** One line per fault. @internal */
+  /** Returns one line per fault. @internal */
   describe(): readonly string[] {
     const losses = Atomics.load(this.#pendingLosses, 0);
     const parts = [

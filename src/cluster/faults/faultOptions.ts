@@ -3,7 +3,7 @@ import { boundOf, describe } from "../../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
 import type { LinkConditions } from "../../server/transport/slowLink.ts";
 
-/** Longest duration of a pause, a delay or a period. */
+/** The longest duration of a pause, a delay or a period. */
 export const pauseMsMax = 60_000;
 const bytesPerSecondMin = 100;
 
@@ -32,10 +32,12 @@ export function conditionsOf(
     );
   }
   warnUnknownOptions(method, options, known);
+
   const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0 } = options;
   checkDuration("latencyMs", latencyMs, 0);
   checkDuration("jitterMs", jitterMs, 0);
   if (bytesPerSecond !== 0) boundOf("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
+
   if ((options.latencyMs ?? options.jitterMs ?? options.bytesPerSecond) === undefined) {
     return undefined;
   }

@@ -17,10 +17,12 @@ import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 const appliedPollMs = 1;
 const flapMsMin = 20;
 
+/** Whether a link fault affects both directions, or only messages from `from` to `to`. */
 export type PartitionDirection = "both" | "oneWay";
 
+/** The options of `faults.slowLink`. */
 export interface SlowLinkOptions extends LinkConditions {
-  /** Default: "both". */
+  /** Slows both directions, or with "oneWay" only that from `from` to `to`. Default: "both". */
   readonly direction?: PartitionDirection;
 }
 
@@ -38,9 +40,9 @@ export class Faults {
   readonly #supervisors: readonly Supervisor[];
   readonly #links: LinkFaults;
   readonly #disks = new Map<Supervisor, DiskFault>();
-  /** What the threads of paused members wait for. */
-  readonly #gates = new Map<MemberId, Int32Array>();
 
+  /** The gates on which the threads of paused members block. */
+  readonly #gates = new Map<MemberId, Int32Array>();
   readonly #pausedUntilMs = new Map<MemberId, number>();
 
   /** @internal */
@@ -80,8 +82,10 @@ export class Faults {
     if (supervisor.state === "down" || supervisor.state === "failed") {
       throw new RangeError(`cannot pause ${supervisor.name}: it is down`);
     }
+
     const fromMs = Math.max(realTime.nowMs(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
+
     const gate = this.#gates.get(supervisor.id) ?? newGate();
     this.#gates.set(supervisor.id, gate);
     supervisor.post({ kind: "pause", ms, gate });
@@ -112,6 +116,7 @@ export class Faults {
     if (slow === undefined && !links.some((link) => this.#links.isSlow(link))) {
       throw noConditions("faults.slowLink");
     }
+
     for (const link of links) this.#links.set(link, { slow: slow ?? {} });
   }
 
@@ -189,6 +194,7 @@ export class Faults {
   inForce(): ActiveFaults {
     const idsOf = (matches: (supervisor: Supervisor) => boolean): string[] =>
       this.#supervisors.filter(matches).map(({ id }) => id.toString(16));
+
     return {
       down: idsOf(({ state }) => state !== "serving"),
       paused: idsOf((supervisor) => this.isPaused(supervisor)),
@@ -233,12 +239,10 @@ export class Faults {
     if (direction !== "both" && direction !== "oneWay") {
       throw new RangeError(`direction must be "both" or "oneWay"; received ${describe(direction)}`);
     }
-    return direction === "both"
-      ? [
-          [a, b],
-          [b, a],
-        ]
-      : [[a, b]];
+
+    const links: DirectedLink[] = [[a, b]];
+    if (direction === "both") links.push([b, a]);
+    return links;
   }
 
   #setDisk(member: Supervisor, fault: DiskFault): void {
@@ -249,12 +253,11 @@ export class Faults {
 
   #describe(member: Supervisor): readonly string[] {
     const disk = this.#disks.get(member);
-    const parts = [
-      member.state !== "serving" && "down",
-      this.isPaused(member) && "paused",
-      disk && (typeof disk === "number" ? `disk latency ${disk} ms` : `disk ${disk}`),
-    ];
-    return parts.filter(Boolean).map((part) => `${member.name}: ${part}`);
+    const parts: string[] = [];
+    if (member.state !== "serving") parts.push("down");
+    if (this.isPaused(member)) parts.push("paused");
+    if (disk) parts.push(typeof disk === "number" ? `disk latency ${disk} ms` : `disk ${disk}`);
+    return parts.map((part) => `${member.name}: ${part}`);
   }
 
   #isBlocked({ id }: Supervisor): boolean {

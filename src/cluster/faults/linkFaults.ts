@@ -3,7 +3,7 @@ import { quietTimer } from "../../client/platform.ts";
 import type { LinkConditions } from "../../server/transport/slowLink.ts";
 import type { Supervisor } from "../supervisor.ts";
 
-/** One direction. */
+/** One direction of the link between two members. */
 export type DirectedLink = readonly [from: Supervisor, to: Supervisor];
 
 interface LinkState {
@@ -80,12 +80,13 @@ export class LinkFaults {
       kind: "mute",
       peers: this.down().flatMap(([from, to]) => (from === member ? [to.id] : [])),
     });
+
     const peers = new Map<bigint, LinkConditions>();
     const region = this.#members.indexOf(member) % regionCount;
     for (const [i, peer] of this.#members.entries()) {
       const { slow } = this.#stateOf([member, peer]);
-      const latencyMs =
-        (slow?.latencyMs ?? 0) + (i % regionCount === region ? 0 : this.regionLatencyMs);
+      const isSameRegion = i % regionCount === region;
+      const latencyMs = (slow?.latencyMs ?? 0) + (isSameRegion ? 0 : this.regionLatencyMs);
       if (latencyMs || slow?.jitterMs || slow?.bytesPerSecond) {
         peers.set(peer.id, { ...slow, latencyMs });
       }

@@ -18,7 +18,7 @@ export class ClusterLog {
     if (!this.#isClosed) writeSync(this.#file, line);
   };
 
-  /** May be called twice. */
+  /** Deletes the file. Calling it again has no effect. */
   readonly close = (): void => {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -27,9 +27,10 @@ export class ClusterLog {
   };
 }
 
-/** Current end of the log; 0 if there is none. */
+/** Returns the size of the log in bytes, or 0 if there is no log. */
 export function logEndOf(path: string | undefined): number {
-  return (path && statSync(path, { throwIfNoEntry: false })?.size) || 0;
+  if (!path) return 0;
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 
 /** The part of the log after an offset. */
@@ -49,10 +50,12 @@ export async function printLog(context: TestContext | undefined, part: LogPart):
 function textOf({ path, from }: LogPart): string {
   const end = logEndOf(path);
   if (path === undefined || end <= from) return "";
+
   const bytes = Buffer.alloc(Math.min(end - from, printedBytesMax));
   const file = openSync(path, "r");
   try {
-    return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, end - bytes.length));
+    const length = readSync(file, bytes, 0, bytes.length, end - bytes.length);
+    return bytes.toString("utf8", 0, length);
   } finally {
     closeSync(file);
   }

@@ -1,5 +1,4 @@
-// A key space for one test. It is empty at the start, isolated from other tests, and deleted after
-// the test.
+// A key space for one test. It starts empty, is isolated from other tests, and is then deleted.
 
 import { randomUUID } from "node:crypto";
 import { CallError } from "../../client/callError.ts";
@@ -16,23 +15,27 @@ import {
   type TestConnection,
 } from "./testCluster.ts";
 
+/** The options of `keySpace` and `inKeySpace`. */
 export interface KeySpaceOptions {
-  /** Pairs that are written before the test starts. */
+  /** The keys and values to write before the test starts, and again on `reset`. Default: none. */
   readonly seed?: Readonly<Record<string, Bytes>>;
-  /** Default: the cluster of the test run. */
+  /**
+   * The cluster that holds the key space, or its `handle`. Default: the cluster from
+   * `startTestCluster`, or else one that this process starts on first use.
+   */
   readonly cluster?: Pick<TestCluster, "handle"> | TestClusterHandle;
 }
 
 const keySpaceOptions: OptionsOf<KeySpaceOptions> = { seed: true, cluster: true };
 
 export interface KeySpace extends AsyncDisposable {
-  /** Can access only this key space. */
+  /** A client that can access only this key space. */
   readonly client: Client;
-  /** host:port of each member, for another etcd client. */
+  /** The host:port of each member, for another etcd client. */
   readonly endpoints: readonly string[];
   /** The prefix that `client` adds to every key. Another client must add it too. */
   readonly prefix: string;
-  /** Makes puts in this key space fail as over a full quota, until the fault is healed. */
+  /** Makes puts in this key space fail as if a quota were full, until the fault is healed. */
   fillQuota(): Promise<Fault>;
   /** Deletes all keys and writes the seed again. */
   reset(): Promise<void>;
@@ -44,8 +47,8 @@ export interface KeySpace extends AsyncDisposable {
  * Creates an empty key space in the cluster of this test run. This takes milliseconds, but the
  * first call in a process may start the cluster.
  *
- * @param context the test that closes the key space at its end. Without it, use `close` or `await
- * using`.
+ * @param context the test that closes the key space at its end. Without it, use `close` or
+ * `await using`.
  */
 export async function keySpace(
   context: TestContext | undefined = undefined,
@@ -53,6 +56,7 @@ export async function keySpace(
 ): Promise<KeySpace> {
   checkContext("keySpace", context, keySpaceOptions);
   warnUnknownOptions("keySpace", options, keySpaceOptions);
+
   const { log, ...space } = await open(options);
   atEnd(context, async () => {
     if (hasFailed(context)) await printLog(context, log);
@@ -62,8 +66,8 @@ export async function keySpace(
 }
 
 /**
- * Wraps a test with a key space, for test runners without a context, such as Jest: `test("counts",
- * inKeySpace(async ({ client }) => …))`.
+ * Wraps a test with a key space, for test runners without a context, such as Jest:
+ * `test("counts", inKeySpace(async ({ client }) => …))`.
  */
 export function inKeySpace(
   run: (space: KeySpace) => Promise<void> | void,
@@ -86,7 +90,7 @@ export function inKeySpace(
 const clearMsMax = 5_000;
 
 /**
- * For `test.extend` in Vitest, which determines the dependencies of a fixture from its parameter.
+ * Fixtures for Vitest's `test.extend`, which reads their dependencies from their parameters.
  */
 export const fixtures = {
   client: async (
@@ -110,12 +114,14 @@ async function open({
   const { log, endpoints } = connection;
   const prefix = `test-${randomUUID()}/`;
   const client = connection.client.namespace(prefix);
+
   const write = async (): Promise<void> => {
     await Promise.all(Object.entries(seed).map(([key, value]) => client.put(key, value)));
   };
   const clear = async (): Promise<void> => {
     await client.delete({ all: true }, { timeoutMs: clearMsMax });
   };
+
   const faults: Fault[] = [];
   const fill = async (): Promise<Fault> => {
     const fault = await fillQuota(client, "");
@@ -125,24 +131,25 @@ async function open({
   const heal = async (): Promise<void> => {
     for (const fault of faults.splice(0)) await fault.heal();
   };
+
   const close = async (): Promise<void> => {
     try {
       await heal();
       await clear();
     } catch (error) {
-      // The test has closed the client or injected a fault. The remaining keys disturb no other
-      // test.
+      // The test has closed the client or injected a fault. Leftover keys disturb no other test.
       if (!(error instanceof CallError)) throw error;
     } finally {
       client.close();
     }
   };
-  await write();
   const reset = async (): Promise<void> => {
     await heal();
     await clear();
     await write();
   };
+
+  await write();
   return {
     log,
     endpoints,

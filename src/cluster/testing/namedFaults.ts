@@ -16,20 +16,14 @@ const faults = {
     await awaitFailover(cluster, leader);
     return () => leader.restart();
   },
-  /**
-   * The leader is paused for up to a minute, like a suspended machine, and the others elect a new
-   * one.
-   */
+  /** The leader is paused for up to a minute, as if suspended, and the others elect a new one. */
   leaderPause: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
     cluster.faults.pause(leader.name, frozenMs);
     await awaitFailover(cluster, leader);
     return () => cluster.faults.healMembers();
   },
-  /**
-   * Clients can reach the leader, but it is disconnected from the other members, which elect a new
-   * one.
-   */
+  /** Clients can reach the leader, but the other members cannot, and elect a new one. */
   leaderPartition: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
     for (const { name } of cluster.members) {
@@ -75,7 +69,7 @@ const faults = {
     await Promise.all(ids.map((id) => client.revokeLease(id)));
     return () => {};
   },
-  /** The history is compacted for clients that read the past or were disconnected for long. */
+  /** The history is compacted, which affects clients that read the past or resume an old watch. */
   compaction: async ({ client }: FaultTarget) => {
     const { header } = await client.getAll("x", { countOnly: true });
     if (header.revision <= 1) {
@@ -113,7 +107,7 @@ export interface Fault extends AsyncDisposable {
 
 interface FaultTarget {
   readonly cluster: Cluster;
-  /** Has all permissions. */
+  /** A client with all permissions. */
   readonly client: Client;
 }
 
@@ -134,6 +128,7 @@ export async function injectFault(
     );
   }
   if (linkFaults.includes(name)) requireLinks(name, target.cluster.members);
+
   const undo = await faults[name](target);
   const applied = (): Promise<void> => target.cluster.faults.applied();
   await applied();

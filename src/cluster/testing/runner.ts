@@ -5,9 +5,9 @@ import { type OptionTable, warnOnce } from "../../client/unknownOptions.ts";
 export interface TestContext {
   after?(finish: () => Promise<void>): void;
   onTestFinished?(finish: () => Promise<void>): void;
-  /** In node:test, set after the test. */
+  /** Whether the test has passed. node:test sets it after the test. */
   readonly passed?: boolean;
-  /** In Vitest. */
+  /** The test and its result, in Vitest. */
   readonly task?: { readonly result?: { readonly state: string } };
   diagnostic?(message: string): void;
 }
@@ -18,8 +18,8 @@ export function atEnd(context: TestContext | undefined, finish: () => Promise<vo
 }
 
 /**
- * Gives a test a context in runners that have none, such as Jest: `test("fails over",
- * withContext(async (t) => …))`.
+ * Gives a test a context in runners that have none, such as Jest:
+ * `test("fails over", withContext(async (t) => …))`.
  */
 export function withContext(
   run: (context: TestContext) => Promise<void> | void,
@@ -36,8 +36,9 @@ export function withContext(
         context.passed = false;
       }
     };
+
     await attempt(() => run(context));
-    // In reverse, so that a key space closes before its cluster.
+    // Cleanups run in reverse order, so that a key space closes before its cluster.
     for (const cleanup of cleanups.toReversed()) await attempt(cleanup);
     if (errors.length > 0) throw errors[0];
   };
@@ -64,6 +65,7 @@ export function checkContext(
 ): void {
   if (!context || context.after !== undefined || context.onTestFinished !== undefined) return;
   if (!Object.keys(context).some((name) => Object.hasOwn(options, name))) return;
+
   warnOnce(
     `${method}: the first argument must be the test context`,
     () => `did you mean ${method}(undefined, options)?`,

@@ -33,35 +33,33 @@ const variable = "QUORLET_TEST_CLUSTER";
 export interface TestClusterOptions extends ClusterOptions {
   /**
    * Enables authentication with these users, by name. A user `root` with all permissions is added
-   * if it is missing.
+   * if it is missing. Default: authentication is not enabled.
    */
   readonly users?: Readonly<Record<string, TestUser>>;
 }
 
 /** Describes how to connect to the cluster, as plain data for other processes of the test run. */
 export interface TestClusterHandle {
+  /** The client address of each member, as host:port. */
   readonly endpoints: readonly string[];
   /** The authority of the members' certificates, if they use TLS. */
   readonly ca?: string;
   /** A user with all permissions, if authentication is enabled. */
   readonly credentials?: Credentials;
-  /** Path of the log file. */
+  /** The path of the cluster's log file. */
   readonly log?: string;
 }
 
 export interface TestCluster extends AsyncDisposable {
   /** The underlying cluster. Use `cluster.faults` to kill, pause or partition single members. */
   readonly cluster: Cluster;
-  /** Makes puts with this prefix fail as over a full quota, until the fault is healed. */
+  /** Makes puts with this prefix fail as if a quota were full, until the fault is healed. */
   fillQuota(prefix: string): Promise<Fault>;
   /** Makes leases expire and compacts history without waiting: `await clock.advance("1h")`. */
   readonly clock: ClusterClock;
   /** Plain data for `keySpace(t, { cluster: handle })` in another process. */
   readonly handle: TestClusterHandle;
-  /**
-   * Creates a client. With authentication, its user is `who`, by default `root`. It closes with the
-   * cluster.
-   */
+  /** Creates a client that closes with the cluster. With `users`, `who` defaults to `root`. */
   client(who?: Credentials): Client;
   /**
    * Opens dedicated endpoints for one client, to inject faults between it and the cluster. The
@@ -91,10 +89,12 @@ const closedHandles = new Set<string>();
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
+
   const text = JSON.stringify(started.handle);
   const previous = process.env[variable];
   process.env[variable] = text;
   closedHandles.delete(text);
+
   return withExitWarning(started, () => {
     closedHandles.add(text);
     if (process.env[variable] !== text) return;
@@ -175,6 +175,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     else warnUnknownOptions("testCluster", { [name]: value }, testClusterOptions);
   }
   for (const [name, user] of Object.entries(users ?? {})) checkUser(name, user);
+
   const log = new ClusterLog();
   const cluster = await Cluster.start({
     members: 1,
@@ -186,6 +187,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
   });
   cluster.unref();
   process.once("exit", log.close);
+
   let credentials: Credentials | undefined;
   if (users !== undefined) {
     const password = users[root]?.password ?? randomUUID();
@@ -194,6 +196,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
       enableTestUsers(channel, { [root]: { password }, ...users }),
     );
   }
+
   const { ca, endpoints } = cluster;
   const client = (who: Credentials | undefined = credentials): Client => cluster.client(who);
   const started: TestCluster = {
@@ -213,6 +216,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     },
     [Symbol.asyncDispose]: () => started.close(),
   };
+
   localClusters.set(endpoints.join(), started);
   return started;
 }
@@ -223,6 +227,7 @@ function withExitWarning(started: TestCluster, onClose: () => void): TestCluster
     process.stderr.write("quorlet: the test cluster was not closed before the process exited\n");
   };
   process.once("exit", onWarning);
+
   const close = async (): Promise<void> => {
     process.off("exit", onWarning);
     onClose();

@@ -9,19 +9,22 @@ import {
 } from "../../protocol/proto/authCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 
+/** A user in the option `users` of a test cluster. */
 export interface TestUser {
+  /** The user's password. Required. */
   readonly password: string;
-  /** Prefixes of the keys; "" for all. */
+  /** The prefixes of the keys that the user may read, or `[""]` for all keys. Default: none. */
   readonly read?: readonly string[];
+  /** The prefixes of the keys that the user may write, or `[""]` for all keys. Default: none. */
   readonly write?: readonly string[];
 }
 
-/** Has all permissions. */
+/** The user that has all permissions. */
 export const root = "root";
 
 /**
  * Adds the users, each with a role, and enables authentication.
- * @param channel of the program that owns the cluster.
+ * @param channel the channel of the program that owns the cluster.
  */
 export async function enableTestUsers(
   channel: Channel,
@@ -31,10 +34,12 @@ export async function enableTestUsers(
   const send = async (method: string, message: Uint8Array): Promise<void> => {
     await channel.unary(`/etcdserverpb.Auth/${method}`, message);
   };
+
   for (const [name, { password, read = [], write = [] }] of Object.entries(users)) {
     const user = { name, password, passwordHash: "", hasNoPassword: false };
     await send("UserAdd", encodeUserAddRequest(writer, user));
     await send("RoleAdd", encodeRole(writer, { name, permissions: [] }));
+
     const grants = [
       ...read.map((prefix) => ({ kind: PermissionKind.read, prefix })),
       // A second grant for the same prefix replaces the first.
@@ -47,7 +52,9 @@ export async function enableTestUsers(
       const permissions = [{ kind, ...rangeOf({ prefix }) }];
       await send("RoleGrantPermission", encodeRole(writer, { name, permissions }));
     }
+
     await send("UserGrantRole", encodePairRequest(writer, [name, name]));
   }
+
   await send("AuthEnable", writer.finish());
 }
