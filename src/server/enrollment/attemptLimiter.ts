@@ -22,12 +22,14 @@ export class AttemptLimiter {
       this.#counts.clear();
       this.#windowEndMs = nowMs + attemptWindowMs;
     }
+
     const count = this.#counts.get(address) ?? 0;
     if (count >= attemptsMax || (count === 0 && this.#counts.size >= attemptAddressesMax)) {
       const message =
         "too many join attempts with invalid tokens; check the token and wait a minute";
       throw new EnrollmentError(Status.rateLimited, message);
     }
+
     this.#counts.set(address, count + 1);
   }
 }

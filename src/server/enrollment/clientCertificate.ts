@@ -43,6 +43,7 @@ export function termsOf(certificate: X509Certificate): ClientTerms {
     .split(", ")
     .map((one) => one.replace(/^DNS:/, ""));
   const lifetimeMs = expiresMsOf(certificate) - issuedMsOf(certificate);
+
   // Releases before 0.7.0 add no name. There, a lifetime below the default was meant to end access.
   const isRenewable =
     hosts.includes("renewable.invalid") || (!certificate.subjectAltName && lifetimeMs >= yearMs);
@@ -50,7 +51,7 @@ export function termsOf(certificate: X509Certificate): ClientTerms {
   return { lifetimeMs, isRenewable, origins };
 }
 
-/** The alternative names from which `termsOf` reads these terms. */
+/** Returns the alternative names from which `parseClientTerms` reads these terms. */
 export const hostsFor = ({
   isRenewable,
   origins,

@@ -1,5 +1,4 @@
-// Signs certificates for clients that ask over the client port. docs/reference/security.md has the
-// rules.
+// Signs certificates on the client port, by the rules in docs/reference/security.md.
 //
 // A member responds only when a majority has the new record. Requests take turns and leave most of
 // the thread's time to other clients, so a fleet that renews at once delays only itself.
@@ -34,7 +33,7 @@ import { issueTimeMs, type Rotation } from "./trustState.ts";
 import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
 /**
- * Each remote issue adds up to two, so this ends a chain in which each certificate issued the next.
+ * Limits a chain in which each certificate issued the next. Each link adds up to two origins.
  */
 export const originsMax = 32;
 /** After each step of a request, the next one waits this many times as long as that took. */
@@ -51,7 +50,7 @@ interface IssuerParts {
 }
 
 export interface RemoteCaller {
-  /** TLS has verified it. */
+  /** The caller's certificate, which TLS has verified. */
   readonly certificate: X509Certificate;
   readonly address: string;
   readonly isConnected: () => boolean;
@@ -62,7 +61,7 @@ interface Order extends ClientTerms {
   readonly family?: string;
 }
 
-/** What is derived from the CA files. */
+/** The values that are derived from the CA files. */
 interface Authorities {
   readonly rotation: Rotation | undefined;
   readonly issuer: CertificatePair;
@@ -125,12 +124,14 @@ export class ClientIssuer {
         `ttlMs must be from one second to 100 years; received ${JSON.stringify(ttlMs)}`,
       );
     }
+
     const origins = originsFrom(caller.certificate);
     if (origins.length > originsMax) {
       throw invalid(
         "the client certificate ends too long a chain of remote issues: use --data-dir",
       );
     }
+
     const response = await this.#issue(caller, request, () => {
       // A revocation of the issuer's name finds only listed certificates.
       if (store.isFull) {
@@ -147,6 +148,7 @@ export class ClientIssuer {
     const serial = serialOf(certificate);
     const by = caller && serialOf(caller.certificate);
     const isRenewal = by !== undefined && familyOf(by) === familyOf(serial);
+
     this.#parts.log.info(`${isRenewal ? "renewed" : "issued"} client certificate`, {
       user: commonNameIn(certificate) ?? "",
       serial,
@@ -165,6 +167,7 @@ export class ClientIssuer {
     const certificate = await this.#inTurn(() => this.#sign(caller, request, orderOf()));
     await store.merge();
     await synchronize();
+
     return this.#inTurn(() => {
       // Either a concurrent revocation has arrived by now, or it will find the new record.
       this.#check(caller.certificate);
@@ -180,6 +183,7 @@ export class ClientIssuer {
       startMs = performance.now();
       return step();
     });
+
     const pause = (): Promise<void> =>
       sleep(Math.min(pauseMsMax, pauseFactor * (performance.now() - startMs)));
     this.#turn = result.then(pause, pause);
@@ -195,6 +199,7 @@ export class ClientIssuer {
     if (!caller.isConnected()) throw new Error("the client has closed its connection");
     this.#check(caller.certificate);
     const publicKey = provenKey(caller.certificate, request);
+
     const { issuer, key } = this.#current();
     const cert = certify(publicKey, key, {
       commonName: order.name,
@@ -205,11 +210,13 @@ export class ClientIssuer {
       nowMs: issueTimeMs(store.index.restrictions, order.name),
       validMs: order.lifetimeMs,
     });
+
     const certificate = new X509Certificate(cert);
     if (Date.parse(certificate.validFrom) > Date.now()) {
       const message = `${order.name} was revoked on a host whose clock was ahead, so a new certificate would be dated ${new Date(issuedMsOf(certificate)).toISOString()}`;
       throw new EnrollmentError(Status.conflict, message);
     }
+
     store.record(certificate, true);
     return certificate;
   }
@@ -233,11 +240,12 @@ function provenKey(certificate: X509Certificate, request: Json): KeyObject {
       "the request must be signed with the key of the connection's certificate: connect without a proxy";
     throw new EnrollmentError(Status.denied, message);
   }
+
   try {
     const key = createPublicKey(text);
     if (key.asymmetricKeyDetails?.namedCurve === "prime256v1") return key;
   } catch {
-    // Reported below.
+    // An unparsable key gets the same error as a key of the wrong type.
   }
   throw invalid('the field "publicKey" must be a P-256 key');
 }

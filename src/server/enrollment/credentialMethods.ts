@@ -41,7 +41,7 @@ type Handler = (caller: RemoteCaller, request: Json) => Promise<Json>;
 
 export class CredentialMethods {
   readonly #parts: MethodParts;
-  /** Separate, so that renewals cannot keep out a revocation. */
+  /** Renewals have their own queue, so that they cannot block a revocation. */
   readonly #renewals = new RequestQueue();
   readonly #others = new RequestQueue();
 
@@ -49,7 +49,7 @@ export class CredentialMethods {
     this.#parts = parts;
   }
 
-  /** @param member acts for the caller. */
+  /** @param member the service that acts with the caller's permissions. */
   readonly tableFor = (member: MemberService): MethodTable => {
     const { issuer, controller } = this.#parts;
     const asRoot = (handler: Handler): UnaryMethod =>
@@ -57,6 +57,7 @@ export class CredentialMethods {
         checkRoot(member, true);
         return handler(caller, request);
       });
+
     const methods: Record<CredentialsMethod, UnaryMethod> = {
       Authorities: (call) => this.#respond(call, async () => issuer.authorities()),
       Renew: this.#method(this.#renewals, (caller, request) => issuer.renew(caller, request)),
@@ -68,6 +69,7 @@ export class CredentialMethods {
       }),
       Revoke: asRoot((_, request) => controller.revoke(textField(request, "target"))),
     };
+
     const unary = Object.entries(methods).map(
       ([name, method]) => [credentialsPath(name as CredentialsMethod), method] as const,
     );
@@ -107,6 +109,7 @@ export class CredentialMethods {
         "this method requires gRPC with a client certificate",
       );
     }
+
     return queue.run(familyOf(serial), async () => {
       await this.#parts.catchUp();
       let certificate: X509Certificate | undefined;
@@ -130,6 +133,7 @@ function checkRoot(member: MemberService, needsAuthentication: boolean): void {
       "authentication must be enabled to manage certificates remotely: enable it, or use --data-dir on a member's host";
     throw new EnrollmentError(Status.conflict, message);
   }
+
   const denial = member.access.root();
   if (denial !== undefined) throw denial;
 }

@@ -58,15 +58,15 @@ export class JoinController {
     const { id, peerUrls } = candidate;
     const members = this.#member.service.members();
     const earlier = members.find((one) => one.id === id);
-    if (
-      this.#member.internals.directory.isRemoved(id) ||
-      (earlier !== undefined && !isUnstarted(earlier))
-    ) {
+    const hasStarted = earlier !== undefined && !isUnstarted(earlier);
+    if (this.#member.internals.directory.isRemoved(id) || hasStarted) {
       throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
     }
+
     const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, candidate));
     for (const one of obsolete) await this.#checkStopped(one);
     for (const one of obsolete) await this.#change({ kind: "remove", id: one.id });
+
     if (earlier === undefined) {
       await this.#change({ kind: "addLearner", id, peerUrls });
     } else if (earlier.peerUrls.join() !== peerUrls.join()) {
@@ -81,6 +81,7 @@ export class JoinController {
     const { service } = this.#member;
     const urls = [...newUrls, ...service.members().flatMap(({ peerUrls }) => peerUrls)];
     if (!urls.some(isTunnelUrl)) return;
+
     await new Promise<void>((onResult, onRejected) =>
       service.useFeature("tunnels", { onResult, onRejected }),
     ).catch((error) => {
@@ -120,6 +121,7 @@ export class JoinController {
         `cannot leave without a quorum (${reasonOf(error)}): restart any members that are down, and repeat the command`,
       );
     });
+
     const others = voterIdsOf(this.#member.service.members()).filter((voter) => voter !== id);
     if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
     if (!(await this.#exchange.until((ids) => areMajority([...ids], others)))) {
@@ -127,17 +129,15 @@ export class JoinController {
         "the remaining members would have no quorum: first restart, replace or remove those that are down",
       );
     }
+
     await new Promise<void>((resolve) => this.#member.handOver(resolve));
     await this.#change({ kind: "remove", id });
   }
 
   get isVoter(): boolean {
-    const {
-      id,
-      internals: { directory },
-    } = this.#member;
+    const { directory } = this.#member.internals;
     const { isLearner } = directory;
-    return directory.get(id) !== undefined && !isLearner;
+    return directory.get(this.#member.id) !== undefined && !isLearner;
   }
 
   /** Makes this member a voter. Rejects if it is not stable yet. */
@@ -150,6 +150,7 @@ export class JoinController {
       if (performance.now() - startMs > lagMsMax) throw new Error("it lags behind the leader");
     }
     if (this.isVoter) return;
+
     // A new voter must know every revocation before it counts towards a majority.
     await this.#exchange.withMajority();
     await this.#change({ kind: "promote", id: this.#member.id });
@@ -164,14 +165,16 @@ export class JoinController {
 
 const isUnstarted = ({ isLearner, name }: MemberInfo): boolean => isLearner && name === "";
 
-/** @throws {EnrollmentError} if the member has the applicant's name or address and must stay. */
+/** @throws {EnrollmentError} if the member has the candidate's name or address and must stay. */
 function isSuperseded(member: MemberInfo, { name, peerUrls, replaces }: JoinCandidate): boolean {
   if (member.id === replaces) return true;
   const url = member.peerUrls.find((one) => peerUrls.includes(one));
   if (url === undefined && member.name !== name) return false;
-  // An abandoned join from the same address.
+  // This member is left over from an abandoned join at the same address.
   if (isUnstarted(member)) return true;
+
+  const duplicate = url === undefined ? "this name" : `the address ${url}`;
   throw conflict(
-    `member ${label(member)} already has ${url === undefined ? "this name" : `the address ${url}`}: choose another, or pass --replace ${label(member)} if that member is lost`,
+    `member ${label(member)} already has ${duplicate}: choose another, or pass --replace ${label(member)} if that member is lost`,
   );
 }

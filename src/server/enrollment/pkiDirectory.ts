@@ -105,7 +105,7 @@ export class PkiDirectory {
     return this.fingerprints(this.readTrust().rotation).includes(fingerprint);
   }
 
-  /** Of the current CAs and all earlier ones. */
+  /** Returns the fingerprints of the current CAs and all earlier ones. */
   fingerprints(rotation: Rotation | undefined): readonly string[] {
     const current = authorityNames.map((name) => fingerprintOf(this.issuer(name, rotation).cert));
     return [...current, ...(rotation?.formerFingerprints ?? [])];
@@ -135,7 +135,7 @@ export class PkiDirectory {
   }
 
   /**
-   * A client's ca.crt. Until all members have switched, it may meet a certificate from either CA.
+   * Returns a client's ca.crt. It has both CAs until all members have switched to the new one.
    */
   clientBundle(rotation: Rotation | undefined): string {
     if (isRotating(rotation)) return acceptedAuthorities(rotation, "client-ca").join("");
@@ -149,12 +149,14 @@ export class PkiDirectory {
   async renew(subject: MemberSubject): Promise<void> {
     const { rotation } = this.readTrust();
     const phase = rotation?.phase ?? Phase.complete;
+
     for (const [name, ca, purposes] of [
       ["peer", "peer-ca", ["serverAuth", "clientAuth"]],
       ["server", "client-ca", ["serverAuth"]],
     ] as const) {
       const issuer = this.issuer(ca, rotation);
       if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));
+
       const { cert, key } = issueCertificate({ ...subject, purposes, issuer });
       const isCrossed = name === "server" && phase >= Phase.switching && phase < Phase.complete;
       const chain = isCrossed ? rotation?.crossCertificate : "";

@@ -9,7 +9,7 @@ import { errorMessage, isAggregateError } from "../../base/builtins.ts";
 
 /** The ALPN name of connections without a client certificate, which can only join. */
 export const joinProtocol = "quorlet-join";
-/** The name of the operation follows. */
+/** The prefix of every request's path, which the name of the operation follows. */
 export const enrollmentPath = "/quorlet/enroll/v1/";
 /** Longest duration of a connection, which carries one request. */
 export const enrollmentMsMax = 20_000;

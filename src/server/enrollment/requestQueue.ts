@@ -3,9 +3,9 @@ import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts"
 
 export const runningMax = 32;
 export const waitingMax = 10_000;
-/** Of one certificate and its renewals, running or waiting. */
+/** The limit of running and waiting requests from one certificate and its renewals. */
 export const familyRequestsMax = 4;
-/** Below the timeout of `credentials`, after which a client would connect again. */
+/** This is below the timeout of `quorlet credentials`, after which it would connect again. */
 export const waitMsMax = 10_000;
 
 /** Unlike `errTooManyRequests`, clients do not retry this at once. */
@@ -37,8 +37,12 @@ export class RequestQueue {
   }
 
   async #enter(): Promise<void> {
-    if (this.#running < runningMax) return void this.#running++;
+    if (this.#running < runningMax) {
+      this.#running++;
+      return;
+    }
     if (this.#waiting.size >= waitingMax) throw errBusy;
+
     await new Promise<void>((resolve, reject) => {
       const start = (): void => {
         clearTimeout(timer);
@@ -52,10 +56,14 @@ export class RequestQueue {
     });
   }
 
-  /** The next request takes over the place. */
+  /** Passes the slot to the next waiting request, or frees it. */
   #leave(): void {
     const [next] = this.#waiting;
-    if (next === undefined) return void this.#running--;
+    if (next === undefined) {
+      this.#running--;
+      return;
+    }
+
     this.#waiting.delete(next);
     next();
   }

@@ -38,7 +38,7 @@ import { authorityNames } from "./trustState.ts";
 import type { TrustStore } from "./trustStore.ts";
 
 const requestLengthMax = 8_192;
-/** Including revoked and recently expired ones. */
+/** The limit includes revoked and recently expired tokens. */
 const tokensMax = 1_000;
 /** Interval of the exchange that updates members that were unreachable. */
 const exchangeIntervalMs = 2_000;
@@ -55,18 +55,21 @@ interface ServiceParts {
 }
 
 export class EnrollmentService {
-  /** Served on the client port. */
+  /** The methods that are served on the client port. */
   readonly credentials: CredentialMethods;
+
   readonly #issuer: ClientIssuer;
   readonly #member: Member;
   readonly #log: Log;
   readonly #warnings: RateLimitedLog;
+
   readonly #pki: PkiDirectory;
   readonly #trust: TrustStore;
   readonly #trustController: TrustController;
   readonly #tokens: TokenStore;
   readonly #exchange: TokenExchange;
   readonly #joinController: JoinController;
+
   readonly #attempts = new AttemptLimiter(systemClock);
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
@@ -78,11 +81,13 @@ export class EnrollmentService {
     this.#member = member;
     this.#log = log;
     this.#warnings = new RateLimitedLog(log, systemClock);
+
     this.#pki = new PkiDirectory(settings.directory);
     this.#trust = trust;
     this.#tokens = new TokenStore(this.#pki.file("tokens.json"));
     this.#exchange = new TokenExchange(member.service, link, this.#tokens, trust);
     this.#joinController = new JoinController(member, this.#exchange);
+
     this.#trustController = new TrustController({
       member: member.service,
       removedMembers: () => member.internals.directory.removedIds().map((id) => id.toString(16)),
@@ -109,18 +114,21 @@ export class EnrollmentService {
           error,
         }),
     });
+
     const { onFrame } = link;
     // A member that was down asks for missed revocations as soon as it hears from a peer.
     let isFirstFrame = true;
     link.onFrame = (from, bytes) => {
       if (isFirstFrame) this.#exchange.poll(from);
       isFirstFrame = false;
+
       const message = messageIn(bytes, ownKinds);
       if (message === undefined) return onFrame?.(from, bytes);
       this.#exchange
         .onMessage(from, message)
         .catch(this.#warning("store", "failed to store join tokens"));
     };
+
     this.#timer = setInterval(
       () => this.#maintain(),
       Math.min(exchangeIntervalMs, settings.subject.validMs / 10),
@@ -143,7 +151,7 @@ export class EnrollmentService {
     this.#advanceRotation();
   }
 
-  /** A handler for the failure of background work. */
+  /** Returns a handler that logs the failure of background work. */
   #warning(kind: string, message: string): (error: unknown) => void {
     return (error) => this.#warnings.warn(kind, message, { error: reasonOf(error) });
   }
@@ -162,15 +170,16 @@ export class EnrollmentService {
       response.writeHead(status, { "content-type": "application/json", connection: "close" });
       response.end(JSON.stringify(json));
     };
+
     try {
       if (request.method !== "POST" || request.headers.origin !== undefined) {
         throw new EnrollmentError(Status.invalid, "the request must be a POST without an origin");
       }
       const body = await readBody(request, requestLengthMax);
-      respond(
-        200,
-        await (isPeer ? this.#administer(operation, body) : this.#enroll(operation, body, address)),
-      );
+      const result = isPeer
+        ? this.#administer(operation, body)
+        : this.#enroll(operation, body, address);
+      respond(200, await result);
     } catch (cause) {
       const error = reasonOf(cause);
       if (!isPeer) {
@@ -188,9 +197,11 @@ export class EnrollmentService {
     if (operation !== "resolve" && operation !== "join") {
       throw new EnrollmentError(Status.denied, "this operation requires a peer certificate");
     }
+
     const token = await this.#authenticate(textField(body, "secret"), address);
     const name = textField(body, "name", /^.{1,255}$/);
     if (operation === "resolve") return { id: this.#joinController.resolve(name).toString(16) };
+
     const id = idField(body, "id");
     const replaces = body.replaces === undefined ? undefined : idField(body, "replaces");
     const given = listOf(body.peerUrls).map((url) => `${url}`.trim());
@@ -200,16 +211,19 @@ export class EnrollmentService {
       throw new EnrollmentError(Status.invalid, invalidPeerUrls);
     }
     const peerUrls = given.sort();
+
     await this.#joinController.allowTunnels(peerUrls);
     const { featureLevel } = this.#member.internals.applier.store;
     const tooOld = levelRejection(featureLevel, Number(body.level) || 0);
     if (tooOld !== undefined) throw new EnrollmentError(Status.conflict, tooOld);
+
     await this.#joinController.admit({ id, name, peerUrls, replaces });
     this.#log.info("accepted join request", {
       peer: id,
       "token-id": token,
       "remote-addr": address,
     });
+
     // A rotation may have started while the member was being added.
     this.#checkToken(textField(body, "secret"));
     const authorities = Object.fromEntries(authorityNames.map((ca) => [ca, this.#pki.read(ca)]));
@@ -243,10 +257,10 @@ export class EnrollmentService {
 
   /** @throws {EnrollmentError} if the caller's data directory is not this member's. */
   #checkAddressee({ forMember, forCluster }: Json): void {
-    const [member, cluster] = [this.#member.id, this.#member.service.clusterId].map((id) =>
-      id.toString(16),
-    );
+    const member = this.#member.id.toString(16);
+    const cluster = this.#member.service.clusterId.toString(16);
     if ((forMember ?? member) === member && (forCluster ?? cluster) === cluster) return;
+
     throw new EnrollmentError(
       Status.conflict,
       `the data directory belongs to member ${forMember} of cluster ${forCluster}, but member ${member} of cluster ${cluster} runs at its address: pass that member's --data-dir`,
@@ -327,11 +341,13 @@ export class EnrollmentService {
   async #createToken({ hash, expiresMs }: Json): Promise<void> {
     const records = parseRecords([{ hash, expiresMs, revoked: false }]);
     if (records === undefined) throw new EnrollmentError(Status.invalid, "malformed token record");
+
     await this.#synchronize();
     if (this.#tokens.list().length >= tokensMax) {
       const message = `the cluster has ${tokensMax} join tokens, which is the limit: reuse one`;
       throw new EnrollmentError(Status.conflict, message);
     }
+
     const rotation = this.#trust.rotation?.id;
     await this.#tokens.merge(records.map((record) => ({ ...record, rotation })));
     await this.#synchronize();
@@ -342,12 +358,15 @@ export class EnrollmentService {
     await this.#synchronize();
     const found = this.#tokens.list().filter(({ hash }) => tokenId(hash) === id);
     if (found.length === 0) throw new EnrollmentError(Status.notFound, `no token has the ID ${id}`);
+
     await this.#tokens.merge(found.map((record) => ({ ...record, revoked: true })));
     await this.#synchronize();
     this.#log.info("revoked join token", { "token-id": id });
   }
 
-  /** The read comes first, so that the majority is one of the current voters. */
+  /**
+   * The linearizable read comes first, so that the majority is counted among the current voters.
+   */
   async #synchronize(): Promise<void> {
     await this.#joinController.catchUp();
     await this.#exchange.withMajority();
@@ -360,6 +379,7 @@ export class EnrollmentService {
         const level = this.#member.internals.levelOf(id);
         return { id: id.toString(16), name, peerUrls, clientUrls, isLearner, level };
       });
+
     const clusterId = this.#member.service.clusterId.toString(16);
     const { historyId } = this.#member.service.status();
     return { clusterId, historyId, memberId: this.#member.id.toString(16), members };

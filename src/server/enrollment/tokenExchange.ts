@@ -71,16 +71,19 @@ export class TokenExchange {
   readonly #link: Pick<PeerLink, "send">;
   readonly #store: TokenStore;
   readonly #trust: SharedTrust;
+
   readonly #outdated = new Set<MemberId>();
   /** The members whose last frame came from a release before 0.8.0. */
   readonly #wholeStatePeers = new Set<MemberId>();
   readonly #cursors = new Map<MemberId, Position>();
   /** By peer, the one request that is exchanging pages. A second one would send the same pages. */
   readonly #transfers = new Map<MemberId, { readonly id: string; readonly untilMs: number }>();
+
   readonly #rounds = new Map<string, Round>();
   /** The round of `withMajority` that is in progress, and the one that later callers wait for. */
   #round: Promise<boolean> | undefined;
   #nextRound: Promise<boolean> | undefined;
+
   #lastFrameMs = 0;
   #pendingFrames = 0;
 
@@ -125,6 +128,7 @@ export class TokenExchange {
       });
       return this.#round;
     };
+
     if (this.#round === undefined) return start();
     this.#nextRound = this.#round.then(start, start);
     return this.#nextRound;
@@ -145,18 +149,23 @@ export class TokenExchange {
         this.#rounds.delete(id);
         resolve(result);
       };
+
       const missing = (): readonly MemberId[] =>
         this.#member.members().flatMap((one) => (responded.has(one.id) ? [] : [one.id]));
       const send = (): void => {
         for (const to of missing()) this.#request(to, id);
       };
+
       const timer = setInterval(() => {
+        // The timeout does not run while pages are being transferred.
         if (!missing().some((to) => this.#transferTo(to) !== undefined)) sends++;
         if (sends < sendsMax) send();
         else finish(false);
       }, resendMs);
+
       const onResponse = (from: MemberId): void => {
-        if (isEnough(responded.add(from))) finish(true);
+        responded.add(from);
+        if (isEnough(responded)) finish(true);
       };
       this.#rounds.set(id, { start: this.#trust.index.position, onResponse });
       send();
@@ -172,21 +181,25 @@ export class TokenExchange {
     if (this.#pendingFrames >= pendingFramesMax) return;
     if (trust !== undefined && !isTrustState(trust)) return;
     if (trust !== undefined && !this.#isListed(from)) return;
+
     if (digest === undefined) this.#outdated.add(from);
     else this.#outdated.delete(from);
     const isWhole = head === undefined;
     if (isWhole) this.#wholeStatePeers.add(from);
     else this.#wholeStatePeers.delete(from);
+
     // While its clock was ahead, this member may have discarded records as expired.
     if (Date.now() < this.#lastFrameMs - clockStepMsMin) this.#cursors.clear();
     this.#lastFrameMs = Date.now();
+
     const isEqual = isWhole ? digest === this.#trust.index.whole.digest : isEmpty(trust);
     // The digests become equal only if both sides remove the expired records.
     const merged = trust && this.#trust.merge(isEqual ? undefined : trust, isWhole);
     // A round also confirms that the key files reflect the state, even without a change.
-    const stored = merged ?? (id !== "" && this.#trust.merge());
+    const stored = merged ?? (id === "" ? undefined : this.#trust.merge());
     this.#pendingFrames++;
     await Promise.all([this.#store.merge(records), stored]).finally(() => this.#pendingFrames--);
+
     if (isWhole) this.#onWholeState(from, message);
     else this.#onChanges(from, message);
   }
@@ -204,24 +217,31 @@ export class TokenExchange {
 
   #onChanges(peer: MemberId, { id, isResponse, head, cursor, from, to }: TokenMessage): void {
     if (head === undefined) return;
+
     const known = this.#cursors.get(peer);
     let own = known?.instance === head.instance ? known : startOf(head);
     if (from && to && hasReached(own, from) && !hasReached(own, to)) own = to;
     this.#cursors.set(peer, own);
+
     const { position } = this.#trust.index;
     const theirs = cursor ?? startOf(position);
-    if (!isResponse) return void this.#sendChanges(peer, { id, isResponse: true }, theirs);
+    if (!isResponse) {
+      this.#sendChanges(peer, { id, isResponse: true }, theirs);
+      return;
+    }
     // A response has no page if this member is not in the peer's member list.
     if (to === undefined) return;
+
     const round = this.#rounds.get(id);
     const isBehind = !hasReached(own, head);
     const transfer = this.#transferTo(peer);
     if (transfer === id) this.#transfers.delete(peer);
+
     // The same response must show that both members have caught up. This member then has every
     // change that the peer had when it stored this member's changes.
     if (!isBehind && (round === undefined || hasReached(cursor, round.start))) {
       round?.onResponse(peer);
-    } else if ((transfer ?? id) === id) {
+    } else if (transfer === undefined || transfer === id) {
       const isLast = this.#sendChanges(peer, { id, isResponse: false }, theirs);
       const untilMs = performance.now() + pageMsMax;
       if (isBehind || !isLast) this.#transfers.set(peer, { id, untilMs });
@@ -241,7 +261,8 @@ export class TokenExchange {
   /** @param id the ID of a round, or "" for a periodic request. */
   #request(to: MemberId, id: string): void {
     if (this.#wholeStatePeers.has(to)) {
-      this.#sendWhole(to, { id: id && id + wholeSuffix, isResponse: false }, id !== "");
+      const isRound = id !== "";
+      this.#sendWhole(to, { id: isRound ? id + wholeSuffix : "", isResponse: false }, isRound);
     } else if (this.#transferTo(to) === undefined) {
       this.#sendChanges(to, { id, isResponse: false });
     }

@@ -49,6 +49,7 @@ export class TokenStore {
   constructor(file: string) {
     this.#file = file;
     if (!existsSync(file)) return;
+
     const { format, tokens } = parseFields(readTextFile(file));
     const records = format === 1 ? parseRecords(tokens) : undefined;
     if (records === undefined) {
@@ -77,6 +78,7 @@ export class TokenStore {
       this.#records.set(record.hash, record);
       this.#isDirty = true;
     }
+
     const save = (): Promise<void> => this.#save();
     this.#saved = this.#saved.then(save, save);
     return this.#saved;

@@ -62,7 +62,7 @@ export class TrustController {
     this.#overlapAtStart = rotation?.phase === Phase.overlap ? rotation.id : undefined;
   }
 
-  /** Needs no quorum, because issuing a certificate does not. */
+  /** Lists a certificate. This needs no quorum, because issuing one needs none either. */
   async record(certificate: X509Certificate): Promise<void> {
     const { store } = this.#parts;
     store.record(certificate);
@@ -78,7 +78,7 @@ export class TrustController {
     return { certificates, names, generation: generationOf(store) };
   }
 
-  /** The certificates of one name that this member knows. */
+  /** Lists the certificates of one user that this member knows. */
   async listOf(user: string): Promise<Json> {
     const { store } = this.#parts;
     await store.merge();
@@ -96,6 +96,7 @@ export class TrustController {
       const message = `the cluster has ${certificateRecordsMax} revocations, which is the limit: run quorlet ca rotate --data-dir DIR`;
       throw new EnrollmentError(Status.conflict, message);
     }
+
     const generation = generationOf(store);
     const serial = target.replace(/^serial=|:/g, "").toLowerCase();
     const named = certificates.filter(({ name }) => name === target);
@@ -108,6 +109,7 @@ export class TrustController {
     const found = isSerial
       ? [numbered ?? { serial, name: "", expiresMs: 0 }]
       : [...named, ...issued];
+
     // A certificate that followed the last revocation is dated up to a second after it.
     const earlierMs = names.find(({ name }) => name === target)?.untilMs ?? 0;
     const untilMs = Math.max(Date.now(), earlierMs + 1000);
@@ -118,6 +120,7 @@ export class TrustController {
     });
     this.#parts.log.info("revoked client credentials", { target });
     const responded = await this.#exchangeWithAll();
+
     const before = new Set(certificates.flatMap((one) => (one.revoked ? [] : [one.serial])));
     const revoked = store.state.certificates.filter((one) => one.revoked && before.has(one.serial));
     const own = isSerial ? family.filter(({ expiresMs }) => expiresMs > 0) : named;
@@ -136,15 +139,18 @@ export class TrustController {
     const { store, pki, removedMembers } = this.#parts;
     const last = store.rotation;
     if (last !== undefined && last.phase !== Phase.complete) return;
+
     // The files must hold the CAs of the last rotation.
     await store.merge();
     // A member that has confirmed one rotation must never start a competing one.
     if (store.rotation !== last) return;
+
     const generation = generationOf(store) + 1;
     const oldPeerCa = pki.read("peer-ca");
     const oldClientCa = pki.read("client-ca");
     const request = authorityRequest("client-ca", generation);
     const clientCa = issueCertificate(request);
+
     const rotation: Rotation = {
       generation,
       id: randomUUID(),
@@ -193,6 +199,7 @@ export class TrustController {
     const responded = await this.#exchangeWithAll();
     // The result must describe a phase that the other members have received.
     if (store.rotation !== rotation) return this.status();
+
     return {
       generation: generationOf(store),
       phase: rotation?.phase ?? Phase.complete,
@@ -214,10 +221,13 @@ export class TrustController {
       if (unreachable.length + outdated.length > 0) return;
       // A response carried a later phase or a competing rotation.
       if (store.rotation !== rotation) continue;
+
       const phase = rotation.phase + 1;
-      const overlap = phase === Phase.overlap && { overlapEndsMs: Date.now() + rotation.overlapMs };
+      const overlap =
+        phase === Phase.overlap ? { overlapEndsMs: Date.now() + rotation.overlapMs } : {};
       await store.merge({ rotation: { ...rotation, phase, ...overlap } });
     }
+
     if (this.#hasOverlapEnded()) await this.finish();
   }
 
@@ -225,6 +235,7 @@ export class TrustController {
   #hasOverlapEnded(): boolean {
     const { rotation } = this.#parts.store;
     if (rotation?.phase !== Phase.overlap) return false;
+
     const remainingMs = (rotation.overlapEndsMs ?? Infinity) - Date.now();
     if (this.#overlap?.id !== rotation.id) {
       const waitMs = rotation.id === this.#overlapAtStart ? remainingMs : rotation.overlapMs;

@@ -29,14 +29,16 @@ const journalBeside = (file: string): string => path.join(path.dirname(file), jo
 
 /** @throws {StartError} for a damaged file, because ignoring it would undo revocations. */
 export function readTrust(file: string): TrustState {
-  // In this order, a concurrent `writeTrust` hides no record.
+  // The journal is read first, so that a concurrent `writeTrust` cannot hide a record.
   const renewals = readJournal(journalBeside(file));
   if (!existsSync(file)) return emptyTrust;
+
   const { format, ...state } = parseFields(readTextFile(file));
   if (format !== 1 || !isTrustState(state)) {
     throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
   }
   if (renewals.length === 0) return state;
+
   // An earlier release leaves the journal in place when it joins another cluster.
   const families = new Set(state.certificates.map(({ serial }) => familyOf(serial)));
   const certificates = renewals.filter(({ serial }) => families.has(familyOf(serial)));
@@ -53,6 +55,7 @@ function readJournal(file: string): readonly CertificateRecord[] {
       throw error;
     }
   });
+
   return text
     .split("\n")
     .map((line): unknown => parseFields(line))
@@ -64,7 +67,7 @@ export async function writeTrust(file: string, state: TrustState): Promise<void>
   await fs.rm(journalBeside(file), { force: true });
 }
 
-/** The thread does other work between the parts. */
+/** Serializes the state in parts, between which the thread can do other work. */
 function* partsOf({ rotation, certificates, names }: TrustState): Iterable<string> {
   yield `${JSON.stringify({ format: 1, rotation, names }).slice(0, -1)},"certificates":[\n`;
   for (let at = 0; at < certificates.length; at += pageRecordsMax) {
@@ -74,7 +77,7 @@ function* partsOf({ rotation, certificates, names }: TrustState): Iterable<strin
   yield "\n]}\n";
 }
 
-/** Durable on return. After a failure or a restart, `writeTrust` must precede the next call. */
+/** Appends durably. After a failure or a restart, `writeTrust` must precede the next call. */
 export function appendRenewals(file: string, records: readonly CertificateRecord[]): Promise<void> {
   const journal = journalBeside(file);
   return namingFile("write", journal, async () => {

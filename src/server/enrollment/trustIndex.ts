@@ -71,10 +71,11 @@ export const hasReached = (own: Position | undefined, other: Position): boolean 
 
 export class TrustIndex {
   readonly #families = new Map<string, Family>();
-  /** In order of version, including families that have changed again since. */
+  /** The families in order of version, including versions that have since been replaced. */
   #changes: Family[] = [];
   #nextToPrune = this.#families.keys();
   #position: Position = { instance: randomUUID(), restrictions: 0, records: 0 };
+
   #restrictions: TrustState = { certificates: [], names: [] };
   #revokedFamilies: ReadonlySet<string> = new Set();
   #names = new Map<string, NameRevocation>();
@@ -105,9 +106,10 @@ export class TrustIndex {
     return { ...this.#restrictions, certificates };
   }
 
-  /** Takes time for each record after each change. */
+  /** The first call after each change takes time proportional to the number of records. */
   get whole(): Whole {
     if (this.#whole !== undefined) return this.#whole;
+
     const { rotation, certificates: all, names } = this.state;
     const certificates = all.toSorted((x, y) => (x.serial < y.serial ? -1 : 1));
     const json = JSON.stringify([rotation, certificates, names]);
@@ -140,7 +142,9 @@ export class TrustIndex {
     return descendsFrom(this.#revokedFamilies, certificate);
   }
 
-  /** @param prunesAll whether to remove all expired records, which takes time for each record. */
+  /**
+   * @param prunesAll whether to remove all expired records, which requires visiting every record.
+   */
   merge(change: Partial<TrustState>, nowMs: number, prunesAll = false): Merged {
     const { rotation } = this;
     const certificates = (change.certificates ?? []).filter((one) => this.#isNew(one));
@@ -154,6 +158,7 @@ export class TrustIndex {
     if (isRestricting || prunesAll) {
       return this.#replaceAll(mergeTrust(this.state, { ...change, certificates }, nowMs));
     }
+
     const ids = new Set([...certificates.map((one) => familyOf(one.serial)), ...this.#toPrune()]);
     const own = [...ids].flatMap((id) => this.#families.get(id)?.records ?? []);
     const merged = mergeTrust({ rotation, certificates: own, names: [] }, { certificates }, nowMs);
@@ -165,6 +170,7 @@ export class TrustIndex {
     const position = this.#position;
     const from = cursor?.instance === position.instance ? cursor : startOf(position);
     const restrictions = from.restrictions < position.restrictions ? this.#restrictions : undefined;
+
     const records: CertificateRecord[] = [];
     let at = this.#changes.findLastIndex(({ version }) => version <= from.records) + 1;
     for (; at < this.#changes.length && records.length < pageRecordsMax; at++) {
@@ -173,6 +179,7 @@ export class TrustIndex {
         records.push(...family.records.filter(({ revoked }) => !revoked));
       }
     }
+
     const next = this.#changes[at];
     const certificates = [...(restrictions?.certificates ?? []), ...records];
     return {
@@ -205,17 +212,20 @@ export class TrustIndex {
     const hasNewRestrictions =
       rotation !== before.rotation ||
       JSON.stringify([revoked, names]) !== JSON.stringify([before.certificates, before.names]);
+
     if (hasNewRestrictions) {
       this.#restrictions = { rotation, certificates: revoked, names };
       this.#revokedFamilies = revokedFamilies(revoked);
       this.#names = new Map(names.map((one) => [one.name, one]));
       this.#position = { ...this.#position, restrictions: this.#position.restrictions + 1 };
     }
+
     return { ...this.#replace(this.#families.keys(), certificates), hasNewRestrictions };
   }
 
   /**
-   * Replaces the records of these families. A removal is no change: each member has its own clock.
+   * Replaces the records of these families. A removal is not counted as a change, because each
+   * member removes expired records by its own clock.
    */
   #replace(
     ids: Iterable<string>,
@@ -226,6 +236,7 @@ export class TrustIndex {
       const id = familyOf(one.serial);
       groups.set(id, [...(groups.get(id) ?? []), one]);
     }
+
     this.#whole = undefined;
     const changed: CertificateRecord[] = [];
     let hasNewFamily = false;
@@ -246,6 +257,7 @@ export class TrustIndex {
         hasNewFamily ||= known === undefined;
       }
     }
+
     if (this.#changes.length > 2 * this.#families.size) {
       this.#changes = this.#changes.filter((one) => this.#isCurrent(one));
     }

@@ -1,8 +1,7 @@
 // What a cluster of `init` trusts: its latest CA rotation, and the issued and revoked client
 // certificates. Copies merge in any order with the same result (docs/internals/enrollment.md).
 //
-// A revocation wins over its absence, and rotations are ordered by generation, phase and a random
-// ID.
+// A revocation wins over its absence. Rotations are ordered by generation, phase and a random ID.
 
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type ClientTerms, familyOf } from "./clientCertificate.ts";
@@ -25,36 +24,38 @@ export const Phase = {
 export interface Rotation {
   /** The CAs of `init` are generation 1. */
   readonly generation: number;
-  /** Random. Decides between rotations that start at the same time. */
+  /** A random ID, which decides between rotations that start at the same time. */
   readonly id: string;
   readonly phase: number;
+
   readonly authorities: Readonly<Record<AuthorityName, CertificatePair>>;
   /** The certificates of the replaced CAs. */
   readonly previous: Readonly<Record<AuthorityName, string>>;
   /** The new client CA, signed by the previous one, for clients that trust only that one. */
   readonly crossCertificate: string;
-  /** Of all earlier CAs, so that their tokens and credentials are recognized as this cluster's. */
+  /** The fingerprints of all earlier CAs, which identify their tokens and credentials as ours. */
   readonly formerFingerprints: readonly string[];
+
   /** The IDs of the members that had been removed when the rotation started. */
   readonly removedMembers: readonly string[];
   /** The fingerprints of the client certificates that were listed when it started. Since 0.7.0. */
   readonly listedClients?: readonly string[];
   readonly overlapMs: number;
-  /** Set from the overlap phase on. */
+  /** The end of the overlap, which is set when that phase begins. */
   readonly overlapEndsMs?: number;
 }
 
 export interface CertificateRecord {
-  /** In lower-case hexadecimal. */
+  /** The serial number, in lower-case hexadecimal. */
   readonly serial: string;
-  /** Empty if the certificate is known only by its revoked serial number. */
+  /** The user, or "" if the certificate is known only by its revoked serial number. */
   readonly name: string;
-  /** 0 if unknown. */
+  /** The time of expiry, or 0 if it is unknown. */
   readonly expiresMs: number;
-  /** Of the CA that issued it. */
+  /** The generation of the CA that issued the certificate. */
   readonly generation: number;
   readonly revoked: boolean;
-  /** Missing until a member of release 0.7.0 or later has seen the certificate. */
+  /** The terms are missing until a member of release 0.7.0 or later has seen the certificate. */
   readonly terms?: RecordedTerms | undefined;
 }
 
@@ -83,8 +84,7 @@ export const emptyTrust: TrustState = { certificates: [], names: [] };
 /** How long an expired certificate stays listed. */
 const retentionMs = 86_400_000;
 /**
- * Of one certificate's renewals, only the newest are listed, so that one client cannot fill the
- * list.
+ * Only the newest renewals of a certificate are listed, so that one client cannot fill the list.
  */
 export const familyRecordsMax = 100;
 
@@ -112,12 +112,14 @@ export const isRotating = (rotation: Rotation | undefined): rotation is Rotation
 /** The CA certificates that a rotation accepts in its current phase, the new one first. */
 export function acceptedAuthorities(rotation: Rotation, name: AuthorityName): readonly string[] {
   const isRetired = rotation.phase >= (name === "peer-ca" ? Phase.overlap : Phase.complete);
-  return [rotation.authorities[name].cert, ...(isRetired ? [] : [rotation.previous[name]])];
+  const { cert } = rotation.authorities[name];
+  return isRetired ? [cert] : [cert, rotation.previous[name]];
 }
 
 export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number): TrustState {
   const rotation = laterRotation(a.rotation, b.rotation);
   const oldest = (rotation?.generation ?? 1) - (rotation?.phase === Phase.complete ? 0 : 1);
+
   const certificates = mergeBy(
     [...a.certificates, ...(b.certificates ?? [])],
     ({ serial }) => serial,
@@ -132,12 +134,13 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
       generation: Math.max(x.generation, y.generation),
     }),
   );
+
   // A revocation ends with its CA and not with the clock, which may be wrong.
   const kept = withoutSuperseded(certificates, nowMs).filter(
     (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
   );
-  // Each descendant is marked, because it can outlive that CA, and earlier releases know no
-  // families.
+
+  // Each descendant is marked, since it can outlive that CA and old releases know no families.
   const revoked = revokedFamilies(certificates);
   return {
     rotation,
@@ -147,14 +150,16 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
 }
 
 /** Merges two records of the same certificate. */
-export const mergeRecords = (x: CertificateRecord, y: CertificateRecord): CertificateRecord => ({
-  ...((x.expiresMs - y.expiresMs || x.generation - y.generation) >= 0 ? x : y),
-  revoked: x.revoked || y.revoked,
-  ...laterTerms(x.terms, y.terms),
-});
+export function mergeRecords(x: CertificateRecord, y: CertificateRecord): CertificateRecord {
+  const order = x.expiresMs - y.expiresMs || x.generation - y.generation;
+  const later = order >= 0 ? x : y;
+  return { ...later, revoked: x.revoked || y.revoked, ...laterTerms(x.terms, y.terms) };
+}
 
+/** Prefers the terms of a remote issue, and then the greater fingerprint. */
 function laterTerms(...all: (RecordedTerms | undefined)[]): Pick<CertificateRecord, "terms"> {
-  const rank = ({ isRemote, fingerprint }: RecordedTerms): string => `${+isRemote}${fingerprint}`;
+  const rank = ({ isRemote, fingerprint }: RecordedTerms): string =>
+    (isRemote ? "1" : "0") + fingerprint;
   const [terms] = all.flatMap((one) => one ?? []).sort((x, y) => (rank(x) < rank(y) ? 1 : -1));
   return terms === undefined ? {} : { terms };
 }
@@ -179,15 +184,17 @@ export function laterRotation(
   b: Rotation | undefined,
 ): Rotation | undefined {
   if (a === undefined || b === undefined) return a ?? b;
-  const order =
-    a.generation - b.generation ||
-    a.phase - b.phase ||
-    Number(a.id > b.id) - Number(a.id < b.id) ||
-    (b.overlapEndsMs ?? 0) - (a.overlapEndsMs ?? 0);
-  return order >= 0 ? a : b;
+
+  const order = a.generation - b.generation || a.phase - b.phase;
+  if (order) return order > 0 ? a : b;
+  if (a.id !== b.id) return a.id > b.id ? a : b;
+
+  // Between two copies of one rotation, the earlier end of the overlap wins.
+  const earlierByMs = (b.overlapEndsMs ?? 0) - (a.overlapEndsMs ?? 0);
+  return earlierByMs >= 0 ? a : b;
 }
 
-/** Sorted by key, so that equal states have equal JSON. */
+/** The result is sorted by key, so that equal states have equal JSON. */
 function mergeBy<T>(
   items: readonly T[],
   keyOf: (item: T) => string,
@@ -211,16 +218,14 @@ const isListOf = (value: unknown, types: Readonly<Record<string, string>>): bool
 
 function isRotation(value: unknown): boolean {
   const { authorities, previous, formerFingerprints, removedMembers } = fieldsOf(value);
-  const number = "number";
-  const string = "string";
   return (
-    hasFields(value, { generation: number, phase: number, overlapMs: number }) &&
-    hasFields(value, { id: string, crossCertificate: string }) &&
+    hasFields(value, { generation: "number", phase: "number", overlapMs: "number" }) &&
+    hasFields(value, { id: "string", crossCertificate: "string" }) &&
     [formerFingerprints, removedMembers].every(Array.isArray) &&
     authorityNames.every(
       (name) =>
-        hasFields(fieldsOf(authorities)[name], { cert: string, key: string }) &&
-        hasFields(previous, { [name]: string }),
+        hasFields(fieldsOf(authorities)[name], { cert: "string", key: "string" }) &&
+        hasFields(previous, { [name]: "string" }),
     )
   );
 }

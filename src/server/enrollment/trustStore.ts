@@ -34,19 +34,21 @@ import {
 
 /** The limit of listed families, and separately that of revocations. */
 export const certificateRecordsMax = 10_000;
-/** Including renewals. A client that renews in time has two records. */
+/** The limit of records including renewals. A client that renews in time has two records. */
 const renewalRecordsMax = 3 * certificateRecordsMax;
-/** Far below the time for which `trust.json` keeps the expired record of a family. */
+/** The journal's age stays far below the time for which `trust.json` keeps an expired record. */
 const journalMsMax = 3_600_000;
 
 export class TrustStore {
   readonly clients = new OpenConnections((certificate) => this.clientError(certificate));
   readonly peers = new OpenConnections((certificate) => this.#issuerError(certificate, "peer-ca"));
+
   readonly #pki: PkiDirectory;
   readonly #subject: MemberSubject;
   readonly #log: Log;
   readonly #index: TrustIndex;
   #issuers: Partial<Record<AuthorityName, readonly X509Certificate[]>> = {};
+
   /** Certificates that clients have presented and the state does not list yet. */
   readonly #seen = new Map<string, CertificateRecord>();
   /** The records to append to the journal, unless `trust.json` must be written. */
@@ -61,8 +63,10 @@ export class TrustStore {
     this.#pki = pki;
     this.#subject = subject;
     this.#log = log;
+
     // The first certificate loads and compiles a library, which must not happen while clients wait.
     issueCertificate({ issuer: pki.read("peer"), validMs: 0 });
+
     this.#index = new TrustIndex(pki.readTrust());
     this.#parseIssuers();
     this.#unsaved = existsSync(pki.file(journalName)) ? "all" : [];
@@ -102,6 +106,7 @@ export class TrustStore {
     const known = this.#index.find(serial);
     if (known?.terms !== undefined || this.#seen.has(serial)) return;
     if (!known && (this.#index.hasFamilyOf(serial) ? this.#hasNoSpace : this.isFull)) return;
+
     this.#seen.set(serial, {
       serial,
       name: commonNameIn(certificate) ?? "",
@@ -119,11 +124,13 @@ export class TrustStore {
     const error = this.clientError(certificate);
     if (error !== undefined) return error;
     if (!termsOf(certificate).isRenewable) return "the client certificate is not renewable";
+
     const { rotation } = this;
     if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;
     if (rotation.overlapMs === 0) {
       return "the client certificate's CA is being replaced without an overlap";
     }
+
     // Whoever has the old CA key can copy a serial number, but not a fingerprint.
     const fingerprint = fingerprintOf(`${certificate}`);
     const terms = this.#index.find(serialOf(certificate))?.terms;
@@ -155,6 +162,7 @@ export class TrustStore {
       const certificates = [...(change?.certificates ?? []), ...this.#seen.values()];
       this.#seen.clear();
       const merged = this.#index.merge({ ...change, certificates }, Date.now(), prunesAll);
+
       if (merged.hasNewRestrictions || merged.hasNewFamily) this.#unsaved = "all";
       else if (this.#unsaved !== "all") this.#unsaved = this.#unsaved.concat(merged.records);
       if (merged.hasNewRestrictions) {
@@ -162,6 +170,7 @@ export class TrustStore {
         void this.#closeUntrusted();
       }
     }
+
     return this.#enqueue(() => this.#save());
   }
 
@@ -175,13 +184,14 @@ export class TrustStore {
     return this.#saved;
   }
 
-  /** The journal is limited to the length of the list, so each renewal pays for one record. */
+  /** The journal may grow as long as the list, so the rewrites cost one record per renewal. */
   async #saveRecords(journalMs: number): Promise<void> {
     const unsaved = this.#unsaved;
     const nowMs = performance.now();
     const journal = this.#journal ?? { sinceMs: nowMs, records: 0 };
     if (unsaved !== "all") journal.records += unsaved.length;
     const isDue = nowMs - journal.sinceMs >= journalMs || journal.records > this.#index.recordCount;
+
     this.#unsaved = [];
     try {
       if (unsaved === "all" || (isDue && journal.records > 0)) {
@@ -201,8 +211,10 @@ export class TrustStore {
     const { rotation } = this;
     const nowMs = Date.now();
     await this.#saveRecords(journalMsMax);
+
     const isFresh = nowMs >= this.#issuedMs && nowMs < this.#issuedMs + this.#subject.validMs / 2;
     if (isFresh && rotation === this.#installed) return;
+
     await this.#pki.renew(this.#subject);
     if (rotation !== undefined && rotation !== this.#installed) {
       const { generation, phase } = rotation;
@@ -226,7 +238,7 @@ export class TrustStore {
     this.#log.info("closed connections with revoked or replaced certificates", { peers, clients });
   }
 
-  /** @returns why a certificate that TLS has accepted is rejected; otherwise it is listed. */
+  /** Returns why a certificate that TLS has accepted must be rejected. Otherwise lists it. */
   clientError(certificate: X509Certificate): string | undefined {
     const serial = serialOf(certificate);
     // TLS does not check the dates again when it resumes a session.
@@ -235,6 +247,7 @@ export class TrustStore {
     }
     const issuerError = this.#issuerError(certificate, "client-ca");
     if (issuerError !== undefined) return issuerError;
+
     const issuedMs = issuedMsOf(certificate);
     const untilMs =
       this.#index.restrictions.names.length > 0
@@ -244,6 +257,7 @@ export class TrustStore {
     if (isRevoked || issuedMs <= (untilMs ?? -Infinity)) {
       return `client certificate ${serial} is revoked`;
     }
+
     if (!certificate.subjectAltName?.includes(localCommandHost)) this.record(certificate);
     return undefined;
   }
