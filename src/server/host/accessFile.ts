@@ -14,20 +14,14 @@ import { type AsyncOutput, outputOf, RotatedFile } from "../logging/logFile.ts";
 import { onLogReopen } from "../logging/reopen.ts";
 import type { AccessLogSettings } from "./settings.ts";
 
-/**
- * Most characters that wait for the disk or for the reader of a pipe. Further lines are dropped and
- * counted.
- */
+/** The limit of characters that wait for the disk or for the reader of a pipe. */
 const waitingCharsMax = 16 << 20;
-/** A pipe is full, or has no reader yet. */
+/** These errors mean that a pipe is full, or has no reader yet. */
 const pipeErrors: readonly unknown[] = ["EAGAIN", "ENXIO"];
 /** The delay after a failed write doubles between these limits. */
 const retryMsMin = 1;
 const retryMsMax = 200;
-/**
- * Longest wait for unwritten lines when the member stops, since the reader of a pipe may never
- * continue.
- */
+/** The longest wait for unwritten lines at a stop, since a pipe's reader may never continue. */
 const closeMsMax = 1_000;
 
 /** An error whose message is shown to the user. */
@@ -41,10 +35,11 @@ export class AccessFile implements AccessLog {
   readonly #faults: RateLimitedLog;
   readonly #charsMax: number;
   readonly #unsubscribe: () => void;
+
   /** The lines of the next batch. */
   #waiting = "";
   #dropped = 0;
-  /** Set while there is something to write. */
+  /** The write loop, while there is something to write. */
   #writing: Promise<void> | undefined;
   #isClosed = false;
 
@@ -87,6 +82,7 @@ export class AccessFile implements AccessLog {
     const timeout = new Promise((resolve) => {
       timer = setTimeout(resolve, closeMsMax);
     });
+
     await Promise.race([this.#writing, timeout]);
     this.#isClosed = true;
     await Promise.race([this.#output.close?.().catch(this.#warn), timeout]);
@@ -94,8 +90,9 @@ export class AccessFile implements AccessLog {
   }
 
   async #writeBatches(): Promise<void> {
-    do await this.#writeFully(this.#takeBatch());
-    while (!this.#isClosed && (this.#waiting !== "" || this.#dropped > 0));
+    do {
+      await this.#writeFully(this.#takeBatch());
+    } while (!this.#isClosed && (this.#waiting !== "" || this.#dropped > 0));
     this.#writing = undefined;
   }
 

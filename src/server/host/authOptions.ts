@@ -18,6 +18,7 @@ export function authOptionsOf(
 ): AuthOptions & { readonly passwords: PasswordPool } {
   const threadsMax = Math.min(threadsMaxDefault, passwordThreads);
   const passwords = new PasswordPool(bcryptCost, onInternalError, threadsMax, waitingLogins);
+
   if (jwt !== undefined) {
     const tokens = jwtTokensOf(jwt);
     return { passwords, tokensOf: () => tokens };

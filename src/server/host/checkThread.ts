@@ -13,12 +13,12 @@ import type { StartProgress } from "./startProgress.ts";
 import { StartReports } from "./startReports.ts";
 
 const messageRows = 8_192;
-/** Most messages with heads that wait for the member's thread. */
+/** The limit of "heads" messages that wait for the member's thread. */
 export const unreadMessagesMax = 32;
 
 export interface CheckRequest {
   readonly file: string;
-  /** Shared: the number of those messages. The receiver lowers it and notifies. */
+  /** The shared count of unread "heads" messages. The receiver decrements it and notifies. */
   readonly unread: Int32Array;
 }
 
@@ -32,12 +32,16 @@ export type CheckEvent =
 export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEvent) => void): void {
   useNativeCrc();
   post(withLmdbTrees(file, planOf));
+
   const writer = new RowHeadsWriter(messageRows, (heads) => {
-    while (Atomics.wait(unread, 0, unreadMessagesMax) !== "not-equal");
+    while (Atomics.wait(unread, 0, unreadMessagesMax) !== "not-equal") {
+      // Block for as long as the receiver has the maximum of unread messages.
+    }
     Atomics.add(unread, 0, 1);
     post({ kind: "heads", heads });
   });
   const reports = new StartReports(systemClock, (progress) => post({ kind: "progress", progress }));
+
   const damage = checkLmdbFile(file, reports.of("check"), writer);
   writer.flush();
   post({ kind: "end", isIntact: damage === undefined });

@@ -11,7 +11,7 @@ const reportEveryMs = 250;
 
 interface Wait {
   readonly message: string;
-  /** The names of the voters that are not connected, if the others are no quorum. */
+  /** The names of the voters that are not connected, if the others do not form a quorum. */
   readonly absent?: string;
 }
 
@@ -59,7 +59,7 @@ function findWait({ internals }: Member, host: HostResources): Wait | undefined 
   const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));
   const quorum = majorityOf(voters.length);
   // A member under repair does not vote.
-  const presentCount = voters.length - absent.length - Number(step === "repair");
+  const presentCount = voters.length - absent.length - (step === "repair" ? 1 : 0);
   if (step === "replay" || presentCount >= quorum) return { message: clientWaitTexts[step] };
 
   return {

@@ -1,5 +1,4 @@
-// Control messages between the main thread and member threads. Client and peer traffic never uses
-// them.
+// Control messages between the main thread and member threads, without client or peer traffic.
 
 import type { MessagePort } from "node:worker_threads";
 import type { UiMode } from "../../base/uiMode.ts";
@@ -27,11 +26,11 @@ export interface MeshAddress extends Address {
   readonly isTls: boolean;
 }
 
-/** For members that `quorlet init` or `quorlet join` runs. */
+/** The settings of a member that `quorlet init` or `quorlet join` runs. */
 export interface EnrollmentSettings {
-  /** Holds the certificate authorities and the token records. */
+  /** The directory with the certificate authorities and the token records. */
   readonly directory: string;
-  /** For renewing the member's certificates. */
+  /** The names and lifetime with which the member's certificates are renewed. */
   readonly subject: MemberSubject;
   /** Whether a learner requests its own promotion. */
   readonly becomesVoter: boolean;
@@ -41,7 +40,7 @@ export interface EnrollmentSettings {
 
 /** How a member connects with those in other processes. */
 export interface MeshEndpoint {
-  /** At least one. */
+  /** The addresses on which the member listens for peers. There must be at least one. */
   readonly listen: readonly MeshAddress[];
   /** URLs at which the others reach this member: ws, wss, http or https. */
   readonly urls: readonly string[];
@@ -53,12 +52,13 @@ export interface MeshEndpoint {
 
 /** How clients connect. Defaults are as permissive as etcd's. */
 export interface ClientListeners {
-  /** Applies to every address. */
+  /** The TLS settings, which all addresses share. */
   readonly tls?: ServerTlsSettings | AutoTls;
   /** What `listen` serves. Default: everything, with TLS if there is a certificate. */
   readonly main?: ListenerMode;
   /** Additional addresses. */
   readonly more?: readonly (ListenerMode & { readonly at: Address })[];
+
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
@@ -69,6 +69,7 @@ export interface ClientListeners {
    * Default: true.
    */
   readonly json?: boolean;
+
   /** Allow other processes to listen on the same ports, if Node supports it. */
   readonly reusePort?: boolean;
   /** Maximum client connections of the member, on all addresses together. Default: 10,000. */
@@ -76,8 +77,8 @@ export interface ClientListeners {
   /** Maximum open calls on one connection, as advertised to the client. Default: no limit. */
   readonly streamsMax?: number;
   /**
-   * Time of silence before the client is pinged, and time for its response. Default: 2 hours and 20
-   * s.
+   * The idle time before a client is pinged, and the time limit for its response. Default: 2 hours
+   * and 20 seconds, respectively.
    */
   readonly keepAlive?: { readonly afterMs: number; readonly responseMsMax: number };
 }
@@ -92,26 +93,28 @@ export interface ListenerMode {
 export type ClientKind = "owner" | "guest";
 
 /**
- * Passed to the thread at its start. Ids are plain bigints, since branded types do not apply across
- * threads.
+ * The data that a thread receives at its start. IDs are plain bigints, since branded types do not
+ * apply across threads.
  */
 export interface MemberThreadData {
   readonly name: string;
   readonly id: bigint;
   readonly clusterId: bigint;
+
   /** Main address for clients. */
   readonly listen: Address;
   readonly listeners?: ClientListeners;
-  /** Missing if all members are in this process. */
+  /** The endpoint for peers. It is missing if all members are in this process. */
   readonly mesh?: MeshEndpoint;
   /** Whether the members of this process use WebSockets instead of MessagePorts. */
   readonly usesLoopback?: boolean;
+
   readonly settings: ServerSettings;
   /** The members of its cluster that run in this process. Default: 1. */
   readonly localMembers?: number;
   /** Whether the thread comes from the pool, and may return to it. */
   readonly reusesThread?: boolean;
-  /** Missing: the thread writes its log to stderr itself. */
+  /** Without a feed, the thread writes its log to stderr itself. */
   readonly logFeed?: LogFeed;
   /**
    * Log files of a member without a data directory. The main thread keeps them between starts; see
@@ -120,7 +123,7 @@ export interface MemberThreadData {
   readonly sharedFiles: SharedFiles;
   /** The cell of a ThreadGate; the thread must not be terminated while it holds the gate. */
   readonly gate: Int32Array<SharedArrayBuffer>;
-  /** Missing for a member that binds no port. */
+  /** The process's counters of open files. A member that binds no port has none. */
   readonly files?: FileCounters;
 }
 
@@ -133,9 +136,9 @@ export type ToMember =
   | {
       readonly kind: "start";
       readonly incarnation: number;
-      /** Random number of the log with which the member began. */
+      /** The random ID of the log with which the member began. */
       readonly logId: number;
-      /** Undefined: in memory. */
+      /** The member's folders, or undefined if its data is in memory. */
       readonly folders: MemberFolders | undefined;
       /** Whether the log may be missing. */
       readonly mayCreate: boolean;
@@ -153,9 +156,7 @@ export type ToMember =
        * restarts.
        */
       readonly forceAlone?: boolean;
-      /**
-       * Whether that option comes from a configuration, so that the next start would have it too.
-       */
+      /** Whether `forceAlone` comes from a configuration, so the next start would have it too. */
       readonly isForceConfigured?: boolean;
       /** Whether --from-etcd has created the data directory. */
       readonly isImported?: boolean;
@@ -213,9 +214,9 @@ export type FromMember =
       readonly role: RaftRole;
       readonly term: number;
     }
-  /** `isBehind`: something that has expired has not ended yet, so ask again. */
+  /** With `isBehind`, the member still has overdue work, and "advance" must be sent again. */
   | { readonly kind: "advanced"; readonly isBehind: boolean }
-  /** From the dashboard; see "actionResponse". Without an action, it requests the active faults. */
+  /** The dashboard requests an action, or only the active faults. See "actionResponse". */
   | {
       readonly kind: "actionRequest";
       readonly requestId: number;
@@ -236,7 +237,7 @@ export type FromMember =
   /**
    * The member is about to exit because of `message`. `permanent`: a restart cannot help.
    * `removed`: it was removed from the cluster, which is not an error.
-   * `excluded`: it has given way to a peer with another history.
+   * `excluded`: its history differs from that of a peer.
    */
   | {
       readonly kind: "fault";

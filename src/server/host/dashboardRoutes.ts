@@ -1,4 +1,4 @@
-// The paths of the dashboard. What serves them is loaded at the first request, not at the start.
+// The routes of the dashboard. Their code is loaded at the first request, not at startup.
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
@@ -14,14 +14,14 @@ import type { ActionOutcome, FromMember } from "./control.ts";
 
 const errPageRequest = new EtcdError(StatusCode.permissionDenied, "a web page must use /ui/ws");
 const errNotLoaded = new EtcdError(StatusCode.unavailable, "the member cannot load the dashboard");
-/** Actions that wait for the main thread. */
+/** The limit of actions that wait for the main thread. */
 const pendingActionsMax = 256;
 
 export interface DashboardRoutesParts extends Omit<SiteParts, "requestAction"> {
   readonly log: Log;
   /** Opens a listener for WebSockets of all origins that serves these methods. */
   readonly openSockets: (methods: Site["methods"]) => ClientSocketServer;
-  /** Sends to the main thread; undefined unless that runs all members. */
+  /** Sends a message to the main thread. It is undefined unless that thread runs all members. */
   readonly post: ((message: FromMember) => void) | undefined;
 }
 
@@ -46,6 +46,7 @@ export class DashboardRoutes {
           (site) => site.serve(name, request, reply),
           () => reply.abort(),
         );
+
     return new Map<string, Page>([
       ["/ui", (_request, reply) => reply.respond(302, [["Location", "ui/"]], "")],
       ["/ui/", pageOf("index.html")],
@@ -75,6 +76,7 @@ export class DashboardRoutes {
         this.#forCall(call, (site) => site.methods.unary.get(path)?.(call, kept));
       });
     }
+
     const stream = new Map(methods.stream).set(activityPath, (call) => {
       let handler: StreamHandler | undefined;
       this.#forCall(call, (site) => {
@@ -86,6 +88,7 @@ export class DashboardRoutes {
       };
       return { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel };
     });
+
     return { unary, stream };
   }
 
@@ -125,6 +128,7 @@ export class DashboardRoutes {
     this.#site ??= import("../inspect/site.ts").then(
       ({ Site }) => new Site({ ...this.#parts, requestAction }),
     );
+
     const onMissing = (error: unknown): void => {
       this.#parts.log.warn("failed to load the dashboard", { why: String(error) });
       giveUp();
@@ -136,11 +140,13 @@ export class DashboardRoutes {
 
   async #runAction(action: DashboardAction | undefined): Promise<ActiveFaults> {
     if (this.#pendingActions.size >= pendingActionsMax) throw errTooManyRequests;
+
     const requestId = ++this.#lastRequestId;
     this.#parts.post?.({ kind: "actionRequest", requestId, action });
     const outcome = await new Promise<ActionOutcome>((resolve) =>
       this.#pendingActions.set(requestId, resolve),
     );
+
     if (outcome.kind === "refused") {
       throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);
     }

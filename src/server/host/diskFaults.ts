@@ -22,6 +22,7 @@ export class DiskFaults {
     replaceMethod(syncSec, "observe", (observe) => (seconds, times = 1) => {
       observe(seconds + (Number.isFinite(this.#delayMs) ? this.#delayMs / 1000 : 0), times);
     });
+
     const save = log.save.bind(log);
     log.save = (write, mustSync, done) => {
       const isDelayed = (): boolean =>
@@ -30,6 +31,7 @@ export class DiskFaults {
         if (isDelayed()) this.#completions.add(mustSync ? this.#delayMs : 0, () => done(error));
         else done(error);
       };
+
       if (!save(write, mustSync, complete)) return false;
       if (!isDelayed()) return true;
       complete();
@@ -44,6 +46,7 @@ export class DiskFaults {
       if (fault === "full") Object.defineProperty(this.#log, name, { value, configurable: true });
       else Reflect.deleteProperty(this.#log, name);
     }
+
     const delayMs = typeof fault === "number" ? fault : 0;
     this.#delayMs = fault === "hung" ? Number.POSITIVE_INFINITY : delayMs;
     if (fault !== "hung") this.#completions.flush();

@@ -14,6 +14,7 @@ export class EventLoop {
   #timerDueMs = Number.POSITIVE_INFINITY;
   /** The earliest request since the last turn began. */
   #requestedMs = Number.POSITIVE_INFINITY;
+
   #isTurnDue = false;
   #isInTurn = false;
   #isScheduled = false;
@@ -59,6 +60,7 @@ export class EventLoop {
   readonly #run = (): void => {
     this.#isScheduled = false;
     if (this.#isStopped) return;
+
     if (this.#isTurnDue) {
       this.#isTurnDue = false;
       this.#requestedMs = Number.POSITIVE_INFINITY;
@@ -84,6 +86,7 @@ export class EventLoop {
     const dueMs = this.#requestedMs;
     this.#turnTimer = undefined;
     this.#timerDueMs = Number.POSITIVE_INFINITY;
+
     const leftMs = dueMs - systemClock.nowMs();
     if (leftMs < 1) this.requestTurn();
     else if (Number.isFinite(leftMs)) this.#setTimer(dueMs, leftMs);

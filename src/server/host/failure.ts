@@ -20,25 +20,27 @@ export function isEnvironmentError(error: unknown): boolean {
   return error instanceof BindError;
 }
 
+/** Returns the message of an expected error, and the stack trace of any other. */
 export function messageOf(error: unknown, data: MemberThreadData): string {
   if (!isError(error)) return String(error);
-  if (
+
+  const isSelfExplanatory =
     isEnvironmentError(error) ||
     error instanceof NotForcedError ||
-    error instanceof RestoreMismatchError
-  ) {
-    return error.message;
-  }
-  if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
-  if (
-    error instanceof ExcludedError ||
-    error instanceof DataDifferError ||
-    error instanceof UnsupportedFeatureError
-  ) {
-    return `${data.name}: ${error.message}`;
-  }
-  const isStorageError = [LogFault, EngineFault, DataDirError].some(
-    (kind) => error instanceof kind,
-  );
-  return isStorageError ? `${data.name}: ${error.message}` : (error.stack ?? error.message);
+    error instanceof RestoreMismatchError ||
+    error instanceof AuthKeyError ||
+    error instanceof AccessFileError;
+  if (isSelfExplanatory) return error.message;
+
+  const needsMemberName = [
+    ExcludedError,
+    DataDifferError,
+    UnsupportedFeatureError,
+    LogFault,
+    EngineFault,
+    DataDirError,
+  ].some((kind) => error instanceof kind);
+  if (needsMemberName) return `${data.name}: ${error.message}`;
+
+  return error.stack ?? error.message;
 }

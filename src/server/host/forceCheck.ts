@@ -13,7 +13,7 @@ import { fieldsOf, type Json, listOf, parseFields } from "../enrollment/protocol
 import type { ToMember } from "./control.ts";
 import type { HostResources } from "./resources.ts";
 
-/** Lost hosts often drop packets. All members are asked at once. */
+/** The wait is short, because lost hosts often drop packets. All members are asked at once. */
 const responseMsMax = 2_000;
 
 /** The response of each URL at which a member of this cluster runs. */
@@ -26,6 +26,7 @@ export async function checkForce(
   { raftLog, engine }: { readonly raftLog: RaftLog; readonly engine: Engine },
 ): Promise<void> {
   if (mesh === undefined) return;
+
   const known = [...members, ...recordedMembers(raftLog, engine)];
   const responses = new Map<string, Json>();
   // This member's own URLs are among them. It gives no list before it has started.
@@ -35,6 +36,7 @@ export async function checkForce(
     if (response.clusterId === clusterId.toString(16)) responses.set(url, response);
   };
   await Promise.all([...urls].map(ask));
+
   const objection = objectionTo(responses, mesh.urls);
   if (objection === undefined) return;
   if (mesh.enrollment === undefined) {
@@ -46,8 +48,10 @@ export async function checkForce(
     );
     return;
   }
-  // Otherwise, an automatic restart would succeed as soon as the other members are down.
+
+  // Without this record, an automatic restart would succeed once the other members are down.
   if (isForceConfigured && folders) recordForced(path.dirname(folders.store), true);
+
   const { reason, isCopy } = objection;
   const copyRemedy = `Do not start a copy of a member's directory. ${testSystemText}`;
   const again = isForceConfigured
@@ -57,7 +61,7 @@ export async function checkForce(
   throw new NotForcedError(`${reason}. ${isCopy ? copyRemedy : remedy}`);
 }
 
-/** @returns undefined if nothing speaks against continuing alone. */
+/** Returns why this member must not continue alone, or undefined if it may. */
 export function objectionTo(
   responses: Responses,
   ownUrls: readonly string[],
@@ -67,6 +71,7 @@ export function objectionTo(
     const reason = `this directory is a copy, and the original is running at ${original}`;
     return { reason, isCopy: true };
   }
+
   const isRunning = ({ peerUrls }: Json): boolean =>
     listOf(peerUrls).some((url) => responses.has(`${url}`));
   for (const [url, { hasLeader, members }] of responses) {
@@ -74,6 +79,7 @@ export function objectionTo(
     const voters = listed.filter(({ isLearner }) => !isLearner);
     // The members may be electing a leader, and releases before 0.9.2 do not report one.
     if (hasLeader !== true && voters.filter(isRunning).length < majorityOf(voters.length)) continue;
+
     const names = listed.filter(isRunning).map(({ name, id }) => `${name || id}`);
     return {
       reason: `the cluster still has a quorum, and ${escapeControls(names.sort().join(", ") || url)} may have newer data`,

@@ -21,7 +21,7 @@ export interface CheckCounters {
 export class HealthCounters {
   successes = 0;
   failures = 0;
-  /** By "livez name" or "readyz name". */
+  /** The counters of each check, by "livez NAME" or "readyz NAME". */
   readonly checks = new Map<string, CheckCounters>();
 }
 
@@ -37,9 +37,7 @@ export interface HealthSource {
 /** Time for the quorum read, so that a probe gets its response within a second. */
 export const healthReadMsMax = 800;
 
-/**
- * Called once, at once or later: undefined if the check passed, else the reason for its failure.
- */
+/** Called once, possibly synchronously, with the reason of a failure or else undefined. */
 type CheckDone = (reason: string | undefined) => void;
 type Check = (source: HealthSource, done: CheckDone) => void;
 
@@ -55,6 +53,7 @@ const anyKey: RangeRequest = {
 const serializableRead: Check = ({ member, clientWait }, done) => {
   const wait = clientWait?.();
   if (wait !== undefined) return done(wait);
+
   try {
     member.as(internalCaller).state.range(anyKey);
     done(undefined);
@@ -65,7 +64,8 @@ const serializableRead: Check = ({ member, clientWait }, done) => {
 };
 
 /**
- * A member rejects reads while it is repaired, is isolated or waits. A restart would not help then.
+ * A member rejects reads while it is being repaired, is isolated or is waiting for data. A restart
+ * would not help, so it counts as alive.
  */
 const alive: Check = (source, done) => {
   const { isRepairing, isolationReason } = source.member.status();
@@ -82,6 +82,7 @@ const linearizableRead: Check = (source, done) => {
     done(reason);
   };
   const timer = setTimeout(() => finish(errTimeout.message), healthReadMsMax);
+
   source.member.readIndex({
     onReady: () => serializableRead(source, finish),
     onRejected: (error) => finish(error.message),
@@ -148,6 +149,7 @@ function healthPage(source: HealthSource): Page {
       if (isHealthy) reply.respond(200, textFields, body);
       else reply.respond(503, plainType, `${body}\n`);
     };
+
     const excluded = request.query.getAll("exclude");
     const alarm = alarmNames(source).find((name) => !excluded.includes(name));
     const isLocal = request.query.get("serializable") === "true";
@@ -155,6 +157,7 @@ function healthPage(source: HealthSource): Page {
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     const { isolationReason } = source.member.status();
     const wait = source.clientWait?.();
+
     if (isolationReason !== undefined) {
       response(`HISTORY DIFFERS: ${isolationReason}`);
     } else if (wait !== undefined) {
@@ -177,12 +180,14 @@ function checksPage(source: HealthSource, type: string, all: ReadonlyMap<string,
     const excluded = request.query.getAll("exclude");
     const wanted = [...all].filter(([name]) => !excluded.includes(name));
     const reasons = new Map<string, string | undefined>();
+
     const next = (): void => {
       const following = wanted[reasons.size];
       if (following === undefined) {
         respondWithChecks(request, reply, reasons);
         return;
       }
+
       const [name, check] = following;
       check(source, (reason) => {
         count(source.counters, `${type} ${name}`, reason === undefined);

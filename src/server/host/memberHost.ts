@@ -30,6 +30,7 @@ export class MemberHost implements Lifecycle {
   readonly #exit: HostThread["exit"];
   readonly #closers: (() => unknown)[] = [];
   readonly #proxies = new Map<string, MemberProxy>();
+
   /** Set once the member has started. */
   #running: RunningMember | undefined;
   #shutdown: Shutdown | undefined;
@@ -60,20 +61,18 @@ export class MemberHost implements Lifecycle {
 
   onMessage(message: ToMember): void {
     if (this.#isClosed) return;
-    if (
-      this.#messagesBeforeStart !== undefined &&
-      message.kind !== "stop" &&
-      message.kind !== "crash"
-    ) {
+
+    const isUrgent = message.kind === "stop" || message.kind === "crash";
+    if (this.#messagesBeforeStart !== undefined && !isUrgent) {
       this.#messagesBeforeStart.push(message);
       return;
     }
+
     const { peers, embedded, clock, post } = this.#host;
     const running = this.#running;
     switch (message.kind) {
       case "start":
-        // A slow disk may have delayed the start message of an earlier thread until this one was
-        // running.
+        // After a delay by a slow disk, the start message of an earlier thread can arrive here.
         if (running === undefined && !this.isEnding) this.#start(message).catch(this.crash);
         break;
       case "peer":
@@ -145,6 +144,7 @@ export class MemberHost implements Lifecycle {
   readonly onRemoved = (): void => {
     if (this.#isClosed || this.#isRemoved) return;
     this.#isRemoved = true;
+
     const message = `${this.#host.data.name} was removed from the cluster`;
     this.#host.log.warn("member is stopping permanently", {
       why: message,
@@ -161,6 +161,7 @@ export class MemberHost implements Lifecycle {
     // The main thread prints errors that the user has to fix outside of the server.
     const level = isEnvironmentError(error) ? "debug" : "error";
     this.#host.log[level]("member is stopping", { why: message });
+
     const excluded = error instanceof ExcludedError;
     this.#host.post({ kind: "fault", message, permanent: options.permanent, excluded });
     this.#close(1);
@@ -169,10 +170,12 @@ export class MemberHost implements Lifecycle {
   async #start(message: StartMessage): Promise<void> {
     const held: ToMember[] = [];
     this.#messagesBeforeStart = held;
+
     const running = await startMember(this.#host, message, this).catch((error: unknown) =>
       this.fail(error, { permanent: isPermanent(error, "start") }),
     );
     if (running && !this.#isClosed) this.#onStarted(running);
+
     this.#messagesBeforeStart = undefined;
     for (const each of held) this.onMessage(each);
   }
@@ -181,6 +184,7 @@ export class MemberHost implements Lifecycle {
     this.#running = running;
     // The host's own clock is unsuitable, because tests advance it.
     this.#shutdown = new Shutdown(this.#host, running, { ...systemClock, sleep });
+
     const lastIndex = running.raftLog.lastIndex();
     const lastTerm = running.raftLog.term(lastIndex) ?? Term(0);
     this.#host.post({ kind: "started", lastIndex, lastTerm });
@@ -214,6 +218,7 @@ export class MemberHost implements Lifecycle {
   async #stop(options: { readonly handOver: boolean }): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
+
     await (this.#shutdown?.stop(options) ?? this.#host.listener.close({ graceMs }));
     // If this fails, the next start reads the journal.
     if (!this.#isClosed && !this.#isRemoved) await this.#host.trust?.compact().catch(() => {});
@@ -226,11 +231,12 @@ export class MemberHost implements Lifecycle {
   #close(code: number): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+
     const { gate, loop, peers, sockets, embedded, pages } = this.#host;
-    // From now on the thread ends itself. Terminating it while it closes could end the whole
-    // process.
+    // The thread now ends itself. Terminating it while it closes could end the whole process.
     gate.enter();
     loop.stop();
+
     // Connections are closed before the data that they use. One failure does not prevent the rest.
     const proxies = this.#proxies.values();
     for (const part of [peers, ...proxies, sockets, this.#running?.dashboard, embedded, pages]) {

@@ -35,13 +35,13 @@ export class MemberPages {
     return this.#link;
   }
 
-  /** Call it after each change of role. */
+  /** Must be called after each change of role. */
   onRole(isLeader: boolean): void {
     if (this.#link !== undefined) this.#link.isLeader = isLeader;
     this.#leaderSinceMs = isLeader ? systemClock.nowMs() : undefined;
   }
 
-  /** Undefined unless the member is the leader. */
+  /** How long the member has been the leader, or undefined if it is not the leader. */
   get leaderForMs(): number | undefined {
     return this.#leaderSinceMs && systemClock.nowMs() - this.#leaderSinceMs;
   }
@@ -51,7 +51,7 @@ export class MemberPages {
     this.#metrics = undefined;
   }
 
-  /** All pages, by path. */
+  /** Creates all pages, and returns them by path. */
   open(
     member: Member,
     folders: MemberFolders | undefined,
@@ -76,6 +76,7 @@ export class MemberPages {
       }),
     );
     if (link === undefined) return pages;
+
     const usage = folders && new DiskUsage(folders);
     const metrics = new MetricsPage({
       numbers: () => member.internals.numbers(),
@@ -93,6 +94,7 @@ export class MemberPages {
       peerCertFile: this.#peerCertFile,
     });
     this.#metrics = metrics;
+
     const page = textPage(metricsContentType, () => metrics.render());
     if (usage === undefined) return pages.set("/metrics", page);
     return pages.set("/metrics", (request, reply) => {

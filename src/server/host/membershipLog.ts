@@ -18,6 +18,7 @@ export class MembershipLog {
     const before = this.#known;
     this.#known = new Map(members.map((member) => [member.id, member]));
     if (before === undefined) return;
+
     const local = { "local-member-id": this.#self };
     for (const [id, { peerUrls, isLearner }] of this.#known) {
       const known = before.get(id);
@@ -32,6 +33,7 @@ export class MembershipLog {
         this.#log.info("updated member", { ...local, ...updated });
       }
     }
+
     for (const id of before.keys()) {
       if (this.#known.has(id)) continue;
       this.#log.warn("removed member", { ...local, "removed-remote-peer-id": id });

@@ -12,7 +12,7 @@ export class MovableClock implements Clock {
     this.nowMs = clock.nowMs.bind(clock);
   }
 
-  /** @param ms 0 or more. */
+  /** @param ms must not be negative. */
   advance(ms: number): void {
     this.#aheadMs += ms;
     this.nowMs = () => this.#clock.nowMs() + this.#aheadMs;

@@ -62,6 +62,7 @@ export function divideFiles(filesMax: number, members: number, has: OtherListene
   const metrics = has.hasMetricsPort ? factor * shares.metrics : 0;
   const own = shares.storage + (has.hasPeerPort ? shares.outgoingPeers : 0);
   const wanted = members * (own + peers + metrics);
+
   const spare = Math.max(0, filesMax - filesMin(members));
   const reserved = Math.min(wanted, Math.floor(spare / 2));
   return {
@@ -76,7 +77,7 @@ export interface FileCounters {
   readonly filesMax: number;
   /** Member threads of all clusters in the process. */
   readonly members: Int32Array;
-  /** Their client connections. */
+  /** The client connections of all those threads. */
   readonly clients: Int32Array;
   /** The client connections of one thread. */
   readonly ownClients: Int32Array;
@@ -92,7 +93,7 @@ export function reserveFiles(filesMax = openFilesMax()): FileCounters {
   return { ...processTotal, filesMax, ownClients: newCounter() };
 }
 
-/** Returns the share of a thread that has exited, possibly without closing its connections. */
+/** Releases the share of a thread that has exited, possibly without closing its connections. */
 export function releaseFiles({ members, clients, ownClients }: FileCounters): void {
   Atomics.sub(members, 0, 1);
   Atomics.sub(clients, 0, Atomics.exchange(ownClients, 0, 0));

@@ -1,6 +1,5 @@
-// Finds out whether a worker thread still has a timer, socket, port, thread or request.
-// Node lists only those that keep the thread alive, so this records the others when they are
-// created.
+// Finds out whether a worker thread still has a timer, socket, port, thread or request. Node lists
+// only those that keep the thread alive, so this records the others when they are created.
 
 /** Handles close in the next iteration of the event loop, and some only after a timer of 1 ms. */
 const turnsMax = 20;
@@ -10,12 +9,12 @@ interface Resource {
 }
 
 export class OpenResources {
-  /** The event loop holds those that are open. */
+  /** Weak references suffice, because the event loop holds the resources that are open. */
   readonly #created = new Set<WeakRef<Resource>>();
   readonly #collected = new FinalizationRegistry<WeakRef<Resource>>((reference) =>
     this.#created.delete(reference),
   );
-  /** Other runtimes only imitate Node's hooks. */
+  /** Whether the hook has ever run. Other runtimes only imitate Node's hooks. */
   #hasSeenAny = false;
 
   constructor() {
@@ -26,6 +25,7 @@ export class OpenResources {
       this.#created.add(reference);
       this.#collected.register(resource, reference);
     };
+
     // Versions of Node that know `trackPromises` then add no cost to promises.
     const options = { init, trackPromises: false };
     process.getBuiltinModule("node:async_hooks").createHook(options).enable();
@@ -49,8 +49,7 @@ export class OpenResources {
 }
 
 function isRecorded(type: string, resource: object): resource is Resource {
-  // Immediates run within a turn. A histogram has no callback, and only garbage collection closes
-  // it.
+  // Immediates run within a turn. A histogram has no callback, and is closed only when collected.
   if (!("hasRef" in resource) || type === "Immediate" || type === "ELDHISTOGRAM") return false;
   // Node caches the text of HTTP's Date header until this timer runs.
   return Reflect.get(resource, "_onTimeout")?.name !== "resetCache";

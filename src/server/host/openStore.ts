@@ -33,11 +33,10 @@ export function largeStoreFile(directory: string, raftLog?: RaftLog): string | u
 }
 
 /**
- * @throws {EngineFault} if the store belongs to another member, cannot be opened, or is lost for
- * good.
+ * @throws {EngineFault} if the store is another member's, cannot be opened, or is lost for good.
  */
 export function openStore(parts: {
-  /** Undefined: in memory. */
+  /** The store's directory, or undefined for a store in memory. */
   readonly directory: string | undefined;
   /** See storage/engineNames.ts. */
   readonly engine?: StoreEngine;
@@ -48,18 +47,20 @@ export function openStore(parts: {
   readonly gate?: ThreadGate;
   readonly cold?: ColdReadsOptions;
   readonly reports?: StartReports;
-  /** A survey found no damage. */
+  /** Whether a survey has checked the store and found no damage. */
   readonly isIntact?: boolean;
 }): StoreBackend {
   const { directory, engine = "auto", raftLog, owner, log, gate, cold, reports } = parts;
   if (directory === undefined) {
     return new MemoryBackend({ defer: (run) => void setImmediate(run) });
   }
+
   const logBase = raftLog.base();
   const { voters } = raftLog.initialState().membership;
   // Either the log reaches back to the first entry, or another voter can send the state.
   const mayRebuild = logBase.index === 0 || voters.some((voter) => voter !== owner.memberId);
   const lastIndex = raftLog.lastIndex();
+
   return openLmdbBackend({
     directory,
     engine,

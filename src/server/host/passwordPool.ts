@@ -1,7 +1,6 @@
 // Hashes passwords in separate threads, which start when they are needed and end when idle.
 // Recently verified passwords are cached, and simultaneous checks of the same one share a single
-// hash. Hosts take turns, and within a host its connections, since a login has no verified user
-// yet.
+// hash. A login has no verified user yet, so hosts take turns, and so do the connections of a host.
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
@@ -30,17 +29,18 @@ export interface CheckTask {
 
 export const bcryptCostDefault = 10;
 /**
- * As many as a member has connections. Beyond this, the heaviest client's newest one is rejected.
+ * The queue has as many places as a member has connections. When it is full, the newest task of the
+ * heaviest client is rejected.
  */
 export const queueMax = 10_000;
-/** A long password counts as one more for each this many characters, which bounds the memory. */
+/** A long password takes one more place per this many characters, which bounds the memory. */
 export const charactersPerPlace = 4_096;
 /** How long a verified password is accepted without hashing it again. */
 const knownMsMax = 60_000;
 const knownMax = 10_000;
 /** bcrypt ignores further bytes. */
 const passwordBytesMax = 72;
-/** Leaves one processor to the member. */
+/** The default leaves one processor to the member. */
 export const threadsMaxDefault = Math.max(1, Math.min(4, availableParallelism() - 1));
 const idleMs = 30_000;
 /** A valid hash that no password matches, for unknown users. */
@@ -52,6 +52,7 @@ type CheckCallback = (isRight: boolean | EtcdError) => void;
 export class PasswordPool implements Passwords {
   readonly #cost: number;
   readonly #onInternalError: (error: unknown) => void;
+
   /** Secret key, so that the cache in memory does not help to guess passwords. */
   readonly #key = randomBytes(32);
   /** Verified passwords, and the time until which they are cached. */
@@ -61,6 +62,7 @@ export class PasswordPool implements Passwords {
     string,
     { readonly requester: Requester; readonly done: CheckCallback }[]
   >();
+
   readonly #queue = new FairQueue<Waiting>(1, ({ places }) => places, {
     isFull: (places): boolean => this.#queue.cost + places > this.#placesMax,
     reject: (task) => task.reject(errTooManyRequests),
@@ -96,6 +98,7 @@ export class PasswordPool implements Passwords {
     const name = createHmac("sha256", this.#key)
       .update(`${task.hash}\0${password}`)
       .digest("base64");
+
     const nowMs = systemClock.nowMs();
     const waiting = this.#waiting.get(name);
     if (nowMs < (this.#verifiedUntilMs.get(name) ?? 0)) {
@@ -130,6 +133,7 @@ export class PasswordPool implements Passwords {
     const call = asked.requester;
     const client = { ...clientOf({ call }), group: hostOfAddress(call.address ?? "") };
     const places = 1 + Math.floor(task.password.length / charactersPerPlace);
+
     this.#pool ??= newPool(this.#threadsMax);
     const pool = this.#pool;
     this.#queue.push(client, {

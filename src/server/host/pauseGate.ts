@@ -1,5 +1,4 @@
-// The shared memory through which the main thread observes and ends the pauses of a member's
-// thread.
+// The shared memory through which the main thread observes and ends a member thread's pauses.
 
 const openSlot = 0;
 const blockedSlot = 1;

@@ -1,6 +1,6 @@
-// The peers of a member: MessagePorts or loopback sockets to members of this process, at any time,
-// and sockets to members of others, according to the list of members. Until `open`, callers are
-// asked to retry.
+// Connects a member to its peers. Those in this process are attached at any time, by MessagePorts
+// or loopback sockets. Those in other processes are dialled according to the member list. Until
+// `open`, peers that connect are asked to retry.
 //
 // In a cluster of `init`, both the member that receives `member add` or `member update` and the
 // leader reject a peer URL without TLS. If a release before 0.4.0 stored one, members log a
@@ -49,14 +49,14 @@ import { bindEvery } from "./listeners/bindEvery.ts";
 import { PeerSearch } from "./peerSearch.ts";
 
 /**
- * Longest pause before a member that comes back is dialled; below the shortest election timeout.
+ * The longest pause before a peer is dialled again. It is below the shortest election timeout.
  */
 const redialMsMax = 1_000;
 
 /**
- * Limit of unknown members that know the cluster. A member that was away does not know which
- * members joined meanwhile, and one of these may lead. They are dropped when the list contains
- * them, or to make room for newer ones.
+ * The limit of peers of this cluster that are not in the member list. A member that was away does
+ * not know who joined meanwhile, and one of those may lead. An entry is dropped when the list
+ * contains its peer, or to make space for a newer one.
  */
 const unlistedPeersMax = 16;
 
@@ -74,29 +74,32 @@ export class PeerNetwork {
   /** Receives new and lost connections, and evidence that a peer has exited. */
   onEvent: ((event: MemberEvent) => void) | undefined;
   enrollment: EnrollmentService | undefined;
-  /** Set by `useLoopback`. */
+  /** The WebSockets within this process, after `useLoopback`. */
   loopback: LoopbackNetwork | undefined;
   readonly instances = new PeerInstances();
+
   readonly #log: Log;
-  /** Rate-limited, so that a caller with changing ids cannot fill the log. */
+  /** This log is rate-limited, so that a caller with changing IDs cannot flood it. */
   readonly #unknownPeerLog: RateLimitedLog;
   readonly #limit: ConnectionLimit;
   readonly #ports: PortLink;
   readonly #budgetBytes: () => number;
+
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
   /**
-   * Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS.
+   * Whether `init` created the cluster. A release before 0.4.0 may have stored URLs without TLS.
    */
   #requiresTls = false;
   #pki: PkiDirectory | undefined;
   #search: PeerSearch | undefined;
   #sockets: SocketLink | undefined;
-  /** Only between processes: an injected partition between threads must not be bypassed. */
+  /** Only processes have a relay, since it would bypass an injected partition between threads. */
   #relay: RelayLink | undefined;
   #members: (() => string) | undefined;
   #requiredLevel: PeerIdentity["requiredLevel"];
   #self: MemberId = noMember;
+
   /** Peers in other processes, with their addresses. */
   readonly #remotes = new Map<MemberId, readonly string[]>();
   readonly #unlistedPeers = new Map<MemberId, readonly string[]>();
@@ -128,7 +131,7 @@ export class PeerNetwork {
     return this.#relay ?? this.loopback?.link ?? this.#ports;
   }
 
-  /** Undefined if all peers are in this process. */
+  /** The relay, or undefined if all peers are in this process. */
   get relay(): Pick<RelayLink, "prepareToStop" | "dependents"> | undefined {
     return this.#relay;
   }
@@ -160,6 +163,7 @@ export class PeerNetwork {
   ): Promise<void> {
     this.#requiresTls = enrollment !== undefined;
     this.#pki = enrollment && new PkiDirectory(enrollment.directory);
+
     const rejections = new RejectionLog(this.#log, undefined, this.#requiresTls);
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
@@ -177,6 +181,7 @@ export class PeerNetwork {
         },
       }),
     };
+
     const hosts = listen.map(({ host }) => host);
     this.#tls = tls && new PeerTls(withOwnCertificate(tls, hosts), this.#log, connections);
     const servesTls = listen.some(({ isTls }) => isTls);
@@ -186,6 +191,7 @@ export class PeerNetwork {
         hint: "add the host as a subject alternative name (SAN), unless a proxy terminates TLS",
       });
     }
+
     for (const { isTls, ...address } of listen.toSorted(ipv6First)) {
       const rules = {
         reusePort,
@@ -216,10 +222,12 @@ export class PeerNetwork {
         return mayStay ? "member" : status;
       },
     });
+
     this.#self = self.id;
     this.#members = members;
     this.#requiredLevel = self.requiredLevel;
     this.#sockets = sockets;
+
     this.#relay = new RelayLink(new LegacyLink(sockets), {
       self: self.id,
       clock: systemClock,
@@ -229,12 +237,13 @@ export class PeerNetwork {
       accepts: acceptsRelayed,
     });
     this.#relay.onRelayed = this.#onConnected;
-    sockets.onConnected = this.#relay.onRelayed;
+    sockets.onConnected = this.#onConnected;
     sockets.onDisconnected = (peer) => {
       this.#relay?.onDisconnected(peer);
       this.onEvent?.({ kind: "peerDisconnected", peer });
     };
     sockets.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
+
     this.#search = this.#pki && this.#createSearch(this.#pki, options);
   }
 
@@ -263,10 +272,12 @@ export class PeerNetwork {
       if (id !== this.#self && own.length > 0) urls.set(id, own);
     }
     for (const [id, own] of this.#unlistedPeers) urls.set(id, own);
+
     for (const id of [...this.#remotes.keys()]) {
       if (!urls.has(id)) this.#leave(id);
     }
     for (const [id, own] of urls) this.#dial(id, own);
+
     // A relay of a release before 0.4.0 would forward frames to a URL without TLS.
     const relayed = [...this.#remotes].filter(
       ([id, own]) => !this.#unlistedPeers.has(id) && own.every(this.#mayDial),
@@ -304,6 +315,7 @@ export class PeerNetwork {
     if (this.#remotes.get(id)?.join() === urls.join() || this.#attached.has(id)) return;
     this.#remotes.set(id, urls);
     this.#foundUrls.delete(id);
+
     for (const url of urls.filter((one) => !this.#mayDial(one))) {
       this.#log.warn("ignoring a peer URL without TLS", {
         peer: id,
@@ -354,11 +366,13 @@ export class PeerNetwork {
   #admit(id: MemberId, urls: readonly string[]): boolean {
     if (this.#unlistedPeers.has(id)) return true;
     if (urls.length === 0) return false;
+
     const [oldest] = this.#unlistedPeers.keys();
     if (this.#unlistedPeers.size >= unlistedPeersMax && oldest !== undefined) {
       this.#unlistedPeers.delete(oldest);
       this.#leave(oldest);
     }
+
     this.#unknownPeerLog.warn(
       `${id}`,
       "accepted a connection from a member that is not known yet",

@@ -33,6 +33,7 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
     UnsupportedFeatureError,
   ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
+
   if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
   if (isOutOfFiles(error.cause)) return false;

@@ -38,20 +38,23 @@ interface ResourceHooks {
 export class HostResources {
   readonly data: MemberThreadData;
   readonly loop: EventLoop;
+
   readonly limits: ServerLimits;
   readonly memory: MemoryAccounts;
   readonly clientMemory: ClientMemory;
   readonly socketMemory: SocketMemories;
   readonly #garbage: GarbageLimit;
+
   readonly gate: ThreadGate;
   /** Sends a message to the main thread. */
   readonly post: (message: FromMember) => void;
   readonly log: Log;
+
   readonly listener: Listener;
   readonly embedded: BatchServer;
   readonly sockets: ClientSocketServer;
   readonly peers: PeerNetwork;
-  /** Set in a cluster that `init` created. */
+  /** Only a cluster that `init` created has a trust store. */
   readonly trust: TrustStore | undefined;
   readonly pages: MemberPages;
   /** Clock for leases, compactions and the member's own measurements. */
@@ -63,11 +66,13 @@ export class HostResources {
     const { requestFlush } = this.loop;
     this.gate = new ThreadGate(data.gate);
     this.data = data;
+
     const bytesMin = largeMessagesBytes(settings.requests);
     this.memory = new MemoryAccounts(settings.memory, bytesMin);
     const { limits: memoryLimits } = this.memory;
     this.limits = serverLimitsFor(settings.requests, memoryLimits);
     this.#garbage = new GarbageLimit(this.memory);
+
     this.post = post;
     this.log = systemLog({
       level: settings.logLevel,
@@ -75,12 +80,14 @@ export class HostResources {
       format: settings.logFormat,
       write: data.logFeed && feedWriter(data.logFeed),
     });
+
     const files = fileBudgetOf(data, this.log);
     const enrollment = data.mesh?.enrollment;
     this.trust =
       enrollment &&
       new TrustStore(new PkiDirectory(enrollment.directory), enrollment.subject, this.log);
-    // It exceeds what Raft and the write window have in flight, also with the largest requests.
+
+    // This exceeds what Raft and the write window have in flight, even with the largest requests.
     const peerBacklogBytes = (): number => memoryLimits.storeBacklogBytes;
     this.peers = new PeerNetwork(this.log, files?.shares.peers, peerBacklogBytes);
     if (data.usesLoopback) {
@@ -88,6 +95,7 @@ export class HostResources {
       const self = { clusterId: data.clusterId, id: MemberId(data.id), electionTicks };
       this.peers.useLoopback(self, (peer) => post({ kind: "connected", peer }));
     }
+
     this.pages = new MemberPages({
       isTimed: settings.metrics === "extensive",
       peerTls: data.mesh?.tls,
@@ -99,6 +107,7 @@ export class HostResources {
       { accounts: memoryLimits, bytesMin, onTransfer: this.#garbage.check },
     );
     this.socketMemory = new SocketMemories(this.clientMemory);
+
     this.listener = new Listener({
       memory: this.clientMemory,
       requestFlush,
@@ -125,6 +134,7 @@ export class HostResources {
       limits: sockets,
       memory: this.socketMemory,
     });
+
     this.memory.addMeter((use) => {
       const { openCalls, unfinishedRequests, responses } = this.clientMemory;
       use.callBytes = openCalls.used;
@@ -162,10 +172,12 @@ function fileBudgetOf(
   log: Log,
 ): FileBudget | undefined {
   if (files === undefined) return undefined;
+
   const budget = new FileBudget(files, {
     hasPeerPort: mesh !== undefined || usesLoopback === true,
     hasMetricsPort: listeners?.more?.some(({ serves }) => serves === "metrics") === true,
   });
+
   const { clients } = budget.shares;
   if (listeners?.connectionsMax !== undefined && listeners.connectionsMax > clients) {
     log.warn("the open file limit allows fewer client connections than configured", {

@@ -60,7 +60,9 @@ export class ReusableThread {
 
   #assign(data: MemberThreadData): void {
     this.#hasStarted = false;
-    if (++this.#memberCount >= membersPerThreadMax) this.#mustExit = true;
+    this.#memberCount++;
+    if (this.#memberCount >= membersPerThreadMax) this.#mustExit = true;
+
     let isClosed = false;
     this.#host = this.#parts.startHost(data, {
       post: (message) => {
@@ -79,12 +81,14 @@ export class ReusableThread {
   async #release({ logFeed }: MemberThreadData): Promise<void> {
     this.#host = undefined;
     logFeed?.port.close();
+
     const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
     if (heap + external > idleBytesMax || !(await this.#resources.whenClosed())) {
       this.#parts.exit(0);
       return;
     }
-    // The process does not wait for an idle thread, so nothing can be left until its exit.
+
+    // The process does not wait for an idle thread, so this work cannot be left until it exits.
     Reflect.get(globalThis, "saveScriptCache")?.();
     ThreadGate.current?.end();
     ThreadGate.current = undefined;

@@ -13,9 +13,9 @@ export interface ServerSettings extends MemberSettings {
   readonly auth: AuthSettings;
   readonly accessLog: AccessLogSettings | undefined;
   readonly userLimitsFile: string | undefined;
-  /** May contain a password. */
+  /** The rules for outgoing proxies, which may contain a password. */
   readonly proxy: ProxyRules | undefined;
-  /** The memory of the whole process; 0: the limit of its control group or machine. */
+  /** The memory of the whole process, or 0 for the limit of its control group or machine. */
   readonly memoryBudgetBytes: number;
   readonly coldStore: ColdStoreMode;
   readonly tracing: TracingSettings | undefined;
@@ -57,19 +57,33 @@ export interface AccessLogSettings {
   readonly hasReads: boolean;
 }
 
-/** Defaults are etcd's. */
+/** The settings for passwords and authentication tokens. The defaults are etcd's. */
 export interface AuthSettings {
+  /** The bcrypt cost of new password hashes. Each step doubles the work. Default: 10. */
   readonly bcryptCost?: number;
-  /** Lifetime of simple tokens. */
+  /**
+   * How long a simple token stays valid after its last use, in seconds. It has no effect with
+   * `jwt`. Default: 300.
+   */
   readonly tokenTtlSec?: number;
-  /** Use signed tokens instead of simple ones. */
+  /** Uses signed JSON Web Tokens. Default: simple tokens. */
   readonly jwt?: JwtSettings;
 }
 
+/** The settings for JSON Web Tokens. At least one key file is required. */
 export interface JwtSettings {
+  /** The signature algorithm, such as "RS256", "ES256", "HS256" or "EdDSA". Required. */
   readonly method: JwtMethod;
-  /** Without it, this member verifies tokens but issues none. */
+  /**
+   * The path of the private key in PEM format, or of the secret that the HS methods require.
+   * Default: none, so members verify tokens but cannot issue them.
+   */
   readonly privateKeyFile?: string;
+  /**
+   * The path of the public key in PEM format. The HS methods do not use it. Default: the key is
+   * derived from the private key.
+   */
   readonly publicKeyFile?: string;
+  /** How long a token is valid after it is issued, in seconds. Required. */
   readonly ttlSec: number;
 }

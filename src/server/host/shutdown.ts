@@ -49,7 +49,7 @@ export class Shutdown {
   readonly #host: Host;
   readonly #running: Running;
   readonly #clock: ShutdownClock;
-  /** Set once the listener is closing. */
+  /** The deadline for open requests, which is set when the listener begins to close. */
   #deadlineMs: number | undefined;
   #hasClients = true;
 
@@ -67,10 +67,12 @@ export class Shutdown {
       await this.drain();
       await this.#relayWhileNeeded(relayUntilMs);
     }
+
     this.#running.member.handle({ kind: "stop" });
     this.#host.flush();
     this.#host.sockets.goAway();
     this.#running.dashboard?.close();
+
     if (this.#deadlineMs === undefined) await this.#host.listener.close({ graceMs });
     else await this.#flushOutput(this.#deadlineMs + graceMs);
   }
@@ -79,29 +81,30 @@ export class Shutdown {
   async drain(): Promise<void> {
     const { data, listener, embedded, pages, log } = this.#host;
     if (this.#deadlineMs !== undefined) return;
+
     const limitMs = drainMsMax(data.settings.timing);
     this.#deadlineMs = this.#clock.nowMs() + limitMs;
     void listener.close({ graceMs: limitMs + graceMs }).then(() => {
       this.#hasClients = false;
     });
     embedded.drain();
+
     const isBusy = (): boolean => pages.stats.hasOpenRequests || embedded.hasOpenRequests;
     const arrivedMs = this.#clock.nowMs() + inTransitMs;
     await this.#waitWhile(this.#deadlineMs, () => this.#clock.nowMs() < arrivedMs);
     await this.endWaiters();
     await this.#waitWhile(this.#deadlineMs, isBusy);
+
     if (this.#hasClients && isBusy()) {
       log.warn("shutdown timeout expired; cancelling open requests");
     }
   }
 
-  /**
-   * Rejects the calls that wait for a lock or an election, and removes their keys while it can
-   * write.
-   */
+  /** Rejects waiting lock and campaign calls, and removes their keys while the member can write. */
   async endWaiters(): Promise<void> {
     const { claims, member } = this.#running;
     if (claims.isStopping) return;
+
     const deadlineMs = Math.min(
       this.#clock.nowMs() + endWaitersMsMax,
       this.#deadlineMs ?? Infinity,
@@ -110,15 +113,13 @@ export class Shutdown {
     while (claims.calls.size > 0 && member.mayReachQuorum && this.#clock.nowMs() < deadlineMs) {
       await this.#clock.sleep(pollMs);
     }
+
     if (claims.calls.size === 0) return;
     const message = "the keys of lock and campaign calls may remain until their leases expire";
     this.#host.log.warn(message, { calls: claims.calls.size });
   }
 
-  /**
-   * Ends early if the others are stopping too, since no successor can be elected without a
-   * majority.
-   */
+  /** Transfers the leadership. It ends early without a majority, which a successor would need. */
   async #handOver(): Promise<void> {
     const { member } = this.#running;
     const { link } = this.#host.peers;
@@ -130,16 +131,14 @@ export class Shutdown {
         voters,
       );
     };
+
     const handedOver = new Promise<true>((resolve) => member.handOver(() => resolve(true)));
     do {
       if (await Promise.race([handedOver, this.#clock.sleep(pollMs)])) return;
     } while (hasMajority() && this.#clock.nowMs() < deadlineMs);
   }
 
-  /**
-   * Continues to vote and to relay, without clients, while other voters need this member as their
-   * relay.
-   */
+  /** Continues to vote and to relay, without clients, while other voters need this relay. */
   async #relayWhileNeeded(deadlineMs: number): Promise<void> {
     const { log, post, sockets } = this.#host;
     const startMs = this.#clock.nowMs();
@@ -149,11 +148,13 @@ export class Shutdown {
       }
       return this.#dependents.map((id) => id.toString(16)).join();
     };
+
     if (this.#dependents.length === 0 || startMs >= deadlineMs) return;
     post({ kind: "stopDelayed", ms: deadlineMs - startMs + handOverMsMax });
     sockets.goAway();
     const members = await waitUntil(startMs + quietRelayMs);
     if (members === "") return;
+
     log.warn("delaying the shutdown: other voters reach a majority only through this member", {
       members,
       "max-wait": `${Math.round((deadlineMs - startMs) / 1_000)}s`,
@@ -167,6 +168,7 @@ export class Shutdown {
         hint: "check the name resolution and the network between the members",
       });
     }
+
     // This member may have been elected again meanwhile.
     await this.#handOver();
   }

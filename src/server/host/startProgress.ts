@@ -7,7 +7,7 @@ export type StartStep = "log" | "check" | "sort" | "convert" | "rows";
 export interface StartProgress {
   readonly step: StartStep;
   readonly done: number;
-  /** 0 if unknown. */
+  /** The total amount, or 0 if it is unknown. */
   readonly total: number;
   /** An estimate for this step. */
   readonly remainingMs?: number;
@@ -24,7 +24,7 @@ const words: Readonly<Record<StartStep, { readonly description: string; readonly
 
 /**
  * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %, about 20 s left`. The
- * text changes with every progress.
+ * text changes whenever the step advances.
  */
 export function progressText({ step, done, total, remainingMs }: StartProgress): string {
   const { description, unit } = words[step];
@@ -35,7 +35,7 @@ export function progressText({ step, done, total, remainingMs }: StartProgress):
 }
 
 /**
- * Formats 4,500,000. Loading the language data for `toLocaleString` takes longer than reading a
- * small log.
+ * Formats a count like 4,500,000. It avoids `toLocaleString`, whose language data takes longer to
+ * load than a small log.
  */
 const grouped = (count: number): string => String(count).replace(/\B(?=(\d{3})+$)/g, ",");

@@ -24,6 +24,7 @@ export class StartReports {
       const nowMs = this.#clock.nowMs();
       if (nowMs < dueMs) return;
       dueMs = nowMs + reportEveryMs;
+
       startMs ??= nowMs;
       const remainingMs = remainingMsOf({ done, total }, nowMs - startMs);
       this.#post({ step, done, total, ...(remainingMs !== undefined && { remainingMs }) });

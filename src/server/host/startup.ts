@@ -53,7 +53,7 @@ import { surveyStore } from "./storeSurvey.ts";
 import { checkNotSuperseded, rememberIfSuperseded } from "./superseded.ts";
 import { followUserLimits } from "./userLimitsFile.ts";
 
-/** Smaller, since without a disk there is nothing to preallocate. */
+/** Segments in memory are smaller, since without a disk there is nothing to preallocate. */
 const memorySegmentBytesMax = 8 << 20;
 
 export type StartMessage = Extract<ToMember, { kind: "start" }>;
@@ -61,7 +61,7 @@ export type StartMessage = Extract<ToMember, { kind: "start" }>;
 export interface RunningMember {
   readonly member: Member;
   readonly raftLog: RaftLog;
-  /** Undefined if the dashboard is disabled. */
+  /** The routes exist even if the dashboard is off, since `quorlet ui` uses their methods. */
   readonly dashboard: DashboardRoutes | undefined;
   readonly claims: BoundMethods["claims"];
   /** What the client port serves. */
@@ -91,7 +91,7 @@ interface Start {
 
 interface OpenData {
   readonly raftLog: RaftLog;
-  /** Undefined for a member in memory. */
+  /** The disk of the log, or undefined for a member in memory. */
   readonly logDisk: FsLogDisk | undefined;
   readonly backend: StoreBackend;
   /** The index of a large store, built while the store was checked. */
@@ -110,11 +110,13 @@ export async function startMember(
     host.post({ kind: "progress", ...progress }),
   );
   const start = { host, message, lifecycle, reports };
+
   if (folders && !message.forceAlone) checkNotSuperseded(path.dirname(folders.store));
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
   logMemoryBudget(host.log, host.data.settings.memory, host.connectionsMax);
   const accessLog = openAccessLog(start);
   if (!message.mayCreate) guard?.waitForPredecessor();
+
   const survey = (file: string | undefined): Promise<IndexBuilder | undefined> | undefined =>
     file === undefined ? undefined : surveyStore(file, host.log, reports.of("check"));
   // The survey has its own thread, so it runs while the log is read.
@@ -123,12 +125,15 @@ export async function startMember(
   const file = folders && largeStoreFile(folders.store, raftLog);
   const builder = await (earlySurvey ?? survey(file));
   if (lifecycle.isEnding) return undefined;
+
   builder?.sort(reports.of("sort"));
   const backend = openBackend(start, raftLog, builder !== undefined);
   if (message.forceAlone) await checkForce(host, message, { raftLog, engine: backend.engine });
   if (lifecycle.isEnding) return undefined;
+
   const member = openMember(start, { raftLog, logDisk, backend, builder, accessLog });
   const served = serve(start, member, accessLog);
+
   host.loop.startTicks(host.data.settings.timing.tickMs, () => {
     // Check regularly: a member that writes nothing would otherwise continue to answer reads.
     guard?.checkIfExpired();
@@ -167,10 +172,12 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  // Without a lock, a takeover by a release before 0.4.0, which does not wait, is likely enough to
-  // check every time.
+
+  // Without a lock, a release before 0.4.0 could take over without waiting, so the incarnation is
+  // checked every time.
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
+
   const hasConfiguredPeer =
     initialVoters.length === 0 || members.some((member) => member.id !== id && !member.isLearner);
   const raftLog = openRaftLog({
@@ -190,6 +197,7 @@ function openLog(
     recentBytesMax: recentLogBytesMax,
     onRead: reports.of("log"),
   });
+
   lifecycle.onClose(() => raftLog.close());
   lifecycle.onClose(() => logDisk?.settled());
   return { raftLog, logDisk };
@@ -225,9 +233,11 @@ function openMember(start: Start, opened: OpenData): Member {
   const { data, log, peers, pages, loop, post } = host;
   const { raftLog, logDisk, backend, builder, accessLog } = opened;
   const { folders, incarnation, members, logId, clientUrls } = message;
+
   const membershipLog = new MembershipLog(log, data.id);
   openMesh(start, () => member);
   const link = pages.watchLink(peers.link);
+
   const directory = folders && path.dirname(folders.store);
   const identity = {
     clusterId: data.clusterId,
@@ -246,6 +256,7 @@ function openMember(start: Start, opened: OpenData): Member {
     },
     release: ownRelease ?? "",
   };
+
   const ports: MemberPorts = {
     clock: host.clock,
     wallClock: { nowMs: () => Date.now() },
@@ -261,7 +272,7 @@ function openMember(start: Start, opened: OpenData): Member {
     requestTurnIn: loop.requestTurnIn,
     onRowsRead: reports.of("rows"),
     fail: (error) => {
-      // With etcd's flags, a member starts again as etcd's do.
+      // A member with etcd's flags may start again after it was superseded, as in etcd.
       const remembers = directory !== undefined && data.mesh?.enrollment !== undefined;
       lifecycle.crash(remembers ? rememberIfSuperseded(error, directory, log) : error);
     },
@@ -284,9 +295,11 @@ function openMember(start: Start, opened: OpenData): Member {
     onFeatureLevel: (level) => post({ kind: "featureLevel", level }),
     onRemoved: lifecycle.onRemoved,
   };
+
   const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
   if (directory && message.forceAlone !== undefined) recordForced(directory, message.forceAlone);
   if (directory && message.forceAlone) recordSuperseded(directory, undefined);
+
   link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
   peers.onEvent = (event) => member.handle(event);
   if (data.mesh?.enrollment !== undefined && host.trust !== undefined) {
@@ -309,6 +322,7 @@ function settingsOf({ host, message }: Start): MemberSettings {
 function openMesh({ host, message }: Start, member: () => Member): void {
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
+
   host.peers.open({
     self: {
       clusterId,
@@ -343,6 +357,7 @@ function serve(
     userLimits: openUserLimits(start, member),
     requiresKnownUser: host.trust !== undefined,
   });
+
   const self = { name: host.data.name, incarnation: start.message.incarnation };
   const observed = { ...self, member, observers: bound.observers };
   if (settings.tracing !== undefined) {
@@ -350,11 +365,13 @@ function serve(
   }
   const stages = new StageStreams({ ...observed, disk: host.pages.disk, link: host.peers.link });
   lifecycle.onClose(() => stages.close());
+
   const stream = new Map([...bound.stream, ...bound.bindMore(() => stages.methods).stream]);
   const { trust, peers } = host;
   const credentials = peers.enrollment && bound.bindMore(peers.enrollment.credentials.tableFor);
   const unary = new Map([...bound.unary, ...(credentials?.unary ?? [])]);
   const methods = withReflection({ unary, stream });
+
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, start.message.folders, {
     settings,
@@ -365,6 +382,7 @@ function serve(
       trust ? expiringClients(trust.state, member.service.auth, Date.now()) : [],
     isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
+
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;
   const frontend = {
     methods,
@@ -377,14 +395,12 @@ function serve(
     limits: host.limits.gateway,
     memory: host.socketMemory,
   };
+
   serveWhenReady(start, member, { frontend, dashboard });
   return { claims: bound.claims, dashboard, frontend };
 }
 
-/**
- * Until the member has the cluster's data, all protocols wait, except for health checks and
- * metrics.
- */
+/** Until the member has the cluster's data, only health checks and metrics are served. */
 function serveWhenReady(
   { host, lifecycle }: Start,
   member: Member,
@@ -443,7 +459,7 @@ function openDashboard(
   });
 }
 
-/** The format that cluster/joining.ts and forceCheck.ts read. */
+/** Lists the members in the format that cluster/joining.ts and forceCheck.ts read. */
 function membersJson({ id: memberId, service, internals }: Member): string {
   return JSON.stringify({
     clusterId: service.clusterId.toString(16),

@@ -1,6 +1,6 @@
-// Keeps a member of `init` or `join` stopped after it has given way to another history. Otherwise,
-// a restart policy would let the former members accept writes whenever the member that replaced
-// them is down.
+// Keeps a member of `init` or `join` stopped after another history has superseded its own.
+// Otherwise, a restart policy would let the former members accept writes whenever the member that
+// replaced them is down.
 
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
@@ -15,15 +15,16 @@ import {
 const supersededError = (directory: string, peer: string): ExcludedError =>
   new ExcludedError("otherCluster", peer, otherClusterText(peer, supersededFileIn(directory)));
 
-/** @throws {ExcludedError} if the member gave way before this start. */
+/** @throws {ExcludedError} if the member was superseded before this start. */
 export function checkNotSuperseded(directory: string): void {
   const peer = supersededBy(directory);
   if (peer !== undefined) throw supersededError(directory, peer);
 }
 
-/** Records the error if the member gives way with it. @returns the error to report. */
+/** Records that the member was superseded, if the error says so. Returns the error to report. */
 export function rememberIfSuperseded(error: unknown, directory: string, log: Log): unknown {
   if (!(error instanceof ExcludedError) || error.reason !== "otherCluster") return error;
+
   try {
     recordSuperseded(directory, error.peer);
     return supersededError(directory, error.peer);

@@ -28,6 +28,7 @@ export class UserLimitsError extends Error {
 export function followUserLimits(file: string, limits: UserLimits, log: Log): () => void {
   limits.set(readUserLimits(file));
   limits.file = file;
+
   const reload = (): void => {
     try {
       const read = readUserLimits(file);
@@ -37,6 +38,7 @@ export function followUserLimits(file: string, limits: UserLimits, log: Log): ()
       log.warn("kept the previous limits of users", { error: errorMessage(error) });
     }
   };
+
   // Polling also notices a file that is replaced through a link, as in a Kubernetes volume.
   watchFile(file, { interval: pollMs, persistent: false }, reload);
   return () => unwatchFile(file, reload);

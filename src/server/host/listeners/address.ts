@@ -10,7 +10,8 @@ export interface Address {
 
 /** Puts IPv6 addresses in brackets, as in URLs. */
 export function addressText({ host, port, path }: Address): string {
-  return path ?? `${host.includes(":") ? `[${host}]` : host}:${port}`;
+  if (path !== undefined) return path;
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 /** @returns undefined if `text` is not host:port. */

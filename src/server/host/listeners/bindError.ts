@@ -30,6 +30,7 @@ function describe(text: string, error: unknown, { port, path }: Address): string
   if (error instanceof CertificateFileError) {
     return `the certificates of the client listener cannot be used: ${error.message}`;
   }
+
   switch (errorCode(error)) {
     case "EADDRINUSE":
       return `${text} is in use by another process: stop that process or choose another port`;

@@ -1,5 +1,4 @@
-// Binds all addresses of a name, such as 127.0.0.1 and ::1 for localhost, since clients may use any
-// of them.
+// Binds all addresses of a name, such as 127.0.0.1 and ::1 for localhost. Clients may use any.
 
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
@@ -35,6 +34,7 @@ export async function bindEvery<T extends Bound>(
     await binding(address, prepareSocketPath(address.path));
     return [await binding(address, bind(address))];
   }
+
   const hosts = await binding(address, resolve(address.host));
   for (let tries = 1; ; tries++) {
     try {
@@ -66,6 +66,7 @@ async function bindAll<T extends Bound>(
       }
     }
   }
+
   if (bound.length === 0) throw missing;
   return bound;
 }
@@ -84,7 +85,7 @@ function nameOf(address: Address, host: string): string | undefined {
 
 const isAddressInUse = (error: unknown): boolean => codeOf(error) === "EADDRINUSE";
 
-/** EINVAL: a link-local address without its interface. */
+/** EINVAL is the error for a link-local address without its interface. */
 const isAddressUnavailable = (error: unknown): boolean =>
   ["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"].includes(String(codeOf(error)));
 

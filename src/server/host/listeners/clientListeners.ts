@@ -28,13 +28,16 @@ export async function bindClientListeners(
     if (tls === undefined) throw new RangeError("TLS without a certificate");
     return { serves, tls };
   };
+
   const { secure, serves } = listeners.main ?? { secure: tls !== undefined, serves: "all" };
   const main = { at: listen, secure, serves };
   const all = [main, ...more].sort((a, b) => ipv6First(a.at, b.at));
+
   const open: (Address & Binding)[] = [];
   const bind = async (at: Address, mode: Binding): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
     if (open.some((other) => isWithin({ ...at, ...mode }, other))) return { ...at, close: nothing };
+
     const rules = { ...rulesOf(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
     let bound: Bound & Address = { host: at.host, port: 0, close: nothing };
     if (at.path !== undefined) await listener.listenUnix({ path: at.path }, rules);
@@ -42,6 +45,7 @@ export async function bindClientListeners(
     open.push({ ...at, host: bound.host, port: bound.port, ...mode });
     return bound;
   };
+
   let { port } = listen;
   for (const one of all) {
     const same = all.filter(

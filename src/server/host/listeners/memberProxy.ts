@@ -38,6 +38,7 @@ export class MemberProxy {
   readonly #sockets: ClientSocketServer;
   /** A connection stays until both of its sockets are closed. */
   readonly #connections = new Set<ProxyConnection>();
+
   #conditions: ProxyConditions = { isIsolated: false, delay: undefined };
   #urls: ReadonlyMap<bigint, string> = new Map();
   #isClosed = false;
@@ -45,6 +46,7 @@ export class MemberProxy {
   constructor(host: HostResources, { member, frontend }: RunningMember, counters: ProxyCounters) {
     this.#host = host;
     this.#counters = counters;
+
     const methods = proxyMethods(frontend.methods, {
       isLossPending: () => Atomics.load(counters.pendingLosses, 0) > 0,
       onApplied: (address) => this.#loseResponse(address),
@@ -62,6 +64,7 @@ export class MemberProxy {
       http2: host.limits.http2,
       grpc: host.limits.grpc,
     });
+
     const { upgrades } = this.#sockets;
     member.internals.catchUp.whenDone(() => {
       if (this.#isClosed) return;
@@ -75,6 +78,7 @@ export class MemberProxy {
       const inner = { host: loopback, port: 0 };
       const innerPort = await bindClientListeners(this.#listener, inner, listeners);
       if (this.#isClosed) throw new Error("it was closed");
+
       const address = { host: listen.host, port };
       this.#server.on("connection", (client) => this.#accept(client, innerPort));
       await binding(address, listenOn(this.#server, address));
@@ -110,10 +114,12 @@ export class MemberProxy {
       client.destroy();
       return;
     }
+
     const upstream = connect({ ...socketOptions, host: loopback, port });
     const connection = new ProxyConnection(client, upstream);
     connection.update(this.#conditions);
     this.#connections.add(connection);
+
     Atomics.add(this.#counters.connections, 0, 1);
     client.on("close", () => Atomics.sub(this.#counters.connections, 0, 1));
     for (const socket of [client, upstream]) {

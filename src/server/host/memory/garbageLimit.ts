@@ -20,8 +20,8 @@ const fullCollectionFactor = 7;
 const exhaustedFactor = 8;
 
 /**
- * The same holds if the process uses this share of its limit, since V8 does not see TLS, threads
- * and malloc.
+ * The budget also counts as used up if the process uses this share of its limit, since V8 does not
+ * see the memory of TLS, threads and malloc.
  */
 const exhaustedProcessShare = 0.8;
 
@@ -42,8 +42,9 @@ export class GarbageLimit {
   readonly #accounts: Accounts;
   readonly #memory: Memory;
   readonly #clock: Clock;
+
   #checkedMs = Number.NEGATIVE_INFINITY;
-  /** Since the last full collection. */
+  /** The lowest use since the last full collection. */
   #lowestUsedBytes = Number.POSITIVE_INFINITY;
   #lowestSinceYoungBytes = Number.POSITIVE_INFINITY;
   #isCollecting = false;
@@ -54,37 +55,42 @@ export class GarbageLimit {
     this.#clock = clock;
   }
 
-  /** Call it after each turn, and after other work that allocates much. */
+  /** Must be called after each turn, and after other work that allocates a lot. */
   readonly check = (): void => {
     const nowMs = this.#clock.nowMs();
     const { limits, budget } = this.#accounts;
     const bytesMax = limits.garbageBytes;
     if (this.#isCollecting || (nowMs - this.#checkedMs) * limitBytesPerCheckMs < bytesMax) return;
     this.#checkedMs = nowMs;
+
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
     this.#lowestSinceYoungBytes = Math.min(this.#lowestSinceYoungBytes, usedBytes);
+
     const budgetBytes = exhaustedFactor * bytesMax;
     // If what is reachable exceeds the budget, collections cannot meet it, so they become rarer.
     const grownBytes = usedBytes - this.#lowestUsedBytes;
     if (grownBytes < Math.max(bytesMax / 2, 2 * (this.#lowestUsedBytes - budgetBytes))) return;
+
     const isExhausted =
       usedBytes >= budgetBytes ||
       this.#memory.processBytes() >= exhaustedProcessShare * budget.bytes * budget.members;
     if (!isExhausted && grownBytes < bytesMax) return;
+
     if (!isExhausted && usedBytes < fullCollectionFactor * bytesMax) {
       if (usedBytes - this.#lowestSinceYoungBytes < bytesMax) return;
       this.#lowestSinceYoungBytes = usedBytes;
       this.#memory.collectYoung();
       return;
     }
+
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;
-      // V8 counts buffers until a background task has freed them. This collection waits for that
-      // task.
+      // V8 counts buffers until a background task frees them, and this collection waits for it.
       this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
+
       const endMs = this.#clock.nowMs();
       if (this.#memory.processBytes() === 0) {
         this.#checkedMs = endMs + pauseFactor * (endMs - nowMs);

@@ -7,17 +7,17 @@ import { getHeapStatistics } from "node:v8";
 import type { Log } from "../../../base/ports.ts";
 import { anonymousBytes } from "../../../base/system.ts";
 
-/** Reading the memory of the process is a few system calls. */
+/** The memory of the process is cached this long, since reading it takes a few system calls. */
 const processSampleMs = 20;
 /** Time between two checks. */
 const everyMs = 5_000;
 /** Consecutive idle checks before garbage is collected. */
 export const idleChecksMin = 2;
-/** Most time that an idle thread may be busy. Ticks and heartbeats need about a hundredth. */
+/** The share of time that an idle thread may be busy. Ticks and heartbeats need about 1%. */
 export const busyShareMax = 0.1;
 /**
- * Least growth of the used memory since the last collection. For less, the pause is not worth it:
- * it takes a millisecond for each remaining MiB.
+ * The growth of the used memory that justifies another collection, which pauses the thread for a
+ * millisecond per remaining MiB.
  */
 export const grownBytesMin = 32 << 20;
 
@@ -27,7 +27,7 @@ export interface ThreadMemory {
   usedBytes(): number;
   /** The anonymous memory of a server process, as of some milliseconds ago; 0 in other programs. */
   processBytes(): number;
-  /** Also compacts the heap. */
+  /** Collects all garbage, and also compacts the heap. */
   collect(onDone: () => void): void;
   collectOnce(onDone: () => void): void;
   /** Collects only recent objects, which takes about a millisecond. Does nothing without `gc`. */
@@ -64,6 +64,7 @@ export class IdleMemory {
     this.#idleChecks = isQuiet ? this.#idleChecks + 1 : 0;
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
+
     if (this.#idleChecks < idleChecksMin) return;
     if (!this.#trimStore() && usedBytes - this.#lowestUsedBytes < grownBytesMin) return;
     this.#memory.collect(() => {
@@ -76,6 +77,7 @@ export class IdleMemory {
 export function thisThread(): ThreadMemory {
   let before = performance.eventLoopUtilization();
   let sample = { ms: Number.NEGATIVE_INFINITY, bytes: 0 };
+
   return {
     processBytes: () => {
       const ms = performance.now();
@@ -114,6 +116,7 @@ function collectOnce(onDone: () => void): void {
     collectWithInspector().then(onDone, onDone);
     return;
   }
+
   gc();
   onDone();
 }

@@ -63,6 +63,7 @@ export function logMemoryBudget(log: Log, budget: MemoryBudget, connections: num
   const { bytes, source, members, heapBytes } = budget;
   const { indexBytes } = memoryLimitsOf(budget);
   const fields = { bytes, source, members, heapBytes, indexBytes, connections };
+
   if (!Number.isFinite(bytes)) {
     log.warn("the size of the memory is unknown: set --memory-budget-bytes", { heapBytes });
   } else if (bytes >= 0.95 * supportedMemoryBytes) {
@@ -89,18 +90,21 @@ function controlGroupBytes({ read }: MemorySystem): number {
   const groups = read("/proc/self/cgroup");
   const [, version1] = /^\d+:(?:\w+,)*memory(?:,\w+)*:(.*)$/m.exec(groups) ?? [];
   const [, version2] = /^0::(.*)$/m.exec(groups) ?? [];
-  const limits =
-    version1 === undefined
-      ? // Above memory.high, the kernel nearly stops a process that has no swap.
-        withParents("/sys/fs/cgroup", version2 ?? "").flatMap((group) => [
-          read(`${group}/memory.max`),
-          read(`${group}/memory.high`),
-        ])
-      : // The statistics include the limits of parents that a container cannot see.
-        withParents("/sys/fs/cgroup/memory", version1).flatMap((group) => [
-          read(`${group}/memory.limit_in_bytes`),
-          /^hierarchical_memory_limit (\d+)$/m.exec(read(`${group}/memory.stat`))?.[1],
-        ]);
+
+  let limits: readonly (string | undefined)[];
+  if (version1 === undefined) {
+    // Above memory.high, the kernel nearly stops a process that has no swap.
+    limits = withParents("/sys/fs/cgroup", version2 ?? "").flatMap((group) => [
+      read(`${group}/memory.max`),
+      read(`${group}/memory.high`),
+    ]);
+  } else {
+    // The statistics include the limits of parents that a container cannot see.
+    limits = withParents("/sys/fs/cgroup/memory", version1).flatMap((group) => [
+      read(`${group}/memory.limit_in_bytes`),
+      /^hierarchical_memory_limit (\d+)$/m.exec(read(`${group}/memory.stat`))?.[1],
+    ]);
+  }
   return Math.min(...limits.map(Number).filter((bytes) => bytes > 0));
 }
 

@@ -12,9 +12,11 @@ type Host = Pick<HostResources, "memory" | "clientMemory" | "connectionsMax" | "
 export function watchMemory(host: Host, system?: MemorySystem): () => void {
   // This thread must read the limit before clients can use up the file descriptors.
   followLimit(host, system);
+
   const warnings = new RateLimitedLog(host.log, systemClock);
   const timer = setInterval(() => {
     followLimit(host, system);
+
     const { responses, limits } = host.clientMemory;
     // Within this time, the member ends the calls of clients that read nothing.
     if (responses.longestWaitMs <= limits.contendedStallMsMax) return;
@@ -31,8 +33,10 @@ function followLimit(host: Host, system: MemorySystem | undefined): void {
   const { memory, log } = host;
   const { bytes: previous, source, members, heapBytes } = memory.budget;
   if (source === "setting") return;
+
   const budget = { ...memoryBudgetOf(members, 0, system), heapBytes };
   if (budget.bytes === previous) return;
+
   memory.setBudget(budget);
   log.info("the memory limit has changed", { previous, bytes: budget.bytes });
   logMemoryBudget(log, budget, host.connectionsMax);
