@@ -16,12 +16,12 @@ import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { Probe, raftViewOf } from "./probe.ts";
 import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";
 
-/** Open pages of one member. Beyond this, a page of the client with the most is rejected. */
+/** The limit of open dashboards per member. Beyond it, the client with the most loses one. */
 export const readersMax = 64;
 export const changesPerSampleMax = 12;
 /** Changes of longer keys are left out of the sample. */
 const sampledKeyBytesMax = 1_024;
-/** By etcd's number. */
+/** The names of the alarms, indexed by etcd's numbers. */
 const alarmNames = ["NONE", "NOSPACE", "CORRUPT"];
 
 export interface ActivityParts {
@@ -30,7 +30,7 @@ export interface ActivityParts {
   readonly link: Pick<PeerLink, "route">;
   /** Syncs of the log since the member's start. */
   readonly syncSec: Histogram;
-  /** Undefined unless the member is the leader. */
+  /** Returns how long the member has been the leader, or undefined if it is not the leader. */
   readonly leaderForMs?: () => number | undefined;
 }
 
@@ -52,6 +52,7 @@ export class Activity {
       group: clientOf({ call, user: access.userName }).group,
       reclaim: () => this.#reject(call, errTooManyRequests),
     });
+
     const rejection = access.existingUser() ?? (place.take(1) ? undefined : errTooManyRequests);
     if (rejection !== undefined) {
       place.close();
@@ -74,7 +75,7 @@ export class Activity {
 
   /** All members sample at the same times of day, so that their indexes can be compared. */
   #scheduleSample(probe: Probe): void {
-    // From half an interval to one and a half, since a timer may be a little early or late.
+    // The delay is 0.5 to 1.5 intervals, since a timer may be a little early or late.
     const delayMs = 1.5 * sampleMs - ((Date.now() + sampleMs / 2) % sampleMs);
     this.#timer = setTimeout(() => this.#sample(probe), delayMs);
   }
@@ -94,6 +95,7 @@ export class Activity {
 
   #sample(probe: Probe): void {
     this.#scheduleSample(probe);
+
     const full = this.#take(probe);
     for (const [call, { access }] of this.#readers) {
       // Permissions are checked for each sample, since they may change while the page is open.
@@ -119,6 +121,7 @@ export class Activity {
       ),
     ];
     const { leader, historyId } = member.service.status();
+
     return {
       leader: leader.toString(16),
       historyId,
@@ -162,6 +165,7 @@ export class Activity {
     const main = Math.max(reported, store.revision - changesPerSampleMax) + 1;
     this.#sampledRevision = store.revision;
     if (main > store.revision) return [];
+
     const changes: KeyChange[] = [];
     const head = new StoredHead();
     let rows = 0;
@@ -171,7 +175,8 @@ export class Activity {
       if (to - from <= sampledKeyBytesMax) {
         changes.push({ key: latin1Of(bytes, from, to), revision, isDeleted: isTombstone(stored) });
       }
-      return ++rows < changesPerSampleMax;
+      rows++;
+      return rows < changesPerSampleMax;
     });
     return changes;
   }

@@ -1,4 +1,4 @@
-// Bounds one call of the page in time and size, so that it never holds up the member's clients.
+// Limits one call of the dashboard in time and size, so that it never delays the member's clients.
 import type { Clock } from "../../base/ports.ts";
 
 const callMsMax = 2;
@@ -6,7 +6,7 @@ export const itemsMax = 200;
 const itemBytesMax = 256 << 10;
 /** Reading the clock for each key would take longer than comparing the key. */
 const bytesPerClockCheck = 8_192;
-/** What any step costs, as if it read so many bytes. */
+/** The fixed cost of a step, as a number of bytes read. */
 const stepBytes = 128;
 
 export class Budget {
@@ -22,7 +22,7 @@ export class Budget {
     this.#untilMs = clock.nowMs() + callMsMax;
   }
 
-  /** Never true before the first step, so every call makes progress. */
+  /** The budget is never spent before the first step, so every call makes progress. */
   get isSpent(): boolean {
     return this.#isPastDeadline || this.isFull;
   }
@@ -31,7 +31,7 @@ export class Budget {
     return this.#items >= itemsMax || this.#itemBytes >= itemBytesMax;
   }
 
-  /** Records work on about so many bytes. */
+  /** Records work on about this many bytes. */
   onStep(bytes: number): void {
     this.#bytesSinceClockCheck += stepBytes + bytes;
     if (this.#bytesSinceClockCheck < bytesPerClockCheck) return;

@@ -1,5 +1,5 @@
-// Sends the built files of the page. They are stored compressed and read for each request, so a
-// member keeps none of them in memory.
+// Sends the built files of the dashboard. They are stored compressed and read for each request, so
+// a member keeps none of them in memory.
 import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { promisify } from "node:util";
@@ -33,6 +33,7 @@ export async function sendFile(
     );
     return;
   }
+
   const fields: Fields = [
     ...file.fields,
     ["Content-Type", contentTypes[extname(file.name)] ?? "application/octet-stream"],
@@ -41,7 +42,7 @@ export async function sendFile(
   reply.respond(200, isPacked ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
 }
 
-/** @param here this module: in the source, compiled, or within the bundle. */
+/** @param here the URL of this module, which may be source, compiled or bundled. */
 function folderOf(here: string): string {
   if (here.endsWith(".ts")) return "../../../.build/bundle/ui/";
   return here.endsWith("/src/server/inspect/files.js") ? "../../../bundle/ui/" : "./ui/";

@@ -14,6 +14,7 @@ export function listKeys(context: QueryContext, request: RequestOf<"List">): Res
   const { prefix, withDeleted } = request;
   const { to } = withPrefix(prefix);
   const items: KeyEntry[] = [];
+
   let from: string | undefined = laterKey(request.from, prefix);
   while (from !== undefined) {
     let folder: string | undefined;
@@ -24,6 +25,7 @@ export function listKeys(context: QueryContext, request: RequestOf<"List">): Res
       return true;
     });
     if (folder === undefined) return { items, next: next && (folderOf(next, request) ?? next) };
+
     const count = countKeys(context, withPrefix(folder), withDeleted);
     if (count > 0) items.push({ kind: "folder", key: folder, count });
     context.budget.onItem(folder.length);
@@ -44,6 +46,7 @@ export function searchKeys(
     context.budget.onStep(value.length);
     return asBuffer(value).indexOf(bytes) >= 0;
   };
+
   const items: KeyEntry[] = [];
   const next = walk(context, { from, to: undefined }, (key, version) => {
     const matches =
@@ -63,12 +66,14 @@ export function historyOf(
 ): ResponseOf<"History"> {
   const rejection = context.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
   if (rejection !== undefined) throw rejection;
+
   const { store, revisionTimes } = context.applier;
   const items: KeyRevision[] = [];
   for (let at = from || store.revision; at >= store.compactedRevision; ) {
     const change = store.read.lastChange(key, at);
     if (change === undefined) break;
     if (context.budget.isSpent) return { items, next: at };
+
     const readAt = Math.max(change.revision, store.compactedRevision);
     items.push({ ...change, readAt, timeMs: revisionTimes.timeOf(change.revision) });
     context.budget.onItem(0);

@@ -1,4 +1,4 @@
-// Lists leases, and finds the locks and elections that their keys stand in line for.
+// Lists leases, and finds the locks and elections for which their keys are queued.
 
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { GrantedLease } from "../../state/lease/lessor.ts";
@@ -17,9 +17,11 @@ export function listLeases(
 ): ResponseOf<"Leases"> {
   const { applier, access, budget } = context;
   const isRoot = access.root() === undefined;
+
   const items: LeaseEntry[] = [];
   const next = walk(context, from, ({ id, ttlSec }, keyCount) => {
     if (!isRoot && (keyCount > checkedKeysMax || access.readLease(id) !== undefined)) return;
+
     const { count, at } = applier.lessor.listOf(id);
     const keys: string[] = [];
     let bytes = 0;
@@ -28,6 +30,7 @@ export function listLeases(
       keys.push(key);
       bytes += key.length;
     }
+
     items.push({ id: `${id}`, ttlSec, keyCount: count, keys: keys.sort() });
     budget.onItem(bytes);
   });
@@ -43,6 +46,7 @@ export function listQueues(
   const names = new Set<string>();
   const next = walk(context, from, ({ id }, keyCount) => {
     if (keyCount > checkedKeysMax) return;
+
     const ending = `/${id.toString(16)}`;
     for (const key of context.applier.lessor.unsortedKeysOf(id)) {
       const name = key.slice(0, -ending.length);
@@ -66,11 +70,13 @@ function walk(
 ): number | undefined {
   let position = -1;
   for (const lease of lessor.all()) {
-    if (++position < from) continue;
+    position++;
+    if (position < from) continue;
     // Skipping takes time, too: visit enough leases that a walk over all of them stays linear.
     if (budget.isFull || (budget.isSpent && position >= from * (1 + visitedPerSkipped))) {
       return position;
     }
+
     const keyCount = lessor.keyCountOf(lease.id);
     budget.onStep(keyCount * usualKeyBytes);
     visit(lease, keyCount);

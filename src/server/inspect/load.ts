@@ -1,5 +1,4 @@
-// Builds a member's load report for one user. Requests are sampled only while reports are
-// requested.
+// Builds a member's load report for one user. It samples requests only while reports are wanted.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { withPrefix } from "../../base/collections/intervals.ts";
@@ -26,7 +25,7 @@ import type { QueryContext } from "./view.ts";
 const observedMsMin = 1_000;
 /** Sampling stops this long after the last request for a report. */
 export const loadIdleMs = 10_000;
-/** A report has the first rows by each measure. */
+/** A report includes this many of the top rows by each measure. */
 export const rowsPerMeasureMax = 25;
 /** Counts by prefix are estimated from about this many watchers, and as many leases. */
 const visitedMax = 2_000;
@@ -36,7 +35,7 @@ const keysPerLeaseMax = 8;
  * at once. A grant is reported as older by this margin, which exceeds the time between reports.
  */
 const grantAgeMarginMs = 10_000;
-/** Most watchers that are searched for those that lag. */
+/** The search for lagging watchers ends after this many watchers. */
 const searchedWatchersMax = 50_000;
 /** From this number on, a host's connections with one small request each form one client. */
 const briefConnectionsMin = 4;
@@ -57,8 +56,10 @@ export class LoadMonitor {
       this.#observers.observeLoad(sampler);
       this.#session = { sampler, ready: sleep(observedMsMin) };
     }
+
     clearTimeout(this.#idleTimer);
     this.#idleTimer = setTimeout(() => this.#stop(), loadIdleMs).unref();
+
     const { sampler, ready } = this.#session;
     await ready;
     return sampler;
@@ -83,6 +84,7 @@ export function loadReport(sources: LoadSources, request: LoadRequest): MemberLo
   addWatchers(view, sources);
   addLeasePrefixes(view, sources);
   const heldLeases = addHeldLeases(view, sources);
+
   return {
     member: sources.member,
     clients: view.clients.first().map(([client, load]) => ({ client, ...load })),
@@ -154,11 +156,13 @@ class LoadView {
    */
   prefixName(keys: Interval | undefined): string | undefined {
     if (keys === undefined || !this.mayRead(keys)) return undefined;
+
     const { from, to } = keys;
     const covers = (prefix: string): boolean => {
       const end = withPrefix(prefix).to;
       return end === undefined || (to !== undefined && to <= end);
     };
+
     let name: string | undefined;
     let depth = 0;
     for (let slash = from.indexOf("/"); slash >= 0; slash = from.indexOf("/", slash + 1)) {
@@ -168,6 +172,7 @@ class LoadView {
       if (slash > 0) depth++;
       if (name !== undefined && depth >= this.#request.depth) break;
     }
+
     return name ?? (covers(from) || !this.isRoot ? from : "");
   }
 }
@@ -186,6 +191,7 @@ function addRequests(view: LoadView, { sampler }: LoadSources): void {
     const host = briefHosts.get(client.address);
     const clientName = view.clientName(host ? { ...client, address: `${host}:*` } : client);
     const prefix = view.prefixName(keys);
+
     view.clients.add(clientName, "bytesPerSec", bytes * perSec);
     view.prefixes.add(prefix, "bytesPerSec", bytes * perSec);
     if (kind === "events" || kind === "failed") return;
@@ -209,6 +215,7 @@ function briefConnections(sampler: LoadSampler): ReadonlyMap<string, string> {
     allBytesPerSec += bytes * perSec;
     connections.set(client.address, connection);
   });
+
   const byHost = new Map<string, string[]>();
   for (const [address, { samples, bytesPerSec }] of connections) {
     if (samples > 1 || bytesPerSec > allBytesPerSec / 3) continue;
@@ -216,6 +223,7 @@ function briefConnections(sampler: LoadSampler): ReadonlyMap<string, string> {
     byHost.set(hostOf(address), addresses);
     addresses.push(address);
   }
+
   return new Map(
     [...byHost]
       .filter(([, addresses]) => addresses.length >= briefConnectionsMin)
@@ -227,6 +235,7 @@ function addWatchers(view: LoadView, { hub }: LoadSources): void {
   let total = 0;
   for (const { watchers } of hub.streams) total += watchers.size;
   const weight = Math.max(1, total / visitedMax);
+
   let due = 0;
   for (const { sink, watchers } of hub.streams) {
     if (watchers.size === 0) continue;
@@ -245,7 +254,10 @@ function addLeasePrefixes(view: LoadView, { applier: { lessor } }: LoadSources):
   const stride = Math.ceil(lessor.count / visitedMax);
   let position = 0;
   for (const { id } of lessor.all()) {
-    if (position++ % stride !== 0) continue;
+    const isSampled = position % stride === 0;
+    position++;
+    if (!isSampled) continue;
+
     const prefixes = lessor
       .unsortedKeysOf(id, keysPerLeaseMax)
       .map((key) => view.prefixName(shortened({ from: key, to: `${key}\0` })));
@@ -258,11 +270,13 @@ function addHeldLeases(view: LoadView, { holders, nowMs }: LoadSources): MemberL
   for (const [id, { client, sinceMs, use }] of holders.current()) {
     const name = view.clientName(client);
     if (name === undefined) continue;
+
     const leases = held.get(name) ?? [];
     held.set(name, leases);
     const marginMs = use === "grant" ? grantAgeMarginMs : 0;
     leases.push([id.toString(16), Math.round(nowMs - sinceMs) + marginMs]);
   }
+
   for (const [name, leases] of held) view.clients.add(name, "leases", leases.length);
   return [...held];
 }
@@ -290,12 +304,14 @@ function laggingWatchers(view: LoadView, { member, hub, applier }: LoadSources):
   const furthestBehind = ({ watchers }: WatchStream): Watcher | undefined => {
     let furthest: Watcher | undefined;
     for (const watcher of watchers.values()) {
-      if (++searched > searchedWatchersMax) break;
+      searched++;
+      if (searched > searchedWatchersMax) break;
       if (watcher.pace === Pace.live || watcher.next >= (furthest?.next ?? Infinity)) continue;
       if (view.mayRead(watcher.span.interval)) furthest = watcher;
     }
     return furthest;
   };
+
   for (const stream of hub.streams) {
     const watcher = stream.lagging.size > 0 ? furthestBehind(stream) : undefined;
     if (watcher === undefined) continue;
@@ -307,5 +323,6 @@ function laggingWatchers(view: LoadView, { member, hub, applier }: LoadSources):
       isBlocked: stream.stalled,
     });
   }
+
   return lagging.sort((a, b) => b.revisionsBehind - a.revisionsBehind).slice(0, listedMax);
 }

@@ -11,7 +11,7 @@ export const clientGroupings = ["user", "host", "connection"] as const;
 export type ClientGrouping = (typeof clientGroupings)[number];
 
 export interface LoadRequest {
-  /** Most segments of a prefix: at depth 2, /app/jobs/7/state counts under /app/jobs/. */
+  /** The number of segments in a prefix. At depth 2, /app/jobs/7/state counts under /app/jobs/. */
   readonly depth: number;
   readonly groupBy: ClientGrouping;
 }
@@ -21,14 +21,14 @@ export const defaultLoadRequest: LoadRequest = { depth: 2, groupBy: "user" };
 /** Rates are estimates from a sample of the last two to three seconds. */
 export interface Load {
   readonly readsPerSec: number;
-  /** Includes lease renewals. */
+  /** Lease renewals count as writes. */
   readonly writesPerSec: number;
   /** Requests that failed with `too many requests`. They count neither as reads nor as writes. */
   readonly rejectedPerSec: number;
-  /** Of requests, responses and watch events. */
+  /** The bytes of requests, responses and watch events. */
   readonly bytesPerSec: number;
   readonly watchers: number;
-  /** Of a client: those it last granted or renewed. Of a prefix: those with keys in it. */
+  /** The leases that a client last granted or renewed, or that have keys under a prefix. */
   readonly leases: number;
 }
 
@@ -41,17 +41,17 @@ export interface ClientLoad extends Load {
 }
 
 export interface PrefixLoad extends Load {
-  /** Empty for requests that span all prefixes. */
+  /** The prefix, or "" for requests that span all prefixes. */
   readonly prefix: string;
 }
 
 export interface SlowRequest {
   readonly member: string;
-  /** Undefined for another client, unless the user is root. */
+  /** The client's name. Only root sees the names of other users' clients. */
   readonly client: string | undefined;
-  /** For example "KV/Range". */
+  /** The method's name, such as "KV/Range". */
   readonly method: string;
-  /** Undefined if the request names no keys. */
+  /** The requested keys, or undefined if the request names none. */
   readonly keys: Interval | undefined;
   readonly durationMs: number;
   readonly bytes: number;
@@ -63,7 +63,7 @@ export interface SlowRequest {
 /** The watcher of one stream that is furthest behind. */
 export interface LaggingWatcher {
   readonly member: string;
-  /** Undefined for another client, unless the user is root. */
+  /** The client's name. Only root sees the names of other users' clients. */
   readonly client: string | undefined;
   readonly keys: Interval;
   readonly revisionsBehind: number;
@@ -75,9 +75,9 @@ export interface ClusterLoad {
   /** The largest share of all requests or of all bytes comes first, as for `prefixes`. */
   readonly clients: readonly ClientLoad[];
   readonly prefixes: readonly PrefixLoad[];
-  /** Of the last 30 seconds in which the load was observed; slowest first. */
+  /** The slowest requests of the last 30 seconds of sampling, the slowest first. */
   readonly slowest: readonly SlowRequest[];
-  /** Furthest behind first. */
+  /** The lagging watchers, with the one that is furthest behind first. */
   readonly lagging: readonly LaggingWatcher[];
   /** False if the lists contain only the user's own requests and the keys that it may read. */
   readonly isRoot: boolean;
@@ -95,7 +95,7 @@ export interface MemberLoad extends ClusterLoad {
   readonly heldLeases: readonly (readonly [string, readonly (readonly [string, number])[]])[];
 }
 
-/** Most slow requests and lagging watchers in a report. */
+/** The limit of slow requests in a report, and that of lagging watchers. */
 export const listedMax = 10;
 
 export const noLoad: Load = {
@@ -119,6 +119,7 @@ export function mergeLoad(memberLoads: readonly MemberLoad[]): ClusterLoad {
     reports.flatMap((report) => report.prefixes),
     ({ prefix }) => prefix,
   );
+
   return {
     clients: byShare(clients.filter(hasLoad)),
     prefixes: byShare(prefixes),
@@ -167,6 +168,7 @@ function leasesByClient(reports: readonly MemberLoad[]): ReadonlyMap<string, num
       if (ageMs < (holders.get(id)?.ageMs ?? Infinity)) holders.set(id, { client, ageMs });
     }
   }
+
   const counts = new Map<string, number>();
   for (const { client } of holders.values()) counts.set(client, (counts.get(client) ?? 0) + 1);
   return counts;

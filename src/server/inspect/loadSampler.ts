@@ -2,7 +2,7 @@
 //
 // This is threshold sampling. A request's priority is its cost divided by a random fraction. It is
 // kept if that exceeds the threshold, and then stands for threshold / cost requests, at least one.
-// Under a light load every request is kept, and a large request is kept under any load of small
+// Under a light load every request is kept, and a large request is kept among any number of small
 // ones.
 
 import type { Interval } from "../../base/collections/rangeTree.ts";
@@ -44,7 +44,7 @@ interface Slice {
   readonly startMs: number;
   threshold: number;
   samples: (Sample & { readonly priority: number })[];
-  /** Slowest first. */
+  /** The slowest requests, in descending order of duration. */
   readonly slowest: SlowSample[];
 }
 
@@ -54,7 +54,7 @@ export class LoadSampler implements LoadObserver {
   readonly #clock: Clock;
   readonly #random: () => number;
   #current: Slice;
-  /** Oldest first; ends with the current slice. */
+  /** The recent slices, from the oldest to the current one. */
   readonly #slices: Slice[];
 
   /** @param random returns a fraction in [0, 1). */
@@ -67,15 +67,19 @@ export class LoadSampler implements LoadObserver {
 
   onRequest(request: EndedRequest): void {
     if (!request.isLoad) return;
+
     const { startMs, endMs } = request;
     const bytes = request.requestBytes + request.responseBytes;
     this.#advance(endMs);
+
     const priority = this.#priorityOf(bytes);
     const isSampled = priority >= this.#current.threshold;
     const isSlow = endMs - startMs > (this.#current.slowest[listedMax - 1]?.durationMs ?? -1);
     if (!isSampled && !isSlow) return;
+
     const summary = request.summary();
     if (summary === undefined || isProbe(summary)) return;
+
     const { keys } = summary;
     const kind = kindOf(summary, request);
     const client = request.client();
@@ -96,13 +100,11 @@ export class LoadSampler implements LoadObserver {
     this.#onMessage(client, "write", undefined, bytes);
   }
 
-  /**
-   * Calls `visit` for each recent sample, with the number of requests per second that it stands
-   * for.
-   */
+  /** Calls `visit` for each recent sample, with the requests per second that it represents. */
   forEach(visit: (sample: Sample, perSec: number) => void): void {
     const nowMs = this.#clock.nowMs();
     this.#advance(nowMs);
+
     const slices = this.#slices.slice(-sampledSlices);
     const sec = Math.max(1, nowMs - (slices[0]?.startMs ?? nowMs)) / 1_000;
     for (const { samples, threshold } of slices) {
@@ -112,7 +114,7 @@ export class LoadSampler implements LoadObserver {
     }
   }
 
-  /** Slowest first. A request that a client repeats is listed once. */
+  /** Returns the slowest requests first. A request that a client repeats is listed once. */
   slowest(): readonly SlowSample[] {
     this.#advance(this.#clock.nowMs());
     return this.#slices
@@ -130,6 +132,8 @@ export class LoadSampler implements LoadObserver {
   ): void {
     const priority = this.#priorityOf(bytes);
     if (priority < this.#current.threshold) return;
+
+    // A new slice can have a higher threshold.
     this.#advance(this.#clock.nowMs());
     if (priority < this.#current.threshold) return;
     this.#keep({ client, kind, keys: keys && shortened(keys), bytes, priority });
@@ -167,6 +171,7 @@ export class LoadSampler implements LoadObserver {
         slowest: [],
       };
       this.#slices.push(this.#current);
+
       if (this.#slices.length > slowestSlices) this.#slices.shift();
       const expired = this.#slices.at(-sampledSlices - 1);
       if (expired !== undefined) expired.samples = [];

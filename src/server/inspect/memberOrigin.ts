@@ -1,10 +1,10 @@
-// Where a browser finds a member. The page dials by this rule, and members admit by it.
+// Computes a member's origin for a browser. The dashboard dials it, and members admit it.
 import { isLoopback } from "../../base/loopback.ts";
 
 /**
- * @param clientUrl as the member advertises it.
- * @param hostname by which the browser has reached the cluster. It replaces a name that means "this
- * machine", which holds only where the members run.
+ * @param clientUrl the URL that the member advertises.
+ * @param hostname the name by which the browser has reached the cluster. It replaces a loopback or
+ * wildcard address, which works only on the members' own machine.
  * @returns undefined if a browser cannot call the URL.
  */
 export function memberOrigin(clientUrl: string, hostname: string): URL | undefined {

@@ -1,4 +1,4 @@
-// All that a page's WebSocket may call: some methods of etcd, and those of protocol.ts.
+// The methods that the dashboard's WebSocket may call: some of etcd's, and those of protocol.ts.
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
@@ -60,6 +60,7 @@ export function pageMethods(parts: InspectParts): MethodTable {
       stream: new Map([[inspectPath("Activity"), stream]]),
     };
   });
+
   const isOffered = ([path]: readonly [string, unknown]): boolean => offeredPaths.has(path);
   const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
   if (!mayWrite) {
@@ -81,15 +82,17 @@ function callsOf(
     response: (context: QueryContext, request: JsonRequest) => ResponseOf<Name>,
   ): [string, UnaryMethod] {
     return method(name, async (request, call) => {
-      // An unknown user takes no place in the queue, and a user may be deleted while its call
-      // waits.
+      // An unknown user must not take a place in the queue. The check is repeated afterwards, since
+      // a user may be deleted while its call waits.
       reject(access.existingUser());
       await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
+
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
       reject(
         access.existingUser() ?? (member.service.status().isRepairing ? errNoLeader : undefined),
       );
+
       const { applier, hub } = member.internals;
       return response({ applier, hub, access, budget: new Budget(clock) }, request);
     });
@@ -160,10 +163,12 @@ function callsOf(
         depth: request.natural("depth"),
         groupBy: request.choice("groupBy", clientGroupings),
       };
+
       const sampler = await load.sampler();
       await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
       if (call.cancelled) throw errCanceled;
       reject(access.existingUser());
+
       const { applier, hub } = member.internals;
       const { leaseHolders: holders, clock } = parts.methods.observers;
       const id = member.id.toString(16);

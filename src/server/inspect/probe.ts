@@ -26,7 +26,8 @@ export class Probe implements MemberObserver {
   onMessages(messages: readonly Message[]): void {
     for (const { to, kind } of messages) {
       const counts = this.#sent.get(to) ?? new Map<Message["kind"], number>();
-      this.#sent.set(to, counts.set(kind, (counts.get(kind) ?? 0) + 1));
+      counts.set(kind, (counts.get(kind) ?? 0) + 1);
+      this.#sent.set(to, counts);
     }
   }
 
@@ -46,6 +47,7 @@ export class Probe implements MemberObserver {
     const timed = this.#timedBatch;
     if (timed === undefined || sequence < timed.sequence) return;
     this.#timedBatch = undefined;
+
     // The outcome of a later batch means that the timed one was lost.
     if (sequence > timed.sequence) return;
     this.#latencyMs.total += this.#clock.nowMs() - timed.sinceMs;
@@ -69,6 +71,7 @@ export class Probe implements MemberObserver {
       batchCommands: this.#batchCommands,
       latencyMs: this.#latencyMs,
     };
+
     this.#writes = 0;
     this.#batchCommands = { total: 0, count: 0 };
     this.#latencyMs = { total: 0, count: 0 };
@@ -81,6 +84,7 @@ export function raftViewOf(member: Member): RaftView {
   const { raftLog } = member.internals;
   const last = raftLog.lastIndex();
   const first = Math.max(raftLog.firstIndex(), last - tailEntriesMax + 1);
+
   const tail: number[] = [];
   for (let index = first; index <= last; index++) tail.push(raftLog.term(LogIndex(index)) ?? 0);
   return { role: isLearner ? "learner" : role, term, last, commit, applied, tail };

@@ -1,5 +1,6 @@
-// The calls that the page has beside etcd's. They travel as JSON within the typed client's batches,
-// and in gRPC messages between `quorlet ui` and a member.
+// The dashboard's own calls. They travel as JSON within the typed client's batches, and in gRPC
+// messages between `quorlet ui` and a member.
+//
 // Keys are latin1 strings: one character for each byte. Optional fields can be missing, because
 // the members of all releases must be understood.
 
@@ -21,7 +22,7 @@ interface Calls {
   Hello(request: Nothing): Hello;
   List(request: ListRequest): Slice<KeyEntry, string>;
   Search(request: SearchRequest): Slice<KeyEntry, string>;
-  /** Newest first. `from` is a revision; 0 is the current one. */
+  /** Lists the newest change first. `from` is a revision, or 0 for the current one. */
   History(request: { key: string; from: number }): Slice<KeyRevision, number>;
   Leases(request: { from: number }): Slice<LeaseEntry, number>;
   /** Names of locks and elections; they may repeat. */
@@ -42,7 +43,7 @@ export type ResponseOf<Name extends CallName> = ReturnType<Calls[Name]>;
 /** A part of a list. It may be empty although more follows, since each call has little time. */
 export interface Slice<Item, Cursor> {
   readonly items: readonly Item[];
-  /** `from` of the next call; undefined at the end. */
+  /** The `from` of the next call, or undefined at the end. */
   readonly next: Cursor | undefined;
 }
 
@@ -67,19 +68,22 @@ export interface ActivitySample {
   readonly leader?: Id;
   /** Time since this member became the leader. A duration is correct even if clocks differ. */
   readonly leaderForMs?: number | undefined;
+
   readonly storage?: StorageView;
   readonly routes: Routes;
   readonly revision: number;
-  /** The members of the cluster. Pages of every release read this name. */
+  /** The members of the cluster. Dashboards of every release read this field by its name. */
   readonly roster: readonly MemberDirectoryEntry[];
   readonly historyId?: string | undefined;
-  /** Only for root. */
+
+  /** The clients that were delayed or rejected. Only root sees them. */
   readonly slowedClients?: readonly { readonly client: string; readonly reason: string }[];
   readonly alarms: readonly string[];
   readonly agreement?: Pick<MemberReport, "isIsolated" | "differences" | "conflict">;
+
   readonly flights: readonly Flight[];
   readonly work: Work;
-  /** A sample: the newest changes, as far as the user may read their keys. */
+  /** A sample of the newest changes whose keys the user may read. */
   readonly changes: readonly KeyChange[];
   /** Whether the user may do everything. */
   readonly isRoot: boolean;
@@ -91,7 +95,7 @@ export interface MemberDirectoryEntry {
   readonly clientUrls: readonly string[];
 }
 
-/** Some observed values, from which a mean follows. */
+/** The sum and the number of observed values, from which their mean is computed. */
 export interface Sum {
   readonly total: number;
   readonly count: number;
@@ -101,7 +105,7 @@ export interface Work {
   /** Commands that were applied and not rejected. */
   readonly writes?: number;
   readonly batchCommands: Sum;
-  /** From closing a batch to answering its callers. */
+  /** The time from closing a batch to responding to its callers. */
   readonly latencyMs: Sum;
   readonly syncMs: Sum;
 }
@@ -114,10 +118,10 @@ export interface KeyChange {
 
 export interface ListRequest {
   readonly prefix: string;
-  /** Empty: no folders. */
+  /** The text that ends a folder's name, or "" for a list without folders. */
   readonly separator: string;
   readonly from: string;
-  /** Include deleted keys whose history is not compacted. */
+  /** Whether to include deleted keys whose history is not compacted. */
   readonly withDeleted: boolean;
 }
 
@@ -135,7 +139,7 @@ export type KeyEntry =
 
 export interface KeyRevision {
   readonly revision: number;
-  /** 0 for a deletion. */
+  /** The key's version, or 0 for a deletion. */
   readonly version: number;
   /** A revision that shows this version and is not compacted. */
   readonly readAt: number;
@@ -144,11 +148,11 @@ export interface KeyRevision {
 }
 
 export interface LeaseEntry {
-  /** In decimal. */
+  /** The lease ID in decimal. */
   readonly id: string;
   readonly ttlSec: number;
   readonly keyCount: number;
-  /** Some of them. */
+  /** The lease's keys, or some of them if there are many. */
   readonly keys: readonly string[];
 }
 
@@ -161,7 +165,7 @@ export interface WatcherList {
 
 export interface WatcherEntry {
   readonly keys: Interval;
-  /** The client's; only root sees it. */
+  /** The client's address, which only root sees. */
   readonly address: string | undefined;
   readonly isBehind: boolean;
 }
@@ -182,7 +186,7 @@ export interface Grant {
 export interface ActiveFaults {
   readonly down: readonly Id[];
   readonly paused: readonly Id[];
-  /** Lets `quorlet fault` select members without a quorum. */
+  /** The member list, so that `quorlet fault` can select members without a quorum. */
   readonly members?: readonly {
     readonly id: Id;
     readonly name: string;

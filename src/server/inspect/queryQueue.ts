@@ -1,15 +1,15 @@
-// Lets the lists and searches of all pages take turns with the member's other work. A budget bounds
-// one call, but one frame may hold thousands of calls.
+// Lets the lists and searches of all dashboards take turns with the member's other work. A budget
+// bounds one call, but one frame may hold thousands of calls.
 
 import { type Client, FairQueue } from "../../base/collections/fairQueue.ts";
 import { errTooManyRequests } from "../../base/errors.ts";
 
 /**
- * A page has a few calls open at a time. Beyond this, the heaviest client's newest call is
- * rejected.
+ * A dashboard has only a few calls open at a time. Beyond this limit, the heaviest client's newest
+ * call is rejected.
  */
 export const waitingCallsMax = 1_024;
-/** A request counts as one more call for each this many bytes, so at most 32 MiB wait. */
+/** A request counts as one more call per this many bytes, so at most 32 MiB wait. */
 export const bytesPerCall = 32 << 10;
 
 interface Query {

@@ -1,4 +1,4 @@
-// One moment of a cluster as the page draws it. A live cluster and the simulator both produce it.
+// One moment of a live or simulated cluster, as the dashboard draws it.
 import type { PeerRoute } from "../../member/peer/link.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftRole } from "../../raft/types.ts";
@@ -9,7 +9,7 @@ export type Id = string;
 export interface Scene {
   readonly atMs: number;
   readonly members: readonly SceneMember[];
-  /** Messages sent since the scene before. */
+  /** The messages that were sent since the previous scene. */
   readonly flights: readonly Flight[];
   readonly cuts: readonly Link[];
 }
@@ -17,19 +17,19 @@ export interface Scene {
 export interface SceneMember {
   readonly id: Id;
   readonly name: string;
-  /** "silent": neither the page nor a peer reaches it, for an unknown reason. */
+  /** A member is "silent" if neither the dashboard nor a peer reaches it, for an unknown reason. */
   readonly health: "up" | "paused" | "down" | "silent";
-  /** The last that is known; undefined if the member was never heard. */
+  /** The last known Raft state, or undefined if the member has never reported one. */
   readonly raft: RaftView | undefined;
   readonly routes?: Routes | undefined;
   readonly storage?: StorageView | undefined;
   /** Whether it serves no data, because its history differs. */
   readonly isIsolated?: boolean | undefined;
-  /** Set if the page does not reach the member, but a peer does. */
+  /** This is set if the dashboard does not reach the member, but a peer does. */
   readonly indirect?: { readonly leaderInTerm: number | undefined };
-  /** When the page last received a sample of a member that is not up. */
+  /** When the dashboard last received a sample of a member that is not up. */
   readonly lastSeenAtMs?: number | undefined;
-  /** When a leader was elected, by the page's clock. */
+  /** When a leader was elected, by the browser's clock. */
   readonly electedAtMs?: number | undefined;
 }
 
@@ -86,9 +86,9 @@ export interface Recording {
   readonly steps: readonly Step[];
   /** Steps before the first one that were dropped, since the run was too long. */
   readonly droppedSteps: number;
-  /** Empty for a seed. */
+  /** The chapters of the tour. The run of a seed has none. */
   readonly chapters: readonly Chapter[];
-  /** The promise that the last step broke. */
+  /** The invariant that the last step violated. */
   readonly failure: string | undefined;
 }
 

@@ -1,11 +1,11 @@
-// Keeps other sites away from the page: by the Host name against DNS rebinding, by the origin of
-// WebSockets, and by a content policy. --cors opens none of this.
+// Protects the dashboard from other sites. It checks the Host header against DNS rebinding, checks
+// the origin of WebSockets, and sets a content policy. --cors relaxes none of this.
 import { isIP } from "node:net";
 import type { Fields } from "../gateway/exchange.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
 export interface SiteConfig {
-  /** What all members advertise at the moment. */
+  /** Returns the URLs that the members currently advertise. */
   readonly clientUrls: () => readonly string[];
   /** Names that the owner has listed; `*` admits none here. */
   readonly hostWhitelist: readonly string[];
@@ -13,7 +13,7 @@ export interface SiteConfig {
   readonly addsMembers: boolean;
 }
 
-/** A URL accepts more in a name, such as the semicolon that ends a directive of the policy. */
+/** `URL` accepts more characters in a host, such as the semicolon that ends a policy directive. */
 const plainHost = /^([\w.-]+|\[[\da-f:.]+\])(:\d+)?$/i;
 
 export class SiteRules {
@@ -32,6 +32,7 @@ export class SiteRules {
   siteOf(host: string | undefined, isSecure: boolean): URL | undefined {
     const text = `${isSecure ? "https" : "http"}://${host}`;
     if (!plainHost.test(host ?? "") || !URL.canParse(text)) return undefined;
+
     const site = new URL(text);
     const { hostname } = site;
     const isKnown =
@@ -50,7 +51,7 @@ export class SiteRules {
     return [site, ...this.#origins(site.hostname)].some((url) => url.origin === origin);
   }
 
-  /** Headers for every file of the page. */
+  /** Returns the headers for every file of the dashboard. */
   fields(site: URL): Fields {
     const sockets = new Set(this.#origins(site.hostname).map((url) => this.#socketSource(url)));
     const policy = [
@@ -65,6 +66,7 @@ export class SiteRules {
       "require-trusted-types-for 'script'",
       "trusted-types simulator",
     ];
+
     return [
       ["Content-Security-Policy", policy.join("; ")],
       ["Cross-Origin-Opener-Policy", "same-origin"],
@@ -79,7 +81,8 @@ export class SiteRules {
     // A policy cannot name an IPv6 address, or a host with an underscore.
     const host = /[[_]/.test(hostname) ? "*" : hostname;
     const ports = this.#config.addsMembers ? "*" : port;
-    return `${protocol.replace("http", "ws")}//${host}${ports && `:${ports}`}`;
+    const portSuffix = ports === "" ? "" : `:${ports}`;
+    return `${protocol.replace("http", "ws")}//${host}${portSuffix}`;
   }
 
   #origins(hostname: string): readonly URL[] {

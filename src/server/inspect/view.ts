@@ -1,4 +1,4 @@
-// What one call of the page reads from: this member's applied state, as one user may see it.
+// What one call of the dashboard reads: this member's applied state, as one user may see it.
 
 import type { MemberInternals } from "../../member/internals.ts";
 import type { Access } from "../../state/auth/access.ts";

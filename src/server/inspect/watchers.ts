@@ -9,13 +9,16 @@ export function listWatchers({ hub, access, budget }: QueryContext): WatcherList
   const isRoot = access.root() === undefined;
   const watchers: WatcherEntry[] = [];
   const hasBackup = [...hub.streams].some((stream) => stream.watchers.has(backupWatchId));
+
   for (const stream of hub.streams) {
     const address = isRoot ? stream.sink.client?.address : undefined;
     for (const { span, pace } of stream.watchers.values()) {
       if (budget.isSpent) return { watchers, hasBackup, isComplete: false };
+
       const { from, to } = span.interval;
       budget.onStep(from.length);
       if (guard(span.interval) !== undefined) continue;
+
       watchers.push({ keys: { from, to }, address, isBehind: pace !== Pace.live });
       budget.onItem(from.length + (to?.length ?? 0));
     }
