@@ -12,10 +12,7 @@ import type { LogRotation, LogTarget } from "./outputs.ts";
 
 const megabyte = 1 << 20;
 const dayMs = 86_400_000;
-/**
- * Interval of the check whether the file was moved, for example by logrotate. Then a new one is
- * created.
- */
+/** How often to check whether the file was moved, as by logrotate, and must be created again. */
 export const checkEveryMs = 5_000;
 /** As in etcd: other users must not read the keys in a log. */
 const fileMode = 0o600;
@@ -78,19 +75,21 @@ export class RotatedFile implements AsyncOutput {
   write(bytes: Uint8Array): Promise<number> {
     return this.#inOrder(async () => {
       await this.#switchIfMoved();
+
       const bytesMax = (this.#rotation?.maxsize ?? Number.POSITIVE_INFINITY) * megabyte;
       let fd = await this.#open();
       if (this.#bytes > 0 && this.#bytes + bytes.length > bytesMax) {
         await this.#rotate();
         fd = await this.#open();
       }
+
       const { bytesWritten } = await promisify(fs.write)(fd, bytes);
       this.#bytes += bytesWritten;
       return bytesWritten;
     });
   }
 
-  /** For the last lines of the process. The file is not rotated. */
+  /** Writes the last lines before the process exits, without rotating the file. */
   writeSync(bytes: Uint8Array): number {
     this.#fd ??= fs.openSync(this.#path, appending, fileMode);
     return fs.writeSync(this.#fd, bytes);
@@ -120,8 +119,10 @@ export class RotatedFile implements AsyncOutput {
     // The clock may have been set back.
     if (this.#fd === undefined || Math.abs(nowMs - this.#checkedMs) < checkEveryMs) return;
     this.#checkedMs = nowMs;
+
     const { ino } = await promisify(fs.fstat)(this.#fd);
     if ((await inodeOf(this.#path)) === ino) return;
+
     const moved = this.#fd;
     const isOpen = await this.#openPath().then(
       () => true,
@@ -152,12 +153,14 @@ export class RotatedFile implements AsyncOutput {
     const rotation = this.#rotation;
     if (rotation === undefined) return;
     await this.#close();
+
     const { dir, name, ext } = path.parse(this.#path);
     const asideAt = (ms: number): string =>
       path.join(dir, `${name}-${timeText(new Date(ms), rotation.localtime)}${ext}`);
     let nowMs = Date.now();
     while ((await inodeOf(asideAt(nowMs))) !== undefined) nowMs++;
     await rename(this.#path, asideAt(nowMs));
+
     this.#pruning = this.#pruning.then(() => this.#prune(rotation)).catch(() => undefined);
   }
 
@@ -169,6 +172,7 @@ export class RotatedFile implements AsyncOutput {
     const { dir, name, ext } = path.parse(this.#path);
     const oldestMs = maxage > 0 ? Date.now() - maxage * dayMs : 0;
     const oldest = `${name}-${timeText(new Date(oldestMs), localtime)}`;
+
     // The names sort by time.
     const rotated = (await readdir(dir || "."))
       .filter(
@@ -176,6 +180,7 @@ export class RotatedFile implements AsyncOutput {
       )
       .sort()
       .reverse();
+
     for (const [i, file] of rotated.entries()) {
       const fullPath = path.join(dir, file);
       const isSpare = file < oldest || (maxbackups > 0 && i >= maxbackups);

@@ -1,6 +1,5 @@
-// Writes the lines of all threads to the log's files and streams, in order. The writes run in
-// libuv's thread pool, one at a time, so a hung disk or a stopped terminal blocks one pool thread
-// only.
+// Writes the lines of all threads to the log's files and streams, in order. The writes run one at a
+// time in libuv's thread pool, so a hung disk or a stopped terminal blocks only one thread.
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { type Attempt, type Attempts, attemptSync, lineAttempts } from "../../base/lineWriter.ts";
 import { formatLine, type LogFormat } from "../../base/system.ts";
@@ -39,7 +38,7 @@ export class LogWriter {
     return this.#ports.size;
   }
 
-  /** A feed for one thread. */
+  /** Creates a feed for one thread. */
   feed(): LogFeed {
     const { port1, port2 } = new MessageChannel();
     this.#ports.add(port2);
@@ -74,11 +73,13 @@ export class LogWriter {
     if (this.#writing && this.#step.value) {
       this.#step = this.#attempts.next(this.#step.value.bytes.length);
     }
+
     for (const port of this.#ports) {
       for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) {
         this.#add(next.message);
       }
     }
+
     const endMs = Date.now() + flushMsMax;
     while (!this.#step.done && Date.now() < endMs) {
       this.#step = attemptSync(this.#attempts, this.#step.value);
@@ -88,6 +89,7 @@ export class LogWriter {
   #add(line: string): void {
     this.#lines.push(line);
     if (!this.#step.done) return;
+
     this.#attempts = this.#writeLines();
     this.#step = this.#attempts.next();
     this.#continue();
@@ -114,6 +116,7 @@ export class LogWriter {
 
   #start({ output, bytes }: Attempt<AsyncOutput>): void {
     if (this.#isStopped) return;
+
     const advance = (step: IteratorResult<Attempt<AsyncOutput>, void>): void => {
       this.#step = step;
       this.#writing = undefined;
@@ -139,8 +142,14 @@ class Sink {
 
   *write(line: string, droppedBefore: number): Attempts<AsyncOutput, void> {
     this.#lostLines += droppedBefore;
-    if (this.#lostLines > 0 && (yield* this.#attemptsFor(this.#lossReport()))) this.#lostLines = 0;
-    if (this.#lostLines > 0 || !(yield* this.#attemptsFor(line))) this.#lostLines++;
+    if (this.#lostLines > 0) {
+      const isReported = yield* this.#attemptsFor(this.#lossReport());
+      if (isReported) this.#lostLines = 0;
+    }
+
+    // A line must not overtake the report of earlier losses.
+    const isWritten = this.#lostLines === 0 && (yield* this.#attemptsFor(line));
+    if (!isWritten) this.#lostLines++;
   }
 
   #lossReport(): string {

@@ -4,13 +4,13 @@ import type { LogFormat } from "../../base/system.ts";
 
 /** When to rotate a file. Names and units are those of etcd's --log-rotation-config-json. */
 export interface LogRotation {
-  /** In megabytes. */
+  /** The size at which a file is rotated, in megabytes. */
   readonly maxsize: number;
-  /** Days to keep rotated files; 0: for ever. */
+  /** The number of days to keep rotated files, or 0 for no limit. */
   readonly maxage: number;
-  /** Number of rotated files to keep; 0: all. */
+  /** The number of rotated files to keep, or 0 for all. */
   readonly maxbackups: number;
-  /** Use the machine's local time in file names instead of UTC. */
+  /** Whether file names use the machine's local time instead of UTC. */
   readonly localtime: boolean;
   readonly compress: boolean;
 }
@@ -41,13 +41,14 @@ export const droppedLinesAt = 1;
  */
 export const waitingBytesMax = 4 << 20;
 
-/** Never blocks. */
+/** Returns a function that sends a line to the feed, and never blocks. */
 export function feedWriter({ port, gauge }: LogFeed): (line: string) => void {
   return (line) => {
     if (Atomics.load(gauge, waitingBytesAt) > waitingBytesMax) {
       Atomics.add(gauge, droppedLinesAt, 1);
       return;
     }
+
     Atomics.add(gauge, waitingBytesAt, line.length);
     port.postMessage(line);
   };
