@@ -8,6 +8,7 @@ type Numbers = Pick<MemberNumbers, "conflict" | "historyDifferences" | "stateCom
 
 export function writeAgreement(text: MetricsText, numbers: Numbers): void {
   const comparisons = byMember("peer", numbers.stateComparisons);
+
   text.gauge(
     "quorlet_history_isolated",
     "1 if the member serves no data, because its history differs from that of the cluster.",
@@ -31,6 +32,7 @@ export function writeAgreement(text: MetricsText, numbers: Numbers): void {
     "Present while the history of a peer differs: the lowest log index that is known to differ, or 0 if they differ since a restore.",
     byMember("peer", numbers.historyDifferences).map(([labels, { index }]) => [labels, index]),
   );
+
   text.gauges(
     "quorlet_peer_state_differs",
     "1 if this part of a peer's state differed at the last comparison. Absent before the first.",

@@ -14,7 +14,7 @@ export class PeerCounters {
   sendFailures = 0;
   disconnects = 0;
   wasConnected = false;
-  /** Time of the sent frame whose answer is awaited; negative without one. */
+  /** When the frame that awaits a response was sent, or -1 if there is none. */
   probeSentAtMs = -1;
   readonly roundTripSec = new Histogram(roundTripBoundsSec);
 }
@@ -33,13 +33,15 @@ export class FrameCounts {
 export class CountedLink implements PeerLink {
   readonly #link: PeerLink;
   readonly #clock: Clock;
+
   /**
-   * Only a leader measures: followers answer it at once, while a leader may delay its responses.
+   * Only a leader measures round trips, since followers respond at once but a leader may not.
    */
   isLeader = false;
   readonly peers = new Map<MemberId, PeerCounters>();
   readonly sentFrames = new FrameCounts();
   readonly receivedFrames = new FrameCounts();
+
   readonly separatesLongFrames: boolean;
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
   readonly versionWith?: (peer: MemberId) => number;
@@ -73,11 +75,13 @@ export class CountedLink implements PeerLink {
 
   send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
     const peer = this.peers.get(to) ?? this.#add(to);
-    // A transfer empties the array.
+    // The length is read first, because a transfer to another thread empties the array.
     const { length } = frame;
     const kind = frameKind(frame);
+
     const isSent = this.#link.send(to, frame, isLong);
     if (isSent) this.sentFrames.add(kind);
+
     if (isSent || this.#link.connected(to)) {
       // The connection for long frames may outlast the other.
       peer.wasConnected ||= !isLong;
@@ -94,7 +98,8 @@ export class CountedLink implements PeerLink {
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
     if (!this.#link.sendBulk(to, frame)) return false;
-    (this.peers.get(to) ?? this.#add(to)).sentBytes += frame.length;
+    const peer = this.peers.get(to) ?? this.#add(to);
+    peer.sentBytes += frame.length;
     this.sentFrames.add(frameKind(frame));
     return true;
   }

@@ -14,7 +14,7 @@ export interface DirectoryUsage {
 }
 
 export class DiskUsage {
-  /** Omits a directory whose file system reports no size. */
+  /** The last measurement. It omits a directory whose file system reports no size. */
   latest: readonly DirectoryUsage[] = [];
   readonly #paths: Readonly<Record<DirectoryUsage["directory"], string>>;
   /** At most one measurement runs, so that a hung disk cannot occupy the whole thread pool. */
@@ -52,6 +52,7 @@ export function writeDiskUsage(
 ): void {
   const help = "1 while the member rejects writes because its disk is full.";
   text.gauge("quorlet_disk_full", help, Number(isFull));
+
   for (const [name, field, what] of [
     ["quorlet_disk_size_bytes", "sizeBytes", "Size of"],
     ["quorlet_disk_available_bytes", "availableBytes", "Free space on"],

@@ -16,6 +16,7 @@ export function sharedSettings(
   const { timing, requests, quota, autoCompaction: history, changePolicy, auth } = settings;
   const retention =
     history?.mode === "periodic" ? `${history.periodMs / 1_000}s` : history?.revisions;
+
   return {
     "heartbeat-interval": timing.tickMs * timing.heartbeatTicks,
     "election-timeout": timing.tickMs * timing.electionTicks,
@@ -69,12 +70,13 @@ export function writeExpiringClients(text: MetricsText, clients: readonly Expiri
   );
 }
 
-/** Prometheus reserves the label `instance`. */
+/** The label is named `id`, because Prometheus reserves `instance`. */
 export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]): void {
   const ageSec = (atMs: number): number => (performance.now() - atMs) / 1_000;
   const help = "Time since this member started. Each start has a random ID.";
   const { id, startMs } = ownInstance;
   text.gauge("quorlet_instance_age_seconds", help, ageSec(startMs), { id });
+
   text.gauges(
     "quorlet_peer_handshake_age_seconds",
     "Time since an instance of a peer dialled this member, if recently.",
@@ -91,6 +93,7 @@ export function writeOperations(text: MetricsText, { operations, nowMs }: Member
     shares.push([labels, Math.min(1, one.done / one.total)]);
     if (remainingMs !== undefined) remaining.push([labels, remainingMs / 1_000]);
   }
+
   text.gauges("quorlet_operation_progress_ratio", "Completed share of a long operation.", shares);
   text.gauges(
     "quorlet_operation_remaining_seconds",

@@ -21,6 +21,7 @@ export function writeFeatures(text: MetricsText, checks: GatedChecks | undefined
     ["StopGRPCServiceOnDefrag", "ALPHA", false],
     ["TxnModeWriteWithSharedBuffer", "BETA", true],
   ] as const;
+
   text.gauges(
     "etcd_server_feature_enabled",
     "1 if the member behaves as etcd does with this feature gate. Only InitialCorruptCheck and CompactHashCheck can be switched.",

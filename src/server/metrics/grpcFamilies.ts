@@ -12,6 +12,7 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
       help,
       methods.map((one) => [labelsOf(one), one[field]]),
     );
+
   count("grpc_server_started_total", "RPCs started on the server.", "started");
   const handled = methods.flatMap((one) =>
     statusNames.map(
@@ -20,9 +21,11 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
   );
   const help = "RPCs completed on the server, by status code.";
   text.family("grpc_server_handled_total", "counter", help, handled);
+
   count("grpc_server_msg_received_total", "Messages received from clients.", "received");
   count("grpc_server_msg_sent_total", "Messages sent to clients.", "sent");
   writeStreamFailures(text, stats);
+
   if (!stats.isTimed) return;
   text.family(
     "grpc_server_handling_seconds",
@@ -40,6 +43,7 @@ export function writeClients(text: MetricsText, stats: GrpcStats): void {
     stats.receivedBytes,
   );
   text.counter(`${bytes}_sent_bytes_total`, "Bytes sent to clients.", stats.sentBytes);
+
   const requests = [...stats.clients.values()].map(
     ({ kind, version, calls }): Series => [{ client_api_version: version, type: kind }, calls],
   );
@@ -55,6 +59,7 @@ function writeStreamFailures(text: MetricsText, { methods }: GrpcStats): void {
       if (count > 0) failures.push([{ API: api, Type: type }, count]);
     }
   }
+
   const name = "etcd_network_server_stream_failures_total";
   text.counters(name, "Streams that ended with an error.", failures);
 }

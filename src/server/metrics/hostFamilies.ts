@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { MetricsText } from "./text.ts";
 
-/** Read at startup, since an upgrade replaces the file before the process restarts. */
+/** The release is read at startup, since an upgrade replaces the file before the restart. */
 export const ownRelease = attempt(
   (): string => createRequire(import.meta.url)("quorlet/package.json").version,
 );
@@ -12,6 +12,7 @@ export const ownRelease = attempt(
 export function writeHost(text: MetricsText, peerCertFile: string | undefined): void {
   text.gauge("quorlet_build_info", "Release of Quorlet.", 1, { version: ownRelease ?? "unknown" });
   text.gauge("quorlet_time_seconds", "The member's clock, in Unix time.", Date.now() / 1_000);
+
   const expiry =
     peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);
   if (!expiry) return;

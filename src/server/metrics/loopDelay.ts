@@ -28,6 +28,7 @@ export class LoopDelay {
       const lateNs = this.#sampler.percentile(quantile * 100) - resolutionMs * 1e6;
       text.sample(name, { quantile: `${quantile}` }, Math.max(0, lateNs) / 1e9);
     }
+
     this.#sampler.reset();
     this.#sampler.enable();
     clearTimeout(this.#timer);

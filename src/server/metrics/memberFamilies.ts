@@ -34,10 +34,12 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
     "1 while a snapshot from another member is being installed.",
     receiving.length,
   );
+
   const network = "etcd_network_snapshot";
   for (const [name, label, help, field] of snapshotCounts) {
     text.counters(`${network}_${name}`, help, byMember(label, snapshots[field]));
   }
+
   const directions = [
     ["send", "To", "sent", sendingTo, snapshots.sendSec],
     ["receive", "From", "received", receiving, snapshots.receiveSec],
@@ -53,6 +55,7 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
     const name = `${network}_${verb}_total_duration_seconds`;
     text.histograms(name, `Seconds to ${verb} a snapshot.`, byMember(label, durations));
   }
+
   const backend = "etcd_disk_backend_snapshot_duration_seconds";
   text.histogram(
     backend,

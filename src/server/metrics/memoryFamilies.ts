@@ -12,13 +12,15 @@ export function writeMemory(
 ): void {
   const help = "The memory that this member may use, and what determines it.";
   text.gauge("quorlet_memory_budget_bytes", help, budget.bytes, { source: budget.source });
-  const shares: readonly Share[] = [
+
+  const shares: Share[] = [
     ["index", memory.indexBytes, memoryLimits.indexBytes],
     ["watchers", memory.watcherBytes, memoryLimits.watcherBytes],
     ["queued_writes", memory.queuedWriteBytes, memoryLimits.queuedWriteBytes],
     ["unwritten_rows", memory.storeBacklogBytes, memoryLimits.storeBacklogBytes],
-    ...(clients === undefined ? [] : sharesOf(clients)),
   ];
+  if (clients !== undefined) shares.push(...sharesOf(clients));
+
   const used = shares.map(([share, bytes]): Series => [{ share }, bytes]);
   text.gauges("quorlet_memory_used_bytes", "Use of each account of the memory budget.", used);
   text.gauges(
@@ -26,6 +28,7 @@ export function writeMemory(
     "Present limit of each account of the memory budget.",
     shares.map(([share, , bytes]) => [{ share }, bytes]),
   );
+
   text.gauge(
     "quorlet_memory_response_wait_seconds",
     "For how long a client has waited for the memory of other clients' unread responses.",

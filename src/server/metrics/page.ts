@@ -54,6 +54,7 @@ export interface MetricsSources {
   readonly link: CountedLink;
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
+
   readonly settings: ServerSettings;
   readonly peerInstances: () => readonly PeerInstance[];
   readonly clientMemory?: ClientMemory;
@@ -84,6 +85,7 @@ export class MetricsPage {
   render(): string {
     const text = new MetricsText();
     const numbers = this.#sources.numbers();
+
     writeServer(text, numbers, this.#sources);
     writeDisk(text, numbers, this.#sources.disk);
     writeDiskUsage(text, this.#sources.diskUsage?.() ?? [], numbers.status.isDiskFull === true);
@@ -93,6 +95,7 @@ export class MetricsPage {
     writeFeatures(text, this.#sources.settings.dataChecks);
     writeSettings(text, this.#sources.settings, numbers);
     writeInstances(text, this.#sources.peerInstances());
+
     writeLeases(text, numbers);
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);
@@ -108,11 +111,13 @@ export class MetricsPage {
         1,
       );
     }
+
     writeQuotas(text, numbers);
     writeExpiringClients(text, this.#sources.expiringClients?.() ?? []);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);
+
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
     writeFrames(text, this.#sources.link);
@@ -124,6 +129,7 @@ export class MetricsPage {
       "Frames from peers that could not be decoded.",
       byMember("From", numbers.counters.badFrames),
     );
+
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
     writeQuorletFamilies(text, numbers);
@@ -131,6 +137,7 @@ export class MetricsPage {
     this.#loop.write(text);
     writeProcess(text, readProcess());
     this.#runtime.write(text);
+
     this.#scrapes++;
     // `doctor` recognizes a complete page by this metric, so it stays at the end.
     const scrapes: Series[] = [[{ code: "200" }, this.#scrapes]];
@@ -161,6 +168,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Changes of leader that the member has seen.",
     counters.leaderChanges,
   );
+
   text.gauge(
     `${server}_proposals_committed_total`,
     "Index of the last committed entry.",
@@ -177,6 +185,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Proposals that failed or timed out.",
     numbers.failedCommands,
   );
+
   text.counter(
     `${server}_read_indexes_failed_total`,
     "Linearizable reads that failed or timed out.",
@@ -192,6 +201,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Times that applying entries took longer than --warning-apply-duration.",
     counters.slowApplies,
   );
+
   text.gauge("etcd_debugging_auth_revision", "Revision of users and roles.", numbers.authRevision);
   // With -1 for none, etcd's alert rule about growth would fire at any size.
   text.gauge(
@@ -199,9 +209,11 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
     "Quota of the store in bytes; +Inf for none.",
     numbers.quota.bytes,
   );
+
   text.counter(`${server}_health_success`, "Successful /health checks.", sources.health.successes);
   text.counter(`${server}_health_failures`, "Failed /health checks.", sources.health.failures);
   writeChecks(text, sources.health);
+
   const { etcdVersion, id } = sources;
   const version = { server_version: etcdVersion };
   text.gauge(`${server}_version`, "Version that the server reports.", 1, version);
@@ -219,6 +231,7 @@ function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
     runs.push([{ name, type, status: "success" }, successes]);
     runs.push([{ name, type, status: "error" }, errors]);
   }
+
   text.gauges("etcd_server_healthcheck", "Result of the last run of each health check.", results);
   text.counters("etcd_server_healthchecks_total", "Runs of each health check, by result.", runs);
 }
@@ -232,6 +245,7 @@ function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCou
     disk.writeSec,
   );
   text.gauge(`${name}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
+
   for (const commit of [
     `${name}_backend_commit_duration_seconds`,
     "etcd_debugging_disk_backend_commit_write_duration_seconds",
@@ -252,6 +266,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   text.gauge(`${mvcc}_db_total_size_in_bytes`, "Size of the store in bytes.", status.dbSizeBytes);
   const inUse = `${mvcc}_db_total_size_in_use_in_bytes`;
   text.gauge(inUse, "Size of the store in bytes without its free pages.", status.dbSizeInUseBytes);
+
   const debugging = "etcd_debugging_mvcc";
   text.gauge(`${debugging}_keys_total`, "Keys at the current revision.", numbers.keys);
   text.gauge(`${debugging}_current_revision`, "Current revision.", status.revision);
@@ -261,6 +276,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
     "Bytes of all keys and values that were put.",
     store.putBytes,
   );
+
   text.gauge(`${debugging}_watch_stream_total`, "Open watch streams.", watch.streams);
   text.gauge(`${debugging}_watcher_total`, "Watchers.", watch.watchers);
   text.gauge(
@@ -271,6 +287,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   text.counter(`${debugging}_events_total`, "Events sent to watchers.", watch.events);
   const pending = "Events waiting to be sent.";
   text.gauge(`${debugging}_pending_events_total`, pending, watch.pendingEvents);
+
   text.histogram(
     `${debugging}_index_compaction_pause_duration_milliseconds`,
     "Milliseconds of each step of a compaction.",
@@ -291,6 +308,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   const agoMs = numbers.nowMs - counters.lastCompactionMs;
   const lastSec = counters.lastCompactionMs < 0 ? 0 : (Date.now() - agoMs) / 1000;
   text.gauge(`${compaction}_last`, "Unix time at which the last compaction ended.", lastSec);
+
   text.histogram(
     "etcd_mvcc_hash_rev_duration_seconds",
     "Seconds to hash the key space.",
@@ -298,7 +316,7 @@ function writeStore(text: MetricsText, numbers: MemberNumbers): void {
   );
 }
 
-/** As etcd 3.6: alarms that are off are not there. */
+/** As in etcd 3.6, an inactive alarm has no series. */
 function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarms"]>): void {
   const series = alarms.map(
     ({ memberId, kind }): Series => [
@@ -317,6 +335,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
       { Local: id.toString(16), Remote: peer.toString(16) },
       of(counters, peer),
     ]);
+
   const network = "etcd_network";
   const active = links((_, peer) => Number(link.connected(peer)));
   text.gauges(`${network}_active_peers`, "1 for each peer that is connected.", active);
@@ -328,6 +347,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
     "Connections to peers that were lost.",
     lost,
   );
+
   const rows = [
     ["peer_sent_bytes_total", "To", "Bytes sent to peers.", "sentBytes"],
     ["peer_received_bytes_total", "From", "Bytes received from peers.", "receivedBytes"],
@@ -337,6 +357,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
     const series = byMember(label, link.peers).map(([labels, one]): Series => [labels, one[field]]);
     text.counters(`${network}_${name}`, help, series);
   }
+
   text.histograms(
     `${network}_peer_round_trip_time_seconds`,
     "Round-trip time from the leader to each peer in seconds.",
@@ -364,6 +385,7 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     numbers.slowedClients.map(({ reason, client }) => [{ reason, client }, 1]),
   );
   text.gauge("quorlet_pending_reads", "Pending linearizable reads.", numbers.pendingReads);
+
   text.gauge(
     "quorlet_unflushed_bytes",
     "Bytes that are applied and not yet in the store.",
@@ -374,6 +396,7 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Time for which committed entries waited, because the backlog of the store was full.",
     numbers.pausedSec,
   );
+
   const { cold, waits, preloadedBytes } = numbers.coldReads;
   text.gauge(
     "quorlet_store_cold",
@@ -390,6 +413,7 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Bytes read to bring a cold store that fits in memory into the page cache.",
     preloadedBytes,
   );
+
   text.gauge(
     "quorlet_quota_used_bytes",
     "Bytes counted against the quota: used pages of the store plus pending writes.",
@@ -400,6 +424,7 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Seconds until the quota is reached, estimated from the growth in the last 15 minutes.",
     numbers.quota.secondsLeft,
   );
+
   text.gauge(
     "quorlet_watch_behind",
     "Watchers that have not caught up with the current revision.",

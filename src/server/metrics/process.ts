@@ -12,7 +12,7 @@ export interface ProcessNumbers {
   readonly startSec: number;
   readonly openFds: number;
   readonly maxFds: number;
-  /** -1 without a limit. */
+  /** The limit of virtual memory, or -1 if there is none. */
   readonly virtualBytesMax: number;
   /** Bytes on all interfaces of the host or container. */
   readonly networkIn: number;
@@ -22,13 +22,14 @@ export interface ProcessNumbers {
 export function readProcess(): ProcessNumbers | undefined {
   try {
     const stat = readFileSync("/proc/self/stat", "latin1");
-    // The name in brackets may contain any character.
+    // The process's name, in parentheses, may contain any character.
     const fields = stat
       .slice(stat.lastIndexOf(")") + 2)
       .split(" ")
       .map(Number);
     const [userTicks = 0, systemTicks = 0] = fields.slice(11);
     const [startTicks = 0, virtualBytes = 0] = fields.slice(19);
+
     return {
       cpuSec: (userTicks + systemTicks) / ticksPerSec,
       virtualBytes,
@@ -49,6 +50,7 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
     text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", residentBytes);
   }
   if (numbers === undefined) return;
+
   const { cpuSec, virtualBytes, startSec, openFds, maxFds: fdsMax } = numbers;
   text.counter(
     "process_cpu_seconds_total",
@@ -62,6 +64,7 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
     "Limit of virtual memory in bytes; -1 if there is none.",
     numbers.virtualBytesMax,
   );
+
   const network = "process_network";
   text.counter(
     `${network}_receive_bytes_total`,
@@ -73,6 +76,7 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
     "Bytes sent on all network interfaces.",
     numbers.networkOut,
   );
+
   text.gauge("process_start_time_seconds", "Unix time at which the process started.", startSec);
   text.gauge("process_open_fds", "Open file descriptors.", openFds);
   text.gauge("process_max_fds", "Limit of open file descriptors.", fdsMax);

@@ -26,11 +26,13 @@ export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
     "Compactions that this member has started because the store or a prefix was near its quota.",
     numbers.counters.earlyCompactions,
   );
+
   const flood = numbers.leaseFlood();
   if (flood !== undefined) {
     const help = "Leases of the client that has most, while space for leases is short.";
     text.gauge("quorlet_client_leases", help, flood.count, { client: flood.client });
   }
+
   const quotas = numbers.prefixQuotas();
   for (const [field, suffix, help] of families) {
     const known = quotas.filter((quota) => quota[field] > 0 || suffix.startsWith("used"));

@@ -47,6 +47,7 @@ export function writeRequests(text: MetricsText, { counters: { requests } }: Mem
     "Seconds to read a range outside a transaction, or a part of a stream.",
     bySuccess({}, requests.rangeReads),
   );
+
   const request = "etcd_server_request_duration_seconds";
   const help =
     "Request latency in seconds; all writes of a batch are timed from the first. Changes to users and roles have the type Auth.";
@@ -55,6 +56,7 @@ export function writeRequests(text: MetricsText, { counters: { requests } }: Mem
     ...bySuccess({ type: "ReadonlyTxn" }, requests.readOnlyTxns),
     ...[...requests.commands].flatMap(([kind, one]) => bySuccess({ type: nameOf(kind) }, one)),
   ]);
+
   const { turn, event, control, progress } = requests.watchSec;
   const sends = [
     ["watch_stream_duration", "the events of a turn to all watchers", turn],

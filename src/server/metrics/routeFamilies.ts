@@ -15,6 +15,7 @@ export function writeRoutes(text: MetricsText, link: PeerLink, peers: readonly M
     }
     if (route?.roundTripMs !== undefined) trips.push([{ peer }, route.roundTripMs / 1000]);
   }
+
   const stateHelp = "1 for the current state of the link to each peer.";
   text.family("quorlet_peer_link_state", "gauge", stateHelp, states);
   const tripHelp = "Latest round-trip time to each peer in another process.";

@@ -31,9 +31,11 @@ export class Runtime {
     const help = "The runtime: Node, not Go.";
     text.gauge("go_info", help, 1, { version });
     text.gauge("etcd_server_go_version", help, 1, { server_go_version: version });
+
     const active = process.getActiveResourcesInfo().length;
     text.gauge("go_goroutines", "Handles and requests that keep the event loop alive.", active);
     text.gauge("go_threads", "Threads of the process.", threadCount());
+
     const memory: readonly (readonly [name: string, bytes: number])[] = [
       ["alloc", heap.used_heap_size + heap.external_memory],
       ["heap_alloc", heap.used_heap_size],
@@ -46,6 +48,7 @@ export class Runtime {
     for (const [name, bytes] of memory) {
       text.gauge(`go_memstats_${name}_bytes`, "Bytes of memory in this member's thread.", bytes);
     }
+
     text.gauge(
       "go_memstats_last_gc_time_seconds",
       "Unix time of the last garbage collection.",

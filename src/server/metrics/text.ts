@@ -89,7 +89,7 @@ function escaped(value: string): string {
   return value.replace(/[\\"\n]/g, (char) => (char === "\n" ? "\\n" : `\\${char}`));
 }
 
-// Formats floats as Go does: with an exponent from 21 digits on, which has a sign and two digits.
+/** Formats large numbers as Go does: from a million on, with a signed two-digit exponent. */
 function numberText(value: number): string {
   if (value === Number.POSITIVE_INFINITY) return "+Inf";
   if (value >= 1e6 && value < 1e21) return exponentText(value);
