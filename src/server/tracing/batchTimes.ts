@@ -8,7 +8,7 @@ import { batchOrigin } from "../../state/apply/command.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import { replaceMethod } from "./replaceMethod.ts";
 
-/** Far more than a member has in progress. */
+/** This is far more batches than a member has in progress. */
 const timedBatchesMax = 256;
 
 export interface BatchTime {
@@ -23,13 +23,14 @@ export interface BatchTime {
 }
 
 export class BatchTimes implements MemberObserver {
-  /** Of the last batch that was closed. */
+  /** The sequence number of the last batch that was closed. */
   lastSequence = 0;
   /** The batch whose callers are being answered. */
   answering: BatchTime | undefined = undefined;
+
   readonly #clock: Clock;
   readonly #self: { readonly id: MemberId; readonly incarnation: number };
-  /** By sequence number modulo the limit. */
+  /** The recent batches, indexed by sequence number modulo `timedBatchesMax`. */
   readonly #batches: BatchTime[] = [];
   #applyMs = 0;
 
@@ -43,11 +44,12 @@ export class BatchTimes implements MemberObserver {
     return batch?.sequence === sequence ? batch : undefined;
   }
 
-  /** @returns a function that ends it. */
+  /** Times the saves of the log until the returned function is called. */
   timeSaves(log: Pick<RaftLog, "save">): () => void {
     return replaceMethod(log, "save", (save) => (write, mustSync, done) => {
       const batches = write.entries.flatMap((entry) => this.#batchOf(entry) ?? []);
       if (batches.length === 0) return save(write, mustSync, done);
+
       const onSynced = (): void => {
         for (const batch of batches) batch.syncedMs = this.#clock.nowMs();
       };

@@ -6,7 +6,7 @@ import type { Log } from "../../base/ports.ts";
 import { workerFile } from "../../base/workerFile.ts";
 import type { ExporterData, FromExporter, ToExporter, TraceRecord } from "./traceRecord.ts";
 
-/** Most records that the thread has not received yet. Above this, requests are not traced. */
+/** The limit of records that the thread has not received yet. Further requests are not traced. */
 export const pendingRecordsMax = 4_096;
 const postIntervalMs = 50;
 /** Longest delay of a shutdown for exporting the last spans. */
@@ -24,6 +24,7 @@ export class ExporterThread {
   constructor(data: ExporterData, log: Log, file = workerFile("traceExporter")) {
     this.#log = log;
     this.#url = data.url;
+
     try {
       this.#worker = new Worker(file, { name: "tracing", execArgv: [], workerData: data });
       this.#worker.on("message", (message: FromExporter) => this.#onMessage(message));
@@ -42,7 +43,8 @@ export class ExporterThread {
   add(record: TraceRecord): void {
     if (!this.hasCapacity) return;
     this.#pendingCount++;
-    if (this.#records.push(record) === 1) setTimeout(() => this.#postRecords(), postIntervalMs);
+    this.#records.push(record);
+    if (this.#records.length === 1) setTimeout(() => this.#postRecords(), postIntervalMs);
   }
 
   async close(): Promise<void> {
@@ -51,9 +53,13 @@ export class ExporterThread {
       this.#post({ kind: "flush" });
       await new Promise<void>((resolve) => {
         const timer = setTimeout(resolve, flushMsMax);
-        this.#onFlushed = () => resolve(clearTimeout(timer));
+        this.#onFlushed = () => {
+          clearTimeout(timer);
+          resolve();
+        };
       });
     }
+
     void this.#worker?.terminate();
     this.#worker = undefined;
   }
@@ -77,6 +83,7 @@ export class ExporterThread {
   #onExported(error: string | undefined): void {
     if (this.#isFailing === (error !== undefined)) return;
     this.#isFailing = error !== undefined;
+
     const collector = this.#url;
     if (error === undefined) this.#log.info("exporting traces again", { collector });
     else this.#log.warn("failed to export traces; dropping them", { collector, error });

@@ -52,6 +52,7 @@ export function openExporter(
   const provider = providerOf(data, (error) => post({ kind: "exported", error }));
   const tracer = provider.getTracer("quorlet");
   const onFlushed = (): void => post({ kind: "flushed" });
+
   return (message) => {
     if (message.kind === "flush") {
       provider.forceFlush().then(onFlushed, onFlushed);
@@ -75,6 +76,7 @@ function providerOf(
       }),
     shutdown: () => otlp.shutdown(),
   };
+
   const own = resourceFromAttributes({
     "service.name": serviceName,
     "service.instance.id": instanceId,
@@ -100,6 +102,7 @@ function addSpans(tracer: Tracer, record: TraceRecord): void {
   const { path, parent, error } = record;
   const start = millisToHrTime(record.startMs);
   const after = (ms: number): HrTime => addHrTimes(start, millisToHrTime(ms));
+
   const caller =
     parent &&
     trace.setSpanContext(ROOT_CONTEXT, {
@@ -110,10 +113,12 @@ function addSpans(tracer: Tracer, record: TraceRecord): void {
     });
   const options = { kind: SpanKind.SERVER, startTime: start, attributes: attributesOf(record) };
   const span = tracer.startSpan(path.slice(1), options, caller ?? ROOT_CONTEXT);
+
   const context = trace.setSpan(ROOT_CONTEXT, span);
   for (const { name, fromMs, toMs } of record.phases) {
     tracer.startSpan(name, { startTime: after(fromMs) }, context).end(after(toMs));
   }
+
   if (error !== undefined && serverErrors.has(error.code)) {
     span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
   }

@@ -1,4 +1,4 @@
-// Observes a method of one object, so that its class needs no code for that while nobody asks.
+// Wraps a method of one object, so that its class needs no hooks and pays nothing otherwise.
 
 type Method<Args extends unknown[], Result> = (...args: Args) => Result;
 
@@ -16,6 +16,7 @@ export function replaceMethod<Name extends string, Args extends unknown[], Resul
   let current = wrap(bound);
   const replacement: Method<Args, Result> = (...args) => current(...args);
   object[name] = replacement;
+
   return () => {
     // A later replacement, such as an injected fault, still calls this one.
     current = bound;

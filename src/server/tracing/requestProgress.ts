@@ -14,6 +14,7 @@ export abstract class RequestProgress implements CallTrace {
   protected readMs: number | undefined;
   /** When it left the queue of the write window, if it was in it. */
   protected admittedMs: number | undefined;
+
   readonly #clock: Clock;
   readonly #batches: BatchTimes;
   /** The batch that was open when the request arrived. */

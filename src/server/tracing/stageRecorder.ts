@@ -71,6 +71,7 @@ export class StageRecorder implements CallTracer {
   begin(call: CallMetadata): CallTrace | undefined {
     const batches = this.#observation?.batches;
     if (batches === undefined) return undefined;
+
     const mark = call.metadata(markHeader);
     for (const recording of this.#recordings) {
       const id = recording.isFull ? undefined : idOf(mark, recording);
@@ -85,12 +86,14 @@ export class StageRecorder implements CallTracer {
     const { member, incarnation, observers } = this.#parts;
     const { internals } = member;
     const batches = new BatchTimes(observers.clock, { id: member.id, incarnation });
+
     const collections = new PerformanceObserver((list) => {
       for (const { startTime, duration } of list.getEntries()) {
         this.#onActivity("collection", duration, performance.now() - startTime);
       }
     });
     collections.observe({ entryTypes: ["gc"] });
+
     const { storeFlushSec } = internals.numbers().counters;
     const stops = [
       batches.timeSaves(internals.raftLog),
@@ -102,6 +105,7 @@ export class StageRecorder implements CallTracer {
       }),
       () => collections.disconnect(),
     ];
+
     return {
       batches,
       stop: () => {
@@ -127,6 +131,7 @@ function idOf(mark: string | undefined, recording: Recording): number | undefine
     const draw = samplesPerMillion > 0 ? Math.floor(Math.random() * 1e6) : 0;
     return draw < samplesPerMillion ? draw : undefined;
   }
+
   if (!mark.startsWith(`${name}.`)) return undefined;
   const id = Number(mark.slice(name.length + 1));
   return Number.isSafeInteger(id) ? id : undefined;
@@ -145,6 +150,7 @@ class RecordedRequest extends RequestProgress {
   onRequest(request: EndedRequest): void {
     const { startMs, endMs, error, isLoad } = request;
     if (error !== undefined || !isLoad || this.#recording.isFull) return;
+
     const stages: Partial<Record<MemberStage, number>> = {};
     for (const { name, fromMs, toMs } of phasesOf(this.#stepsOf(request), request)) {
       stages[name] = rounded(toMs - fromMs);
@@ -161,6 +167,7 @@ class RecordedRequest extends RequestProgress {
         ["read", undefined],
       ];
     }
+
     const batch = this.batch();
     if (batch?.applyMs === undefined) return [];
     const { closedMs, saveMs, syncedMs, applyMs, appliedMs } = batch;
@@ -177,5 +184,5 @@ class RecordedRequest extends RequestProgress {
   }
 }
 
-/** To microseconds, which halves the size of a report. */
+/** Rounds to microseconds, which halves the size of a report. */
 const rounded = (ms: number): number => Math.round(1000 * ms) / 1000;

@@ -60,8 +60,10 @@ export class StageStreams {
       call.fail(errTooManyRequests);
       return noopStreamHandler;
     }
+
     let recording: Recording | undefined;
     let idleTimer: NodeJS.Timeout | undefined;
+
     /** @returns whether the stream was open. */
     const release = (): boolean => {
       clearTimeout(idleTimer);
@@ -75,6 +77,7 @@ export class StageStreams {
       clearTimeout(idleTimer);
       idleTimer = setTimeout(fail, stageIdleMsMax, errIdle).unref();
     };
+
     const respond = (message: Uint8Array): void => {
       if (call.backlogBytes > backlogBytesMax) throw errTooManyRequests;
       const request = new JsonRequest(message);
@@ -82,9 +85,11 @@ export class StageStreams {
       recording ??= new Recording(request.pattern("recording"));
       recording.samplesPerMillion = samplesPerMillion;
       this.#recorder.add(recording);
+
       awaitRequest();
       call.write(utf8Bytes(JSON.stringify(takeReport(recording, this.#parts))));
     };
+
     this.#streams.add(fail);
     awaitRequest();
     return {
@@ -114,6 +119,7 @@ function takeReport(recording: Recording, parts: StageParts): StagesReport {
       : [];
   });
   const roundTripMs = quorumRoundTripMs(peers, members.filter((one) => !one.isLearner).length);
+
   return {
     id: member.id.toString(16),
     name,

@@ -9,6 +9,7 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
   const stat = read("/proc/thread-self/stat");
   const majorFaults = numbersOf(stat.slice(stat.lastIndexOf(")") + 1))[9];
   const [, diskReadBytes] = /^read_bytes: (\d+)/m.exec(read("/proc/self/io")) ?? [];
+
   return {
     activeMs: performance.eventLoopUtilization().active,
     ...(cpuNs !== undefined && { cpuMs: cpuNs / 1e6 }),
@@ -20,7 +21,8 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
 }
 
 /**
- * Of the nearest control group that has a CPU limit. In a container, that is the root of the mount.
+ * Reads the throttling of the nearest control group that has a CPU limit. In a container, that is
+ * the root of the mount.
  */
 function throttlingOf(
   read: (path: string) => string,
@@ -30,6 +32,7 @@ function throttlingOf(
   const [, version2] = /^0::(.*)$/m.exec(groups) ?? [];
   const root = version1 === undefined ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu";
   const names = (version1 ?? version2 ?? "").split("/").filter(Boolean);
+
   for (let depth = names.length; depth >= 0; depth--) {
     const stat = read([root, ...names.slice(0, depth), "cpu.stat"].join("/"));
     const [, periods, throttled] = /^nr_periods ([1-9]\d*)\nnr_throttled (\d+)/m.exec(stat) ?? [];

@@ -4,14 +4,14 @@ export interface TracingSettings {
   /** `http://host:port` or `https://host:port` of an OTLP/gRPC receiver. */
   readonly url: string;
   readonly serviceName: string;
-  /** Empty for the member's name. */
+  /** The instance ID, or "" to use the member's name. */
   readonly instanceId: string;
-  /** Of the requests that carry no `traceparent`. */
+  /** The sampling rate for requests that carry no `traceparent`. */
   readonly samplesPerMillion: number;
 }
 
 export interface ExporterData extends TracingSettings {
-  /** In hexadecimal. */
+  /** The member's ID in hexadecimal. */
   readonly memberId: string;
 }
 
@@ -33,7 +33,7 @@ export interface Phase {
 export interface TraceRecord {
   readonly path: string;
   readonly parent: TraceParent | undefined;
-  /** Since the Unix epoch. */
+  /** The start, in milliseconds since the Unix epoch. */
   readonly startMs: number;
   readonly durationMs: number;
   readonly phases: readonly Phase[];
@@ -50,6 +50,6 @@ export type ToExporter =
 
 export type FromExporter =
   | { readonly kind: "received"; readonly count: number }
-  /** After each export; `error` is undefined if it succeeded. */
+  /** Follows each export. `error` is undefined if it succeeded. */
   | { readonly kind: "exported"; readonly error: string | undefined }
   | { readonly kind: "flushed" };

@@ -36,14 +36,17 @@ export class Tracer implements CallTracer {
   begin(call: CallMetadata): CallTrace | undefined {
     const { samplesPerMillion, exporter } = this.#parts;
     if (!exporter.hasCapacity) return undefined;
+
     const header = call.metadata("traceparent");
     const match = header === undefined ? null : traceParentFormat.exec(header);
     if (match === null) {
       const isSampled = Math.random() * 1e6 < samplesPerMillion;
       return isSampled ? new RequestTrace(this.#parts, undefined) : undefined;
     }
+
     const [, traceId = "", spanId = "", flags = ""] = match;
     if ((Number.parseInt(flags, 16) & sampledFlag) === 0) return undefined;
+
     const state = call.metadata("tracestate");
     const traceState = (state?.length ?? 0) <= traceStateBytesMax ? state : undefined;
     return new RequestTrace(this.#parts, { traceId, spanId, traceState });
@@ -89,6 +92,7 @@ class RequestTrace extends RequestProgress {
 
 function writeSteps(batch: BatchTime | undefined): Steps<Phase["name"]> {
   if (batch === undefined) return [];
+
   const { closedMs, saveMs, syncedMs, applyMs } = batch;
   return [
     ["queue", closedMs],
@@ -100,7 +104,7 @@ function writeSteps(batch: BatchTime | undefined): Steps<Phase["name"]> {
   ];
 }
 
-/** More precise than `Date.now`, which takes over if the system's time was set since the start. */
+/** Returns a more precise `Date.now()`, unless the system's time has been set since the start. */
 function epochMs(): number {
   const preciseMs = performance.timeOrigin + performance.now();
   const wallMs = Date.now();

@@ -26,9 +26,11 @@ export function startTracing(
   const batches = new BatchTimes(clock, { id: member.id, incarnation });
   batches.timeSaves(member.internals.raftLog);
   member.internals.observe(batches);
+
   const identity = { instanceId: settings.instanceId || name, memberId: member.id.toString(16) };
   const exporter = new ExporterThread({ ...settings, ...identity }, log);
   observers.trace(new Tracer({ samplesPerMillion, clock, batches, exporter }));
+
   log.info("distributed tracing enabled", { collector: url, "sampling-rate": samplesPerMillion });
   return () => exporter.close();
 }
