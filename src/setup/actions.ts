@@ -8,7 +8,7 @@ import { shellWord } from "../base/text/shellWord.ts";
 import { pkiName } from "../storage/directory/dataDir.ts";
 import type { Phase } from "./phase.ts";
 
-/** @returns the message for a data directory. */
+/** Builds the message with which a command rejects a data directory. */
 type Rejection = (dataDir: string) => string;
 
 const keysIn = (dataDir: string): string => path.join(dataDir, pkiName);
@@ -93,7 +93,9 @@ const actions = {
     keysLost: "adopt",
     removed: "joinOrCreate",
   },
-  /** The server, if `isSecured` recognizes the directory. Others use etcd's flags. */
+  /**
+   * The server uses this row if `isSecured` recognizes the directory, and otherwise etcd's flags.
+   */
   serve: {
     empty: unfinished,
     creating: "firstStart",

@@ -43,10 +43,12 @@ export function bundleSource(origin: BundleOrigin): BundleSource {
 
 function readerOf(origin: BundleOrigin): () => Promise<Json> {
   if ("dataDir" in origin) return () => exportBundle(new LocalMember(origin.dataDir));
+
   const address = parseAddress(origin.address);
   if (address === undefined) {
     throw new StartError(`the address of autojoin must be HOST:PORT; received ${origin.address}`);
   }
+
   const coordination = new Coordination(origin.secretFile, address.port);
   coordination.readKey();
   return () => coordination.ask(address.host, "authorities");
@@ -64,7 +66,8 @@ export async function exportBundle(local: LocalMember): Promise<Json> {
  * `install` writes the latest CAs of a cluster and all of its revocations, including those in `pki`
  * itself. Repeating it repairs an interruption.
  *
- * @param stored oldest first. The first one selects the cluster; those of others are ignored.
+ * @param stored the bundles, oldest first. The first one selects the cluster, and the bundles of
+ *   other clusters are ignored.
  */
 export function prepareInstallation(
   pki: PkiDirectory,
@@ -72,12 +75,14 @@ export function prepareInstallation(
 ): { readonly peerAuthority: CertificatePair; install(): Promise<void> } | undefined {
   const [first, ...later] = stored.map(decode);
   if (first === undefined) return undefined;
+
   const own = pki.hasAuthorities ? [bundleIn(pki)] : [];
   if (!own.every((one) => isSameCluster(first, one))) {
     throw new StartError(
       `${pki.path} holds the keys of a different cluster than the backup: use an empty data directory`,
     );
   }
+
   const { authorities, trust } = [...later, ...own]
     .filter((one) => isSameCluster(first, one))
     .reduce((merged, one) => merge(one, merged), first);
@@ -120,6 +125,7 @@ function checkBundle({ format, authorities, trust }: Json): Bundle {
     if (typeof cert === "string" && typeof key === "string") return { cert, key };
     throw error;
   };
+
   if (format !== 1 || !isTrustState(trust)) throw error;
   return { authorities: { "peer-ca": pairOf("peer-ca"), "client-ca": pairOf("client-ca") }, trust };
 }

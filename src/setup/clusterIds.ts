@@ -4,7 +4,7 @@ import type { Json } from "../server/enrollment/protocol.ts";
 /** Both are hexadecimal. A copy of a data directory has the same IDs as its original. */
 export interface ClusterIds {
   readonly clusterId: string;
-  /** Unknown until a member of release 0.5.0 or later has had a quorum. */
+  /** The history ID is unknown until a member of release 0.5.0 or later has had a quorum. */
   readonly historyId?: string | undefined;
 }
 
@@ -15,7 +15,8 @@ export const idsIn = ({ clusterId, historyId }: Json): ClusterIds => ({
 });
 
 export const idsText = ({ clusterId, historyId }: ClusterIds): string =>
-  `cluster ${clusterId}${historyId ? ` with history ${historyId}` : ""}`;
+  historyId ? `cluster ${clusterId} with history ${historyId}` : `cluster ${clusterId}`;
 
+/** An unknown history ID matches any other. */
 export const differ = (a: ClusterIds, b: ClusterIds): boolean =>
   a.clusterId !== b.clusterId || (a.historyId ?? b.historyId) !== (b.historyId ?? a.historyId);

@@ -28,7 +28,7 @@ export interface Credentials {
 
 const parts = ["ca", "key", "cert"] as const;
 const currentName = ".current";
-/** The endpoints as Quorlet last listed them; empty if the user has chosen them. */
+/** This file has the endpoints that Quorlet last listed, and is empty if the user chose them. */
 const membersName = ".members";
 const reloadedName = ".reloaded";
 const versionPrefix = ".version-";
@@ -67,6 +67,7 @@ export class CredentialFiles {
    */
   async saveEndpoints(members: string): Promise<boolean> {
     if (members === "") return true;
+
     const listed = this.endpoints;
     const recorded = await this.#recordedMembers();
     // A directory of an earlier release has no record, and neither has a copy of its visible files.
@@ -75,6 +76,7 @@ export class CredentialFiles {
         ? listed.split(",").every((url) => members.split(",").includes(url))
         : recorded === listed || (recorded !== "" && listed === members);
     if (listed !== "" && !isGenerated) return false;
+
     if (listed !== members) await this.#writeNote("endpoints", members);
     if (recorded !== members) await this.#recordMembers(members);
     return true;
@@ -96,7 +98,7 @@ export class CredentialFiles {
     return text.then(parseEndpoints, () => undefined);
   }
 
-  /** Everyone may read it, because `chown DIR/*` omits it. */
+  /** Everyone may read the record, because `chown DIR/*` skips hidden files. */
   #recordMembers(members: string): Promise<void> {
     const file = path.join(this.path, membersName);
     return writeFileDurably(file, `${members}\n`, (handle) =>
@@ -132,6 +134,7 @@ export class CredentialFiles {
     await makeDirectoryDurably(this.path);
     const existing = parts.filter((part) => existsSync(this.file(part)));
     if (existing.length === parts.length) return this.replace(credentials);
+
     for (const part of parts) {
       const file = this.file(part);
       await writeFileDurably(file, credentials[part], async (handle) => {
@@ -150,6 +153,7 @@ export class CredentialFiles {
     } finally {
       await fs.unlink(probe).catch(() => {});
     }
+
     const version = await this.#writeVersion({ ca: "", key: "", cert: "" });
     if (version === undefined) await this.#overwrite(undefined);
     else await fs.rm(version, { recursive: true });
@@ -163,10 +167,12 @@ export class CredentialFiles {
       await this.#moveOutOf(version);
       return;
     }
+
     // A reader may have resolved the link, but not opened the file yet.
     const previous = await this.#currentVersion();
     await this.#link(currentName, path.basename(version));
     const current = await this.#convertToFiles();
+
     for (const name of await fs.readdir(this.path)) {
       if (!name.startsWith(versionPrefix) || name === previous || name === current) continue;
       const other = path.join(this.path, name);
@@ -178,7 +184,8 @@ export class CredentialFiles {
   }
 
   /**
-   * Keeps an ACL that cannot be copied, but not in one step. Without credentials, it only checks.
+   * Overwrites the files in place, which keeps an ACL that cannot be copied but is not atomic.
+   * Without credentials, it only checks that this is possible.
    */
   async #overwrite(credentials: Credentials | undefined): Promise<void> {
     const handles = new Map<keyof Credentials, fs.FileHandle>();
@@ -192,7 +199,8 @@ export class CredentialFiles {
         handles.set(part, await namingFile("write", file, () => fs.open(file, flags)));
       }
       if (credentials === undefined) return;
-      // Synchronous, because the daemon may exit between any two turns of the event loop.
+
+      // The writes are synchronous, because the daemon may exit between any two event-loop turns.
       for (const [part, { fd }] of handles) {
         writeFileSync(fd, credentials[part]);
         ftruncateSync(fd, Buffer.byteLength(credentials[part]));
@@ -214,7 +222,7 @@ export class CredentialFiles {
     return parts.every((part, at) => targets[at] === path.join(currentName, names[part]));
   }
 
-  /** Changes no contents. @returns false if the file system has no symbolic links. */
+  /** Turns the files into links to the same contents. Returns false without symbolic links. */
   async #convertToLinks(): Promise<boolean> {
     const probe = path.join(this.path, newVersion());
     try {
@@ -224,18 +232,20 @@ export class CredentialFiles {
       throw error;
     }
     await fs.unlink(probe);
+
     const current = path.join(this.path, currentName);
     // A copy that followed the links has made it a directory.
     if (lstatSync(current, { throwIfNoEntry: false })?.isDirectory()) {
       await this.#moveOutOf(await this.#copyOf(this.path));
       await fs.rm(current, { recursive: true });
     }
+
     await this.#link(currentName, path.basename(await this.#copyOf(this.path)));
     for (const part of parts) await this.#link(names[part], path.join(currentName, names[part]));
     return true;
   }
 
-  /** Changes no contents. @returns the current version. */
+  /** Turns the links back into files with the same contents. Returns the current version. */
   async #convertToFiles(): Promise<string> {
     const version = await this.#currentVersion();
     await this.#moveOutOf(await this.#copyOf(path.join(this.path, version)));
@@ -258,6 +268,7 @@ export class CredentialFiles {
   /** @returns a new directory with these files; undefined if their ACLs cannot be copied. */
   async #writeVersion(credentials: Credentials): Promise<string | undefined> {
     if (process.platform === "win32") return undefined;
+
     const version = path.join(this.path, newVersion());
     // Nobody may open a file before it has its final access rights.
     await fs.mkdir(version, 0o700);
@@ -268,6 +279,7 @@ export class CredentialFiles {
           copyAccess(this.file(part), handle),
         );
       }
+
       // The outer directory and the files themselves decide who may read them.
       await fs.chmod(version, 0o755).catch(unlessForbidden);
       const { uid, gid } = await fs.stat(this.path);

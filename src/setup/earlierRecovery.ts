@@ -15,7 +15,7 @@ import { callerIn } from "../server/transport/handshake.ts";
 import { acceptTunnels } from "../server/transport/tunnelAcceptor.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 
-/** Above the longest pause between two attempts of a peer, unless a proxy sends Retry-After. */
+/** This exceeds the longest pause between a peer's attempts, unless a proxy sends Retry-After. */
 const listenMs = 2_000;
 const certificateValidMs = 3_600_000;
 
@@ -37,6 +37,7 @@ export async function checkNotRecovered(
     issuer: authority,
     validMs: certificateValidMs,
   });
+
   const callers = new Set<string>();
   const sockets: Duplex[] = [];
   const servers = listenPeers.map((address) => {
@@ -50,16 +51,19 @@ export async function checkNotRecovered(
       }
       socket.destroy();
     });
+
     // The start of the member reports an address that cannot be used.
     return listenOn(server, address).then(
       () => server,
       () => undefined,
     );
   });
+
   const listening = (await Promise.all(servers)).flatMap((server) => server ?? []);
   if (listening.length > 0) await sleep(listenMs);
   for (const server of listening) server.close();
   for (const socket of sockets) socket.destroy();
+
   if (callers.size === 0) return;
   throw new StartError(
     `this backup has been restored before, and that cluster still expects a member at this address. It is running at ${[...callers].sort().join(", ")}, and may have newer data. To replace the lost member, use join --replace instead of --from-backup. To restore the backup again, stop that cluster first`,

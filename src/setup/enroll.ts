@@ -62,10 +62,11 @@ export interface JoinOptions {
 export async function enroll(local: LocalMember, options: JoinOptions): Promise<Json> {
   const { urls, fingerprint, cluster } = options.token;
   const deadlineMs = performance.now() + options.timeoutMs;
-  /** Skipped for now, since the member that responds first may be partitioned from the others. */
+  // These URLs are skipped for now, since the first to respond may be partitioned from the others.
   const tried = new Set<string>();
   const warning = new RepeatedWarning((message) => options.reporter.warn(message));
   let reason = "";
+
   do {
     const candidates = urls.filter((url) => !tried.has(url));
     try {
@@ -79,6 +80,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         tried.clear();
         continue;
       }
+
       const errors = isAggregateError(error) ? relevant(candidates, error.errors) : [error];
       reason = errors.map(reasonOf).join("; ");
       if (isFinal(error) && error.status === Status.idUsed) {
@@ -93,6 +95,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       await sleep(retryMs);
     }
   } while (performance.now() < deadlineMs);
+
   throw new StartError(`cannot join within --join-timeout: ${reason}`);
 }
 
@@ -117,15 +120,17 @@ export async function verifyMember(
   let found: unknown;
   try {
     const json = await send({ ...target, rejectUnauthorized: false, timeoutMs: verifyMsMax }, "ca");
-    // Encoded again, so that a second certificate in the response is not trusted with the first.
+    // The CA is encoded again, so that a second certificate in the response is not trusted too.
     ca = new X509Certificate(textField(json, "cert")).toString();
     found = json.clusterId;
   } catch (cause) {
     // OpenSSL surrounds its reason with codes and a source location.
     const reason = reasonOf(cause).replace(/^.*:SSL routines:\w*:([^:]+):.*$/s, "$1");
     const { hint } = joinHint(reason);
-    throw new Error(`${url}: ${reason}${hint ? ` (${hint})` : ""}`, { cause });
+    const suffix = hint ? ` (${hint})` : "";
+    throw new Error(`${url}: ${reason}${suffix}`, { cause });
   }
+
   if (fingerprintOf(ca) !== fingerprint) {
     const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster or predates a CA rotation`;
     throw new EnrollmentError(Status.denied, message);
@@ -152,6 +157,7 @@ async function joinThrough(
   }
   // Both IDs are stored first, so that a repeated request adds and removes the same members.
   await local.update({ joinId, firstStart: undefined, ...(replaces && { replaces }) });
+
   const request = {
     secret,
     id: joinId,
@@ -167,10 +173,12 @@ async function joinThrough(
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (self === undefined) throw new Error("the member list is incomplete");
+
   await keepOtherAuthorities(local, response, reporter);
   // A token stays valid when --force-new-cluster changes the history ID.
   const historyIds = [cluster?.historyId, idsIn(response).historyId].flatMap((id) => id ?? []);
   await local.update({ historyIds: [...new Set(historyIds)] });
+
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
   if (isTrustState(response.trust)) await local.pki.saveTrust(response.trust);
@@ -192,10 +200,12 @@ async function keepOtherAuthorities(
 ): Promise<void> {
   const { pki } = local;
   if (!pki.hasAuthorities) return;
+
   const own = fingerprintOf(pki.read("peer-ca").cert);
   const current = fingerprintOf(textField(fieldsOf(fieldsOf(authorities)["peer-ca"]), "cert"));
   const former = listOf(fieldsOf(fieldsOf(trust).rotation).formerFingerprints);
   if ([current, ...former].includes(own)) return;
+
   const copy = await pki.copyAuthorities(`replaced-${own.slice(0, 12)}`);
   reporter.warn(`the keys of another cluster were moved to ${copy}; delete them if it is obsolete`);
 }

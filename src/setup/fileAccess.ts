@@ -24,14 +24,17 @@ export async function copyAccess(reference: string, file: fs.FileHandle): Promis
   // Only root may give a file away, but others may still choose its group.
   await file.chown(-1, wanted.gid).catch(unlessForbidden);
   await file.chown(wanted.uid, -1).catch(unlessForbidden);
+
   const { uid, gid } = await file.stat();
-  const [isGroupReader, isPublic] = [0o040, 0o004].map((bit) => (wanted.mode & bit) !== 0);
+  const isGroupReader = (wanted.mode & 0o040) !== 0;
+  const isPublic = (wanted.mode & 0o004) !== 0;
   const losesOwner = uid !== wanted.uid && wanted.uid !== 0 && !(isGroupReader && isPublic);
   if (losesOwner || (gid !== wanted.gid && isGroupReader !== isPublic)) {
     throw new StartError(
       `${reference} must keep its owner and group (${wanted.uid}:${wanted.gid}), but this user can only create it as ${uid}:${gid}: renew as root, or as its owner with that group`,
     );
   }
+
   if (mayHaveAcl(wanted)) {
     if (!(await copyAcl(reference, file.fd))) {
       throw new AclError(`neither cp nor setfacl can copy the ACL of ${reference}`);
@@ -44,16 +47,18 @@ export async function copyAccess(reference: string, file: fs.FileHandle): Promis
 
 /** @returns false if no program can do it. */
 async function copyAcl(reference: string, fd: number): Promise<boolean> {
-  // Unlike its path, nobody can replace the descriptor with a link.
+  // The programs get the descriptor, because someone could replace the path with a link.
   const succeeds = async (program: string, ...args: readonly string[]): Promise<boolean> =>
     (await run(program, [...args, "/dev/fd/3"], fd)) !== undefined;
   if (process.platform !== "linux") return succeeds("cp", "-p", reference);
+
   // The cp of uutils reports success without copying the ACL. Ubuntu installs GNU's beside it.
   for (const cp of ["cp", "gnucp"]) {
     if ((await run(cp, ["--version"]))?.includes("(GNU coreutils)")) {
       return succeeds(cp, "--attributes-only", "--preserve=all", reference);
     }
   }
+
   const acl = await run("getfacl", ["--omit-header", "--numeric", "--no-effective", reference]);
   return acl !== undefined && succeeds("setfacl", "--set", acl.trim().replaceAll("\n", ","));
 }
@@ -61,7 +66,7 @@ async function copyAcl(reference: string, fd: number): Promise<boolean> {
 /** Removes the ACL that a new directory has inherited, which could keep readers out of it. */
 export async function removeAcl(directory: string): Promise<void> {
   if (process.platform !== "linux") return;
-  // In this order, because the ls of BusyBox and of some versions of uutils marks no ACL.
+  // setfacl comes first, because the ls of BusyBox and of some versions of uutils shows no ACL.
   if ((await run("setfacl", ["-P", "-b", "-k", directory])) !== undefined) return;
   if ((await run("ls", ["-ld", directory]))?.[10] === "+") {
     throw new AclError(`setfacl cannot remove the ACL of ${directory}`);
@@ -79,6 +84,7 @@ async function run(
     env: { PATH: [process.env.PATH ?? [], "/usr/bin", "/bin"].flat().join(":") },
     signal: AbortSignal.timeout(programMsMax),
   });
+
   let output = "";
   child.stdout?.on("data", (bytes) => {
     output += bytes;

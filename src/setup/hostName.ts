@@ -25,6 +25,7 @@ export function parseHost(text: string): string | undefined {
   const bare = text.replace(/^\[(.*)\]$/, "$1").toLowerCase();
   // A zone, as in fe80::1%eth0, has a meaning only on one host.
   if (isIP(bare) !== 0) return isIn(unspecified, bare) || bare.includes("%") ? undefined : bare;
+
   const name = /^\p{ASCII}*$|[/\\?#]/u.test(bare) ? bare : domainToASCII(bare);
   const isName = /^(?![\d.]+$)[\w-]+(\.[\w-]+)*\.?$/.test(name);
   return isName && name.replace(/\.$/, "").length <= 253 ? name : undefined;
@@ -34,7 +35,8 @@ export const httpsUrl = (host: string, port: number): string =>
   `https://${addressText({ host, port })}`;
 
 /**
- * All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local.
+ * Returns the address to listen on. It covers all interfaces, since an advertised address may
+ * belong to a NAT gateway, but a loopback address stays local.
  */
 export function listenHost(host: string): string {
   if (/^localhost\.?$/.test(host)) return "localhost";

@@ -18,7 +18,7 @@ export interface JoinToken {
   /** SHA-256 of the peer CA's certificate. */
   readonly fingerprint: string;
   readonly secret: string;
-  /** Missing in the tokens of releases before 0.7.0. */
+  /** The cluster's IDs, which are missing in the tokens of releases before 0.7.0. */
   readonly cluster?: ClusterIds | undefined;
 }
 
@@ -47,6 +47,7 @@ export function parseToken(text: string): JoinToken {
     .replace(idsPattern, "https://")
     .split(",")
     .map((url) => url.replace(/^https(:.*)#(tunnel\+\w+)$/, "$2$1"));
+
   if (fingerprint && secret && urls.every(isHttpsUrl)) {
     const cluster = clusterId === undefined ? undefined : { clusterId, historyId };
     return { urls, fingerprint, secret, cluster };
@@ -56,6 +57,6 @@ export function parseToken(text: string): JoinToken {
   );
 }
 
-/** Includes tunnels, which carry https. */
+/** A tunnel's URL also counts, since it carries https. */
 export const isHttpsUrl = (url: string): boolean =>
   (url.startsWith("https://") && URL.canParse(url)) || isTunnelUrl(url);

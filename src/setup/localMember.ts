@@ -106,6 +106,7 @@ export class LocalMember {
   async lock(wait?: LockWait): Promise<void> {
     const directory = this.pki.path;
     if (locked.has(directory)) return;
+
     await makeDirectoryDurably(directory);
     const lock = await lockWithRetry(directory, {
       holder: "",
@@ -122,7 +123,9 @@ export class LocalMember {
     locked.delete(this.pki.path);
   }
 
-  /** As `inspectDataDir`, whose advice to use --from-etcd does not apply to this member. */
+  /**
+   * Calls `inspectDataDir`, but replaces its advice to use --from-etcd, which does not apply here.
+   */
   async inspect(): Promise<DataDirState> {
     return inspectDataDir(this.dataDir).catch((cause) => {
       if (!(cause instanceof EtcdDataError)) throw cause;
@@ -176,6 +179,7 @@ export class LocalMember {
     const found = await inspectDataDir(this.dataDir).catch(() => undefined);
     const forMember = found?.kind === "ours" ? found.marker.members[0]?.id.toString(16) : undefined;
     const forCluster = found?.kind === "ours" ? found.marker.clusterId.toString(16) : undefined;
+
     const target = { ...this.target(url), proxy: alwaysDirect };
     return send(target, operation, { ...body, forMember, forCluster }).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
@@ -188,6 +192,7 @@ export class LocalMember {
     const secret = newSecret();
     const record = { hash: hashOf(secret), expiresMs: Math.ceil(Date.now() + ttlMs) };
     const listed = await this.request("token-create", record);
+
     const voters = voterUrls(listed, "peerUrls");
     const urls = voters.length > 0 ? voters : ((await this.record()).peerUrls ?? []);
     const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);

@@ -56,6 +56,7 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
   const { own } = await entriesOf(local).catch(() => ({ own: undefined }));
   const isPlain = (url: string): boolean => /^(http|ws|unix):/.test(url);
   if (!isMoving && !own?.peerUrls.some(isPlain)) return;
+
   const warning = new RepeatedWarning((message) => reporter.warn(message));
   const attempt = async (): Promise<"moved" | "reachable" | "blocked"> => {
     const obstacle = await move(local, peerUrls).catch(
@@ -69,13 +70,20 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
     warning.failed(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
     return isReachable ? "reachable" : "blocked";
   };
+
   let state = await attempt();
-  for (; state === "blocked"; state = await attempt()) await sleep(moveRetryMs);
-  void (async () => {
-    for (; state !== "moved"; state = await attempt()) {
+  while (state === "blocked") {
+    await sleep(moveRetryMs);
+    state = await attempt();
+  }
+
+  const finishInBackground = async (): Promise<void> => {
+    while (state !== "moved") {
       await sleep(moveRetryMs, undefined, { ref: false });
+      state = await attempt();
     }
-  })();
+  };
+  void finishInBackground();
 }
 
 interface Obstacle {
@@ -100,6 +108,7 @@ async function move(local: LocalMember, urls: readonly string[]): Promise<Obstac
     await local.update({ isMoving: undefined });
     return undefined;
   }
+
   const name = holder.name || holder.id.toString(16);
   const response = await probe(local, holder.peerUrls.find(isWanted) ?? "");
   if (response !== undefined && response.memberId !== own.id.toString(16)) {
@@ -108,6 +117,7 @@ async function move(local: LocalMember, urls: readonly string[]): Promise<Obstac
       isReachable: false,
     };
   }
+
   const interim = urls.map((url) => url.replace(/^(tunnel\+)?http/, "$1ws"));
   if (own.peerUrls.join() !== interim.join()) await local.request("move", { peerUrls: interim });
   return {
@@ -131,6 +141,7 @@ export async function hasDuplicateName(
     const entries = await entriesOf(local).catch(onError);
     const own = entries?.own;
     if (!own?.name) continue;
+
     const other = entries?.others.find(({ name }) => name === own.name);
     if (other === undefined) return false;
     deadlineMs ??= performance.now() + duplicateMsMax;

@@ -4,13 +4,13 @@ import { parseMembers } from "../cluster/joining.ts";
 import type { SetupRecord } from "./setupRecord.ts";
 
 export interface DirectoryFacts {
-  /** Undefined without member.json. */
+  /** The contents of member.json, or undefined if it is missing. */
   readonly record: SetupRecord | undefined;
   /** Whether the files of both CAs exist. */
   readonly hasAuthorities: boolean;
   /** Whether quorlet.json exists. */
   readonly hasData: boolean;
-  /** From quorlet.json, if it can be read. */
+  /** The cluster ID in quorlet.json, if that file can be read. */
   readonly clusterId?: bigint | undefined;
   /** Whether a member has started on the data with its keys. A restore does not set this. */
   readonly isMarkedSecured: boolean;
@@ -43,6 +43,7 @@ function phaseWithData(facts: DirectoryFacts): Phase {
     if (hasAuthorities || record.isRecovering) return "unconfigured";
     return isMarkedSecured ? "keysLost" : "unmanaged";
   }
+
   // Releases that stored no configuration did not mark the data either.
   if (isMarkedSecured || record.config === undefined) return "member";
   // The first start creates the data, marks it, and only then removes `firstStart`.
@@ -53,6 +54,7 @@ function phaseWithData(facts: DirectoryFacts): Phase {
 function phaseWithoutData({ record, hasAuthorities }: DirectoryFacts): Phase {
   // `init` and `join` write the record before the CAs, so CAs without it were copied here.
   if (record === undefined) return hasAuthorities ? "dataLost" : "empty";
+
   const { isRecovering, joinId, firstStart, hasServed, localUrl, config } = record;
   if (isRecovering) return "restoring";
   // `hasServed` remains from a lost member that this join replaces.
@@ -60,6 +62,7 @@ function phaseWithoutData({ record, hasAuthorities }: DirectoryFacts): Phase {
   if (hasServed) return "dataLost";
   // A join that has not received the CAs leaves nothing that must be kept.
   if (joinId !== undefined) return hasAuthorities ? "joining" : "empty";
+
   const hadData = localUrl !== undefined && config !== undefined && firstStart === undefined;
   return hadData ? "dataLost" : "creating";
 }

@@ -27,7 +27,7 @@ export interface ConfiguredMember {
 }
 
 export interface JoinRequest extends Pick<JoinOptions, "replace" | "timeoutMs"> {
-  /** A restart needs none. */
+  /** The join token. A restart needs none. */
   readonly token: JoinToken | undefined;
 }
 
@@ -38,6 +38,7 @@ export async function prepareInit(
 ): Promise<Action<"init">> {
   const { action, found, finish } = await begin("init", local, member, reporter);
   if (action === "adopt") checkAdoptable(local, found, member.urls);
+
   if (action !== "restart") {
     // Without these fields, no server starts while the CAs are incomplete.
     await local.update({ joinId: undefined, firstStart: undefined, localUrl: undefined });
@@ -45,6 +46,7 @@ export async function prepareInit(
     if (action === "create") await local.pki.deleteSecrets();
     if (!local.pki.hasAuthorities) await local.pki.createAuthorities();
   }
+
   await finish(action === "create" ? newCluster(member) : undefined);
   return action;
 }
@@ -67,7 +69,7 @@ function newCluster({ name, urls: { peerUrls } }: ConfiguredMember): Json {
   };
 }
 
-/** Needs no lock, and works while the member is running. */
+/** Chooses the action of `join`. It needs no lock, and works while the member is running. */
 export async function checkJoin(
   local: LocalMember,
   token: JoinToken | undefined,
@@ -88,6 +90,7 @@ export async function prepareJoin(
   // Another command may have finished before this one had the lock.
   if (action !== checked) await checkJoin(local, token);
   if (action === "restart") return finish(undefined);
+
   if (token === undefined) {
     throw new StartError(`a token is required: ${local.dataDir} has no data`);
   }
@@ -116,23 +119,27 @@ async function begin<Command extends "init" | "join">(
   // These checks precede the lock, so that they leave no files in a directory that they reject.
   await local.actionFor(command);
   await local.inspect();
-  // Rejects the inner directory of another member.
+  // This throws for the inner directory of another member.
   await isSecured(local.dataDir);
+
   await local.lock();
   const action = await local.actionFor(command);
   const found = await local.inspect();
+
   const { peerUrls: stored = urls.peerUrls, config: previous } = await local.record();
   const isMoving = found.kind !== "empty" && stored.join() !== urls.peerUrls.join();
   if (isMoving) await checkStoppedAt(local, stored);
   if (isMoving && found.kind === "ours" && urls.peerUrls.some(isTunnelUrl)) {
     await checkTunnelSupport(local, found.marker);
   }
+
   const finish = async (firstStart: Json | undefined): Promise<void> => {
     const dropped = Object.keys(previous?.flags ?? {}).filter((flag) => !(flag in config.flags));
     if (previous?.tlsSans.length && config.tlsSans.length === 0) dropped.push("tls-san");
     if (dropped.length > 0) {
       reporter.warn(`removing stored flags that this command omits: --${dropped.join(", --")}`);
     }
+
     // A restart keeps the `firstStart` of an interrupted first start, which the server removes.
     const progress = { ...(firstStart && { firstStart }), ...(isMoving && { isMoving }) };
     await local.update({ ...urls, config, isRecovering: undefined, ...progress });

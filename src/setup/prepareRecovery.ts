@@ -20,8 +20,9 @@ export async function prepareRecovery(
   reporter: Reporter,
 ): Promise<void> {
   await checkRecovery(local, recovery);
-  // Rejects the inner directory of another member.
+  // This throws for the inner directory of another member.
   await isSecured(local.dataDir);
+
   await local.lock();
   // Another command may have finished before this one had the lock.
   const action = await checkRecovery(local, recovery);
@@ -29,6 +30,7 @@ export async function prepareRecovery(
     reporter.info(`${local.dataDir} was restored by an earlier start, and keeps its data.`);
     return rm(local.downloadFile, { force: true });
   }
+
   if (action === "resume") await discardUnfinishedRestore(local.dataDir, recovery.member.walDir);
   await local.inspect();
   const { restoreFromBackup } = await import("./recovery.ts");
@@ -36,7 +38,9 @@ export async function prepareRecovery(
   await restoreFromBackup(local, recovery, reporter).finally(restoreSignals);
 }
 
-/** Needs no lock, and works while the member is running. */
+/**
+ * Chooses the action of `--from-backup`. It needs no lock, and works while the member is running.
+ */
 export async function checkRecovery(
   local: LocalMember,
   { request, member }: Recovery,
@@ -49,6 +53,7 @@ export async function checkRecovery(
       `${local.dataDir} already has data, which --from-backup never replaces: use an empty data directory, or omit --from-backup to start the existing member`,
     );
   }
+
   const isOwn = (name: string): boolean =>
     name === nestedName || resolve(local.dataDir, name) === resolve(member.walDir ?? local.dataDir);
   const other = (await namesIn(local.dataDir)).find((name) => !isIgnored(name) && !isOwn(name));
@@ -57,12 +62,14 @@ export async function checkRecovery(
       `--from-backup requires an empty data directory, but ${local.dataDir} contains ${other}`,
     );
   }
+
   // `autojoin` has its own record, which also survives the loss of the keys.
   if (isRepeated && !request.unattended && (await local.record()).hasServed) {
     throw new StartError(
       `this command has restored ${local.dataDir} before, and that data is missing: if other members are running, use join --replace; to restore the backup again, remove ${local.pki.file("recovery.json")}`,
     );
   }
+
   if ((await stat(request.location).catch(() => undefined))?.isFile()) {
     throw new StartError(
       `--from-backup must name the destination of backup run, but ${request.location} is a file. If it is a snapshot, restore it with this command, and then repeat yours without --from-backup:\n  ${snapshotRestoreCommand(local, { request, member })}`,
@@ -73,11 +80,10 @@ export async function checkRecovery(
 
 function snapshotRestoreCommand({ dataDir }: LocalMember, { request, member }: Recovery): string {
   const { name, peerUrls, walDir } = member;
-  const words = [
-    ...["quorlet", "snapshot", "restore", request.location, "--data-dir", dataDir, "--name", name],
-    ...["--initial-cluster", peerUrls.map((url) => `${name}=${url}`).join()],
-    ...["--initial-advertise-peer-urls", peerUrls.join()],
-    ...(walDir === undefined ? [] : ["--wal-dir", walDir]),
-  ];
+  const words = ["quorlet", "snapshot", "restore", request.location];
+  words.push("--data-dir", dataDir, "--name", name);
+  words.push("--initial-cluster", peerUrls.map((url) => `${name}=${url}`).join());
+  words.push("--initial-advertise-peer-urls", peerUrls.join());
+  if (walDir !== undefined) words.push("--wal-dir", walDir);
   return words.map(shellWord).join(" ");
 }

@@ -55,6 +55,7 @@ export async function restoreFromBackup(
   } catch (cause) {
     const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, EngineFault];
     if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
+
     const reason =
       isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
     const message = `cannot restore ${recovery.request.location} to ${local.dataDir}: ${reason}`;
@@ -77,6 +78,7 @@ async function restore(
       `--wal-dir must be empty before a restore, but ${walDir} contains ${found}`,
     );
   }
+
   const destination = await openDestination(location, { keyFile, environment: process.env });
   const archive = await openArchive(destination);
   reporter.info(`Restoring from ${location}.`);
@@ -91,6 +93,7 @@ async function restore(
   if (authority && !request.unattended) {
     await checkNotRecovered(archive.manifest, member, authority);
   }
+
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
   // also tells a backup process whether this cluster may continue in the same destination.
   const { members } = seedMembers([{ name, peerUrls }], randomUUID());
@@ -98,6 +101,7 @@ async function restore(
   const seed = { members, clusterId: recoveredClusterId(archive.manifest, origin) };
   const [self] = seed.members;
   assert(self !== undefined, "the seed has one member");
+
   await local.beginRecovery(request.id, request.isDrill ? seed.clusterId.toString(16) : undefined);
   await bundle?.install();
   await restoreSnapshot({
@@ -116,6 +120,7 @@ async function restore(
     if (walDir !== undefined && !isInUse(local.dataDir)) await discardLogOf(self.id, walDir);
     throw error;
   });
+
   reporter.info(`Restored ${momentText(restored)}.`);
   if (bundle) {
     reporter.info("The CAs and revocations are restored: clients keep their credentials.");
@@ -140,6 +145,7 @@ function checkLaterPeriods(
 ): void {
   const newest = recoverablePeriods(archive.manifest.periods).at(-1);
   if (newest === undefined || newest.period.number === selected) return;
+
   const { number } = newest.period;
   const text = `period ${selected} is selected, but the backup continues to ${momentText(newest.last)} in period ${number}`;
   if (request.unattended && request.unattended.newestPeriod !== number) {
@@ -150,7 +156,7 @@ function checkLaterPeriods(
   reporter.warn(text);
 }
 
-/** Nobody reads the warning of a container that starts. */
+/** Turns the warning about a rival period into an error, since nobody watches a container start. */
 function checkRival({ manifest: { periods } }: Archive, restored: Restored): void {
   const period = periods.find(({ number }) => number === restored.period);
   const doubt = period && rivalWarning(periods, period);
@@ -166,6 +172,7 @@ async function download(
   let printedMs = performance.now();
   await rm(local.downloadFile, { force: true });
   const file = await open(local.downloadFile, "wx+", 0o600);
+
   try {
     return await restoreBackup(archive, target, {
       file,

@@ -4,14 +4,16 @@ import type { Address } from "../server/host/listeners/address.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 
 export interface RecoveryRequest {
-  /** Equal for equal flags. It is recorded, so that a repeated command does not restore twice. */
+  /**
+   * Equal flags give the same ID. It is recorded, so that a repeated command restores only once.
+   */
   readonly id: string;
   readonly location: string;
   readonly keyFile: string | undefined;
   readonly target: RestoreTarget;
   /** Whether the original cluster keeps running, and keeps its backup. */
   readonly isDrill: boolean;
-  /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
+  /** This is set for `autojoin`, whose flags may be left over from an earlier recovery. */
   readonly unattended?: { readonly newestPeriod: number | undefined };
 }
 

@@ -20,6 +20,7 @@ export class RepeatedWarning {
     const isRepeated = this.#last?.message === message;
     if (atMs - this.#sinceMs < this.#quietMs) return;
     if (isRepeated && atMs - (this.#last?.atMs ?? 0) < reminderMs) return;
+
     this.#last = { message, atMs };
     const minutes = Math.round((atMs - this.#sinceMs) / 60_000);
     this.#warn(isRepeated ? `${message} (failing for ${minutes} min)` : message);

@@ -1,4 +1,4 @@
-// The port through which setup reports to the operator. `cli` prints the messages.
+// The interface through which setup reports to the operator. `cli` prints the messages.
 
 export interface Reporter {
   info(message: string): void;

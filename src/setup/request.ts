@@ -15,7 +15,7 @@ import {
   Status,
 } from "../server/enrollment/protocol.ts";
 
-/** Enough for the longest list of client certificates. */
+/** This is enough for the longest list of client certificates. */
 const responseLengthMax = 16 << 20;
 
 export interface Target
@@ -34,13 +34,15 @@ export async function send(
   const signal = AbortSignal.timeout(timeoutMs);
   const target = new URL(`${innerUrl(url).replace(/\/$/, "")}${enrollmentPath}${operation}`);
   if (target.protocol !== "https:") throw new Error(`the URL must start with https, got ${url}`);
+
   const tls: ConnectionOptions = {
-    // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+    // This is set explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
     rejectUnauthorized: true,
     // The peer CA certifies only members, and any member will do, under any address.
     checkServerIdentity: () => undefined,
     ...credentials,
   };
+
   let timeoutMessage = "the request timed out";
   const onStep = (message: string): void => {
     timeoutMessage = message;
@@ -52,10 +54,12 @@ export async function send(
       .on("error", (error) => reject(signal.aborted ? new Error(timeoutMessage) : error))
       .end(JSON.stringify(body));
   });
+
   const { statusCode = Status.unavailable } = response;
   const json = await readBody(response, responseLengthMax);
   if (statusCode === 200) return json;
-  throw new EnrollmentError(statusCode, `${json.error ?? `HTTP status ${statusCode}`}`);
+  const reason = json.error ?? `HTTP status ${statusCode}`;
+  throw new EnrollmentError(statusCode, `${reason}`);
 }
 
 /** Whether repeating the request cannot help. */

@@ -20,7 +20,7 @@ export interface MemberUrls {
 
 /** The contents of member.json. */
 export interface SetupRecord {
-  /** From the latest `init` or `join`. Releases before 0.4.0 do not write it. */
+  /** The configuration of the latest `init` or `join`. Releases before 0.4.0 do not write it. */
   readonly config?: MemberConfig;
   /** The cluster ID and members, for `parseMembers`. Removed once the member has its data. */
   readonly firstStart?: Json | undefined;
@@ -28,21 +28,24 @@ export interface SetupRecord {
   readonly joinId?: string | undefined;
   /** The value of --replace, and the member ID that it meant at the first attempt. */
   readonly replaces?: { readonly name: string; readonly id: string } | undefined;
+
   /** The three URL fields are set once the CA files are complete. */
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
   /** Where commands on this host reach the peer port. */
   readonly localUrl?: string | undefined;
-  /** Set when the member first has a leader. From then on, `init` never replaces the CAs. */
+
+  /** Whether the member has ever had a leader. From then on, `init` never replaces the CAs. */
   readonly hasServed?: boolean;
-  /** Set from a change of `peerUrls` until the membership has them. */
+  /** Whether `peerUrls` has changed, and the membership does not have the new URLs yet. */
   readonly isMoving?: true | undefined;
   readonly removed?: boolean;
-  /** Set from the first write of `--from-backup` until the configuration is stored. */
+  /** Whether `--from-backup` has begun to write, and the configuration is not stored yet. */
   readonly isRecovering?: true | undefined;
-  /** The last one that `autojoin` saw. The data does not reveal it while the member is stopped. */
+
+  /** The last history ID that `autojoin` saw. A stopped member's data does not reveal it. */
   readonly historyId?: string | undefined;
-  /** Those of the member and of the token that admitted it, by which `join` recognizes a token. */
+  /** The history IDs of the member and of its join token, by which `join` recognizes a token. */
   readonly historyIds?: readonly string[];
 }
 

@@ -38,12 +38,12 @@ export type StoppedMember = {
   readonly logDirectory: string;
   /** Of two logs, the one with the higher term is more complete, or else the longer one. */
   readonly lastEntry?: { readonly term: number; readonly index: number } | undefined;
-  /** After all entries of the log, committed or not, as --force-new-cluster would keep them. */
+  /** The revision after all log entries, committed or not, as --force-new-cluster keeps them. */
   readonly revision?: number | undefined;
-  /** Without the entries that only the log holds. */
+  /** The revision without the entries that only the log holds. */
   readonly storeRevision?: number | undefined;
   readonly historyId?: string | undefined;
-  /** Set if the member has given way to another history. The file prevents its start. */
+  /** The peer whose history has superseded the member's, and the file that prevents its start. */
   readonly superseded?: { readonly peer: string; readonly file: string } | undefined;
   readonly faults: readonly Fault[];
 };
@@ -51,7 +51,7 @@ export type StoppedMember = {
 export type StoppedDirectory = {
   readonly phase: Phase;
   readonly clusterId?: string | undefined;
-  /** A directory of `dev` has several. */
+  /** A directory of `quorlet dev` has several members. */
   readonly members: readonly StoppedMember[];
 };
 
@@ -67,12 +67,13 @@ export async function readStoppedDirectory(
   walDir?: string,
 ): Promise<StoppedDirectory | undefined> {
   const local = new LocalMember(dataDir);
-  // Rejects the inner directory of another member.
+  // This throws for the inner directory of another member.
   await isSecured(dataDir);
   const phase = await local.phase();
   const isRunning = (): Promise<boolean> =>
     isLocked(dataDir).catch((error) => Promise.reject(DataDirError.from(dataDir, error)));
   if (phase === "empty" || (await isRunning())) return undefined;
+
   // The data of an unfinished restore cannot be inspected.
   const found = phase === "restoring" ? undefined : await local.inspect();
   if (found?.kind !== "ours") return { phase, members: [] };
@@ -81,6 +82,7 @@ export async function readStoppedDirectory(
   if (walDir !== undefined && present.length > 1) {
     throw new StartError(`--wal-dir requires one member, but ${dataDir} has ${present.length}`);
   }
+
   const members: StoppedMember[] = [];
   const read = async (): Promise<void> => {
     for (const one of present) members.push(await readMember(one, { dataDir, walDir, clusterId }));
@@ -88,6 +90,7 @@ export async function readStoppedDirectory(
   await read().finally(async () => {
     if (await isRunning()) throw new StartError(`${dataDir} is in use now: repeat the command`);
   });
+
   // The log has a new name only if the member had a quorum after it was renamed.
   const name = (await local.record()).config?.flags.name;
   const named = members.map((member) => ({ ...member, name: name ?? member.name }));
@@ -109,6 +112,7 @@ async function readMember(
   const identity = await readIdentity(directory);
   const recorded = identity.log && path.resolve(root, identity.log);
   const logDirectory = path.resolve(walDir ?? recorded ?? path.join(directory, "log"));
+
   const faults: Fault[] = [];
   const peer = supersededBy(directory);
   const superseded = peer === undefined ? undefined : { peer, file: supersededFileIn(directory) };
@@ -127,6 +131,7 @@ async function readMember(
       return undefined;
     }
   };
+
   const owner = { clusterId, memberId: id };
   const log = attempt("log", () => openReadOnlyLog(logDirectory, owner));
   const engine = attempt("store", () => openStore(storeIn(directory), owner, log));
@@ -156,6 +161,7 @@ export function openStore(
     : storeFileIn(directory);
   // A log that begins with the first entry contains the whole state.
   if (bytes === 0 && logBase?.index === 0) return new MemoryEngine({ defer: setImmediate });
+
   const damage = bytes === 0 ? undefined : checkLmdbFile(file);
   if (bytes > 0 && damage === undefined) return new ReadOnlyEngine(file, owner);
   const reason = damage ? `is damaged at page ${damage.page}: ${damage.reason}` : "is missing";
@@ -181,6 +187,7 @@ export function lastEntryOf(
 /** Applies, in memory, the entries that the store does not hold. @returns the revision. */
 function applyRest(log: ReadOnlyLog, state: Applier): number {
   if (state.applied < log.base().index) throw mismatch(log, state);
+
   const to = LogIndex(log.lastIndex() + 1);
   while (state.applied < log.lastIndex()) {
     const from = LogIndex(state.applied + 1);

@@ -1,8 +1,7 @@
 // Makes a snapshot from the files of a member that is not running, and changes none of them.
 //
 // The store lags behind the log. Its rows are therefore copied to a temporary store, to which the
-// rest of the log is applied in batches, so that the memory does not depend on the size of the
-// values.
+// rest of the log is applied in batches, so that large values do not need more memory.
 import fs from "node:fs";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -83,6 +82,7 @@ export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<Sn
       throw new DataDirError({ kind: "inUse", directory: request.dataDir });
     }
   };
+
   try {
     return await writeSnapshot(newestOf(sources), request);
   } finally {
@@ -102,6 +102,7 @@ async function sourcesOf({ dataDir, marker, walDir }: SnapshotRequest): Promise<
     const owner = { clusterId: marker.clusterId, memberId: id };
     if (started) sources.push({ name, owner, directory, logDirectory: walDir ?? recorded });
   }
+
   const reject = (why: string): DataDirError =>
     new DataDirError({ kind: "io", directory: dataDir, why });
   if (sources.length === 0) throw reject("its member has never started, so it has no data");
@@ -133,6 +134,7 @@ function newestOf(sources: readonly Source[]): Source {
       log.close();
     }
   };
+
   return sources.reduce((newest, source) => {
     const a = endOf(newest);
     const b = endOf(source);
@@ -149,10 +151,12 @@ async function writeSnapshot(source: Source, request: SnapshotRequest): Promise<
     const store = openStore(storeIn(source.directory), owner, log);
     const progress = { fileBytes: store.size().inUseBytes, onProgress: request.onProgress };
     await writeRows(copy, rowsOf(store), progress).finally(() => store.close());
+
     const state = Applier.open(copy, { hasDigest: false });
     const lastEntry = lastEntryOf(log, state);
     const committed = Math.max(state.applied, log.initialState().hardState.commit);
     await applyRest(log, { state, copy, onProgress: request.onProgress });
+
     await writeFile(copy, request);
     const name = state.members.get(MemberId(owner.memberId))?.name || source.name;
     const unconfirmedCount = Math.max(0, lastEntry.index - committed);
@@ -173,6 +177,7 @@ function* rowsOf(engine: Engine): Generator<TableRow, void> {
         bytes += value.length;
         return rows.length < readRowsMax && bytes < readBytesMax;
       });
+
       const last = rows.at(-1);
       from = last && Buffer.concat([last.key, Buffer.of(0)]);
       yield* rows;
@@ -190,6 +195,7 @@ async function applyRest(
     const { applied } = state;
     throw new LogFault({ kind: "unlikeStore", firstIndex: base.index + 1, lastIndex, applied });
   }
+
   const { members } = state;
   const configurations = new Configurations(members.known ? members.configurations : [base]);
   let doneBytes = 0;
@@ -206,18 +212,25 @@ async function applyRest(
       } else {
         state.skip(entry);
       }
+
       if (state.unflushedBytes > unflushedBytesMax) await flushState(state, copy);
       doneBytes += entry.data.length;
     }
     onProgress(doneBytes, 0);
   }
+
   await flushState(state, copy);
 }
 
 async function writeFile(engine: Engine, { write, onProgress }: SnapshotRequest): Promise<void> {
   const file = new DownloadFile(engine.pin(), piecePages);
   let rowCount = 0;
-  while (!file.measure(() => ++rowCount % readRowsMax !== 0)) await nextTurn();
+  const continuesInThisTurn = (): boolean => {
+    rowCount++;
+    return rowCount % readRowsMax !== 0;
+  };
+  while (!file.measure(continuesInThisTurn)) await nextTurn();
+
   for (let doneBytes = 0; !file.isEnded; ) {
     const piece = file.next(() => true);
     if (piece !== undefined) await write(piece);

@@ -18,7 +18,7 @@ const responseMsMax = 3_000;
 interface Owner {
   readonly clusterId: string;
   readonly memberId: string | undefined;
-  /** Empty if they are unknown. */
+  /** The history IDs that the member has had. The list is empty if they are unknown. */
   readonly historyIds: readonly string[];
 }
 
@@ -37,6 +37,7 @@ export async function checkTokenCluster(local: LocalMember, token: JoinToken): P
   if (!local.pki.hasHadAuthority(token.fingerprint)) throw mismatch(local, "their CAs differ");
   const owner = await ownerOf(local);
   if (owner === undefined) return;
+
   const { cluster } = token;
   const isOther = cluster !== undefined && !mayBelongTo(owner, cluster);
   const isKnown = new TokenStore(local.pki.file("tokens.json")).find(token.secret) !== undefined;
@@ -46,6 +47,7 @@ export async function checkTokenCluster(local: LocalMember, token: JoinToken): P
   const asked = token.urls.map((url) => reportOf(url, { local, token, owner }).catch(() => []));
   const reports = (await Promise.all(asked)).flat();
   if (reports.some(({ listsOwner }) => listsOwner)) return;
+
   const other = isOther ? cluster : reports.find(({ hasToken }) => hasToken)?.ids;
   if (other === undefined) return;
   const own = idsText({ clusterId: owner.clusterId, historyId: owner.historyIds.at(-1) });
@@ -78,6 +80,7 @@ async function reportOf(
   const listsOwner = (listed: Json): boolean =>
     mayBelongTo(owner, idsIn(listed)) &&
     listOf(listed.members).some((member) => fieldsOf(member).id === owner.memberId);
+
   let listed = await send(target, "members");
   let hasToken = false;
   if (!listsOwner(listed)) {

@@ -23,10 +23,12 @@ export const tunnelsNeedUpgrade = (names: string): string =>
 export async function checkTunnelSupport(local: LocalMember, marker: DataMarker): Promise<void> {
   const [own] = marker.members;
   if (own === undefined || (marker.featureLevel ?? 0) >= level) return;
+
   // The marker lists the members at the first start.
   const known = [...(await storedMembers(local, marker, own.id)), ...(marker.peers ?? [])];
   const urls = new Set(known.flatMap(({ id, peerUrls }) => (id === own.id ? [] : peerUrls)));
   const responses = await Promise.all([...urls].map((url) => probe(local, url)));
+
   const tooOld = responses
     .flatMap((one) => (one?.clusterId === marker.clusterId.toString(16) ? tooOldIn(one) : []))
     .filter(({ id }) => id !== own.id.toString(16));

@@ -19,6 +19,7 @@ export async function discardUnfinishedRestore(
 ): Promise<void> {
   const staging = path.join(dataDir, restoringName);
   const target = path.join(dataDir, nestedName);
+
   try {
     const isStaged = existsSync(path.join(staging, markerName));
     for (const { id } of isStaged ? (await readMarker(staging)).marker.members : []) {
@@ -26,6 +27,7 @@ export async function discardUnfinishedRestore(
       // If `member` existed before, as a mount point does, the files are moved there one by one.
       await remove(memberDirectory(target, id));
     }
+
     // An empty `member/wal`, which is etcd's default location, would be taken for the data of etcd.
     const isInside = walDir !== undefined && path.resolve(walDir, "..") === path.resolve(target);
     if (isInside && (await logsIn(walDir)).length === 0) await remove(walDir);

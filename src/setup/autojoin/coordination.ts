@@ -18,7 +18,7 @@ const connectionsMax = 128;
 const connectMsMax = 3_000;
 const responseMsMax = 20_000;
 const requestLengthMax = 64;
-/** Enough for the longest list of client certificates. */
+/** This is enough for the longest list of client certificates. */
 const responseLengthMax = 16 << 20;
 /** TLS 1.3 would let a server present a certificate instead of proving that it has the key. */
 const protocol = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
@@ -32,7 +32,7 @@ export class Coordination {
     this.#port = port;
   }
 
-  /** Read for each connection, so that the secret can be replaced without a restart. */
+  /** The key is read for each connection, so that the secret can be replaced without a restart. */
   readKey(): Buffer {
     const secret = readTextFile(this.#secretFile).trim();
     if (secret.length >= secretLengthMin) return createHash("sha256").update(secret).digest();
@@ -50,17 +50,20 @@ export class Coordination {
         return null;
       }
     };
+
     const serve = (socket: TLSSocket): void => {
       let text = "";
       socket.setTimeout(responseMsMax, () => socket.destroy()).on("error", () => socket.destroy());
       socket.on("data", async function onData(bytes: Buffer): Promise<void> {
         text += bytes;
         if (!text.endsWith("\n") && text.length < requestLengthMax) return;
+
         socket.off("data", onData);
         const json = await respond(text.trim()).catch((error) => ({ error: reasonOf(error) }));
         socket.end(JSON.stringify(json));
       });
     };
+
     const server = createServer(
       { ...protocol, pskCallback, handshakeTimeout: connectMsMax },
       serve,
@@ -82,6 +85,7 @@ export class Coordination {
           checkServerIdentity: () => undefined,
         },
       });
+
       socket.setTimeout(responseMsMax, () => socket.destroy(new Error("the request timed out")));
       socket.write(`${question}\n`);
       const json = await readBody(socket, responseLengthMax);

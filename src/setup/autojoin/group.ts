@@ -12,9 +12,9 @@ export const numberedHosts = (pattern: string): readonly string[] =>
   Array.from({ length: sizeMax }, (_, at) => canonical(pattern.replace("{}", `${at}`)));
 
 interface GroupParts {
-  /** By ordinal. */
+  /** The hosts of all containers, indexed by ordinal. */
   readonly hosts: readonly string[];
-  /** One of `hosts`. */
+  /** This container's host, which is one of `hosts`. */
   readonly host: string;
   readonly platform: Platform;
   readonly coordination: Coordination;

@@ -14,7 +14,7 @@ import type { Group } from "./group.ts";
 export interface Container {
   readonly local: LocalMember;
   readonly group: Group;
-  /** Only member 0 has one. */
+  /** The request of `--from-backup`. Only member 0 has one. */
   readonly recovery: RecoveryRequest | undefined;
   readonly reporter: Reporter;
 }
@@ -34,15 +34,17 @@ export async function stateOf(local: LocalMember): Promise<Json> {
   return { isEmpty: marker === undefined, clusterId: marker?.clusterId.toString(16) };
 }
 
-/** @throws the reason to wait. */
+/** @throws {Error} with the reason if the container has to wait. */
 export async function nextStep(container: Container): Promise<Step> {
   const { local, group } = container;
   const action = await local.actionFor("autojoin");
   if (action === "restart") return restart(container);
+
   const size = await group.platform.size();
   if (group.ordinal >= size) {
     throw new Error(`member ${group.ordinal} is not part of a cluster of ${size}`);
   }
+
   const { withData, reasons } = await askOthers(group, size);
   if (action === "adopt") {
     await checkNoOtherCluster(local, withData);
@@ -51,6 +53,7 @@ export async function nextStep(container: Container): Promise<Step> {
   } else if (group.ordinal > 0) {
     throw new Error(["no member with data responds", ...reasons].join("; "));
   }
+
   // A member that does not respond may have data.
   if (reasons.length > 0) {
     throw new Error(`all members must respond before a cluster is created: ${reasons.join("; ")}`);
@@ -71,7 +74,7 @@ async function restart({ local, group: { platform } }: Container): Promise<Step>
 interface Others {
   /** The cluster ID of each host that has data. */
   readonly withData: ReadonlyMap<string, unknown>;
-  /** One for each host that does not respond. */
+  /** The error of each host that does not respond. */
   readonly reasons: readonly string[];
 }
 
@@ -80,6 +83,7 @@ async function askOthers(group: Group, size: number): Promise<Others> {
   const states = await Promise.allSettled(
     hosts.map((host) => group.coordination.ask(host, "state")),
   );
+
   const withData = hosts.flatMap((host, at) => {
     const state = states[at];
     const hasData = state?.status === "fulfilled" && state.value.isEmpty !== true;
@@ -111,12 +115,13 @@ async function checkNoOtherCluster(
   withData: Others["withData"],
 ): Promise<void> {
   const { clusterId, peers = [] } = (await markerOf(local)) ?? {};
-  // Two restores with the same flags have the same cluster ID, so it excuses only the members of a
-  // snapshot that was restored for several of them.
+  // Two restores with the same flags have the same cluster ID. An equal ID therefore counts as the
+  // same cluster only if the snapshot was restored for several members.
   const others = [...withData].filter(
     ([, id]) => peers.length < 2 || id !== clusterId?.toString(16),
   );
   if (others.length === 0) return;
+
   throw new Error(
     `this volume holds a restored snapshot, which starts a new cluster, but ${others.map(([host]) => host).join(", ")} still have data: save the side that you give up with ${saveCommand}. Then delete their volumes to use the snapshot, or this one to join their cluster`,
   );
@@ -130,6 +135,7 @@ async function checkMayCreate({ local, group, recovery }: Container, size: numbe
       `none of the ${size} members has data, but this --from-backup has been used, or was already set while the cluster served: start the members that have the data, or check the recovery flags and ${platform.deleteHint("recovered")} to restore again`,
     );
   }
+
   if ((await platform.read("created")) === undefined) return;
   // The cluster is recorded before its first start, which may have been interrupted.
   if ((await local.phase()) === "creating") return;

@@ -110,9 +110,10 @@ export class StatefulSet implements Platform {
 }
 
 async function callApi(group: string, resource: string, patch?: Json): Promise<Json> {
-  // Read for each request, because the kubelet replaces the token.
+  // The files are read for each request, because the kubelet replaces the token.
   const read = (name: string): Promise<string> => readFile(`${accountDirectory}/${name}`, "utf8");
   const [ca, token, namespace] = await Promise.all(["ca.crt", "token", "namespace"].map(read));
+
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request({
       host: process.env.KUBERNETES_SERVICE_HOST ?? "kubernetes.default.svc",
@@ -130,7 +131,9 @@ async function callApi(group: string, resource: string, patch?: Json): Promise<J
       .on("error", (cause) => reject(new Error(`Kubernetes API: ${cause.message}`, { cause })))
       .end(patch && JSON.stringify(patch));
   });
+
   const json = await readBody(response, responseLengthMax);
   if (response.statusCode === 200) return json;
-  throw new Error(`Kubernetes API: ${json.message ?? `HTTP status ${response.statusCode}`}`);
+  const reason = json.message ?? `HTTP status ${response.statusCode}`;
+  throw new Error(`Kubernetes API: ${reason}`);
 }

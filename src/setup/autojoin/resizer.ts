@@ -21,9 +21,9 @@ export class Resizer {
   readonly #local: LocalMember;
   readonly #group: Group;
   readonly #reporter: Reporter;
-  /** Of the recovery flags that this container has, if any. */
+  /** The ID of this container's recovery flags, if it has any. */
   readonly #recoveryId: string | undefined;
-  /** Read once with a quorum. It does not change while the member runs. */
+  /** The history ID is read once, with a quorum. It does not change while the member runs. */
   #historyId: string | undefined;
   #isRecoveryRecorded = false;
   #isOtherCluster = false;
@@ -48,13 +48,14 @@ export class Resizer {
   }
 
   /**
-   * Completes the platform's records.
+   * Compares this member's cluster with the platform's records, and completes those.
    * @param listed a member list of this member.
    * @throws {OtherClusterError} after it has begun to stop the member.
    */
   async checkCluster(listed: Json): Promise<void> {
     const local = this.#local;
     const { platform, ordinal } = this.#group;
+
     // Without a quorum, a member that is catching up may report an earlier history.
     this.#historyId ??= await local.currentMembers().then(
       ({ historyId }) => historyId?.toString(),
@@ -62,6 +63,7 @@ export class Resizer {
     );
     const { historyId: earlier } = await local.record();
     const own = { clusterId: `${listed.clusterId}`, historyId: this.#historyId ?? earlier };
+
     const recorded = await recordedCluster(platform);
     // --force-new-cluster gives a member of the recorded cluster a new history.
     const before = { ...own, historyId: earlier ?? own.historyId };
@@ -70,10 +72,12 @@ export class Resizer {
       process.kill(process.pid, "SIGTERM");
       throw new OtherClusterError(platform, own, recorded);
     }
+
     if (recorded === undefined || (this.#historyId && this.#historyId !== recorded.historyId)) {
       await recordCluster(platform, own);
     }
     if (own.historyId !== earlier) await local.update({ historyId: own.historyId });
+
     // Recovery flags that a working cluster has seen must not apply to a later loss.
     if (ordinal > 0 || this.#historyId === undefined || this.#isRecoveryRecorded) return;
     await platform.write("recovered", this.#recoveryId);
@@ -83,6 +87,7 @@ export class Resizer {
   /** Leaves the cluster if the container is stopped by a scale-down, and not for a restart. */
   async beforeStop(): Promise<void> {
     if (this.#isOtherCluster) return;
+
     const deadlineMs = performance.now() + leaveMsMax;
     try {
       while ((await this.#local.phase()) !== "removed") {
@@ -104,9 +109,14 @@ export class Resizer {
     const listed = await local.request("members").catch(() => undefined);
     if (listed === undefined) return;
     await this.checkCluster(listed);
+
     const size = await group.platform.size();
-    if (isExcluded(group.ordinal, size)) return void (await local.request("leave"));
+    if (isExcluded(group.ordinal, size)) {
+      await local.request("leave");
+      return;
+    }
     await local.request("health").catch(() => this.#stopIfRemoved(size));
+
     const errors: unknown[] = [];
     for (const { id, ordinal } of group.membersIn(listed)) {
       // The size may have changed during an earlier removal.
@@ -124,12 +134,14 @@ export class Resizer {
     const asked = group.others(size).map((host) => group.coordination.ask(host, "members"));
     const listed = await Promise.any(asked).catch(() => undefined);
     if (found.kind !== "ours" || listed === undefined) return;
+
     const { historyId } = await this.#local.record();
     if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed))) {
       return;
     }
     const ownIds = found.marker.members.map(({ id }) => id.toString(16));
     if (group.membersIn(listed).some(({ id }) => ownIds.includes(id))) return;
+
     this.#reporter.warn(
       "this member was removed from the cluster; it joins again at the next start",
     );

@@ -2,7 +2,7 @@
 import type { LocalMember } from "../localMember.ts";
 
 const tokenTtlMs = 300_000;
-/** Leaves more than the default of --join-timeout. */
+/** A reused token remains valid for longer than the default of --join-timeout. */
 const tokenReuseMs = 180_000;
 
 /**

@@ -22,6 +22,7 @@ export async function checkNotMoved(
 ): Promise<void> {
   const { peerUrls: stored, isMoving } = await local.record();
   if (stored === undefined || (await local.phase()) !== "member") return;
+
   const from = moveFrom.replace("{}", `${group.ordinal}`).toLowerCase();
   const [old = ""] = stored.map((url) => url.replace("https://", ""));
   if (stored.join() === wanted.join()) {
@@ -31,7 +32,9 @@ export async function checkNotMoved(
       `the member in ${local.dataDir} has not finished its move to ${old}. If the volume is a copy, delete it. Otherwise, pass --move-from with the old address`,
     );
   }
-  if ([old, old.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")].includes(from)) return;
+
+  const oldHost = old.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+  if (from === old || from === oldHost) return;
   throw new StartError(
     `${local.dataDir} belongs to the member at ${stored.join()}, but this container is ${wanted.join()}. If the volume is a copy, delete it; --from-backup creates an independent cluster with the same keys and values. To move the member of the original cluster here, pass --move-from ${old}`,
   );
@@ -47,6 +50,7 @@ export async function discardRemoved(
 ): Promise<void> {
   const { dataDir } = local;
   await local.lock();
+
   const found = await inspectDataDir(dataDir);
   const discarded = path.join(local.pki.path, "discarded");
   if (found.kind === "ours") {
@@ -59,6 +63,7 @@ export async function discardRemoved(
     reporter.info("Deleting the data of the member that was removed.");
     await rename(path.join(dataDir, nestedName), discarded);
   }
+
   await rm(discarded, { recursive: true, force: true });
   await rm(local.pki.file("member.json"));
 }
