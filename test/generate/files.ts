@@ -19,7 +19,7 @@ export const generatedFiles: Readonly<Record<string, () => string | Promise<stri
   "src/protocol/proto/generatedDescriptors.ts": describeProtos,
   "src/docs/reference/flags.md": flagReference,
   "src/docs/reference/commands.md": commandReference,
-  "src/docs/reference/bench.md": benchReference,
+  "src/docs/reference/bench-commands.md": benchReference,
   "src/docs/reference/capacity.md": capacityReference,
   "src/docs/reference/metrics.md": metricsReference,
   "src/docs/internals/peer-protocol.md": peerProtocolPage,
