@@ -22,7 +22,16 @@ import type { FromReusableThread, ToReusableThread } from "../server/host/reusab
  * longest ends.
  */
 export const idleThreadsMax = 8;
-const idleMsMax = 30_000;
+export const idleMsMax = 30_000;
+
+/**
+ * The clock that ends idle threads. The pool belongs to the process and not to a cluster, so a test
+ * injects its own clock here.
+ */
+export const idleClock = {
+  start: (run: () => void, delayMs: number): NodeJS.Timeout => realTime.start(run, delayMs).unref(),
+  stop: realTime.stop,
+};
 
 /**
  * A thread keeps the asynchronous context of its creation, in which Jest stores the current test.
@@ -151,7 +160,7 @@ function take(pool: Pool, conditions: string): Worker | undefined {
 
   const [worker, { timer }] = fitting;
   pool.delete(worker);
-  realTime.stop(timer);
+  idleClock.stop(timer);
   return worker;
 }
 
@@ -159,12 +168,12 @@ function endOldest([oldest]: Pool): void {
   if (oldest === undefined) return;
 
   const [worker, { timer }] = oldest;
-  realTime.stop(timer);
+  idleClock.stop(timer);
   worker.emit(evicted);
 }
 
 function keep(pool: Pool, worker: Worker, conditions: string): void {
-  const timer = realTime.start(worker.emit.bind(worker, evicted), idleMsMax).unref();
+  const timer = idleClock.start(worker.emit.bind(worker, evicted), idleMsMax);
   const idle: IdleThread = { conditions, timer };
   pool.set(worker, Object.assign(runInThisContext("({})"), idle));
   worker.unref();

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
-import { beforeEach, test } from "node:test";
+import { beforeEach, mock, test } from "node:test";
 import type { Worker } from "node:worker_threads";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { connect } from "../../src/client/connect.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
-import { idleThreadsMax } from "../../src/cluster/threadPool.ts";
+import { idleClock, idleMsMax, idleThreadsMax } from "../../src/cluster/threadPool.ts";
 import { idleBytesMax } from "../../src/server/host/reusableThread.ts";
 import { type TestCluster, type TestClusterOptions, testCluster } from "../../src/testing.ts";
 import { loaderFlags, runnable } from "../support/paths.ts";
@@ -19,6 +19,30 @@ import { turnsUntil } from "../support/turns.ts";
 let created: Worker[] = [];
 process.on("worker", (worker) => created.push(worker));
 const runningCount = (): number => created.filter(({ threadId }) => threadId >= 0).length;
+
+interface Timer {
+  readonly run: () => void;
+  remainingMs: number;
+}
+
+// Idle threads expire only in `advance`, however long a test takes.
+const timers = new Set<Timer>();
+mock.method(idleClock, "stop", (timer: Timer) => timers.delete(timer));
+mock.method(idleClock, "start", (run: () => void, delayMs: number) => {
+  const timer = { run, remainingMs: delayMs };
+  timers.add(timer);
+  return timer;
+});
+
+function advance(ms: number): void {
+  for (const timer of timers) {
+    timer.remainingMs -= ms;
+    if (timer.remainingMs > 0) continue;
+
+    timers.delete(timer);
+    timer.run();
+  }
+}
 
 beforeEach(async () => {
   await Promise.all(created.map((worker) => worker.terminate()));
@@ -131,6 +155,21 @@ test("callbacks run in the asynchronous context of their own cluster", async () 
   await storage.run("first", () => withCluster());
   await storage.run("second", () => withCluster({ onMember }, (run) => run.cluster.faults.kill(0)));
   assert.deepEqual([created.length, seen], [1, ["second"]]);
+});
+
+test("a thread ends when it has been idle for the whole limit since its last use", async () => {
+  await withCluster();
+  advance(idleMsMax - 1);
+  await withCluster({}, async (run) => {
+    advance(idleMsMax);
+    await run.client().put("a", "1");
+  });
+  advance(idleMsMax - 1);
+  await withCluster();
+  assert.deepEqual([created.length, runningCount()], [1, 1]);
+
+  advance(idleMsMax);
+  await turnsUntil(() => runningCount() === 0, "the idle thread has ended");
 });
 
 test("the number of idle threads is limited", async () => {
