@@ -39,10 +39,13 @@ export class BackupProcess implements AsyncDisposable {
   async caughtUp(directory: string): Promise<Usage> {
     const nowMs = Date.now();
     const destination = await openDestination(directory);
-    for (; this.#child.running; await delay(200)) {
-      const [period, next] = (await findArchive(destination))?.manifest.periods ?? [];
-      if (next !== undefined) break;
+
+    while (this.#child.running) {
+      const archive = await findArchive(destination);
+      const [period, periodAfterGap] = archive?.manifest.periods ?? [];
+      if (periodAfterGap !== undefined) break;
       if ((period?.end.confirmedMs ?? 0) >= nowMs) return this.#usage();
+      await delay(200);
     }
     throw new Error(`the backup ended or has a gap:\n${this.#child.output}`);
   }
@@ -65,8 +68,8 @@ export class BackupProcess implements AsyncDisposable {
 
   #sample(): void {
     try {
-      const [, kib = 0] =
-        /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${this.pid}/status`, "utf8")) ?? [];
+      const status = readFileSync(`/proc/${this.pid}/status`, "utf8");
+      const [, kib = 0] = /^VmHWM:\s+(\d+)/m.exec(status) ?? [];
       this.#peakMiB = Math.max(this.#peakMiB, Number(kib) / 1024);
     } catch {
       // The process has ended.

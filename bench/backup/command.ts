@@ -43,6 +43,7 @@ export function addBackup(add: AddExperiment): void {
       const { only, keys, rounds, peer } = options;
       const sizes = only === "cost" ? [] : [Math.round(keys / 10), keys];
       const sizeRounds = command.getOptionValueSource("rounds") === "cli" && only ? rounds : 1;
+
       for (const program of programsOf(peer)) {
         if (only !== "scale") await measureCost(experiment, program, options);
         for (let round = 0; round < sizeRounds; round++) {
@@ -51,6 +52,7 @@ export function addBackup(add: AddExperiment): void {
       }
     },
   });
+
   ignoresIf<Options>(command, [
     ["keys", "with --only cost", ({ only }) => only === "cost"],
     ["clients ms", "with --only scale", ({ only }) => only === "scale"],
@@ -64,10 +66,12 @@ async function measureCost(experiment: Experiment, program: Program, options: Op
   const { clients, ms, rounds } = options;
   await using target = await startTarget(program, { members: 3, transport: "ws" });
   const load = { clients, sequential: true, randomValues: true };
+
   const measureWithBackup = async () => {
     const directory = tempDir();
     await using backup = startBackup(target, directory);
     await backup.snapshotStored();
+
     const both = { ...target, pids: [...target.pids, backup.pid] };
     await experiment.during(both, load, () => delay(ms / 4));
     const { run, outcome: backupMs } = await experiment.during(both, load, async () => {
@@ -75,19 +79,23 @@ async function measureCost(experiment: Experiment, program: Program, options: Op
       await delay(ms);
       return cpuMsOf(usageOf([backup.pid])) - before;
     });
+
     await backup.caughtUp(directory);
     return { run, backupUs: (1000 * backupMs) / run.done };
   };
+
   const figuresOf = ({ perSec, server }: BenchResult, backupUs = 0) => ({
     "puts per second": perSec,
     "members' CPU time per put, µs": server && server.cpuUs - backupUs,
   });
+
   await experiment.steady(target, load, ms);
   for (let round = 0; round < rounds; round++) {
     // The order alternates, because the store grows.
     const first = round % 2 === 0 ? await experiment.steady(target, load, ms) : undefined;
     const { run, backupUs } = await measureWithBackup();
     const without = first ?? (await experiment.steady(target, load, ms));
+
     experiment.report("without a backup", without, figuresOf(without));
     const figures = {
       ...figuresOf(run, backupUs),
@@ -108,11 +116,13 @@ async function measureScale(experiment: Experiment, program: Program, keys: numb
   const folder = tempDir();
   const directory = join(folder, "backup");
   const out = join(folder, "state.db");
+
   const report = (row: string, { ms, peakMiB }: Usage, figures = {}): void => {
     const run = resultOf(target, { ...usageOf([]), ms }, keys);
     const memory = { "peak resident memory, MiB": peakMiB || undefined };
     experiment.report(row, run, { ...memory, ...figures }, { "duration, s": ms / 1000 });
   };
+
   for (const isNew of [true, false]) {
     const what = `${keys} ${isNew ? "keys as they are written" : "existing keys"}`;
     {
@@ -121,6 +131,7 @@ async function measureScale(experiment: Experiment, program: Program, keys: numb
       if (isNew) await experiment.send(target, { ...bulkPuts(keys, keys), randomValues: true });
       report(`back up ${what}`, isNew ? await backup.caughtUp(directory) : snapshot);
     }
+
     await using restore = new BackupProcess(["restore", `--from=${directory}`, `--out=${out}`]);
     const usage = await restore.succeeded();
     report(`restore ${what}`, usage, { "file, MiB": statSync(out).size / 2 ** 20 });
