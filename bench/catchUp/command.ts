@@ -65,18 +65,23 @@ async function measure(experiment: Experiment, program: Program, method: Method,
   const { cluster } = target;
   const members = target.endpoints.map((endpoint) => cluster.endpoints.indexOf(endpoint));
   const [leads = 0, follows = 0, behind = 0] = members;
+
   // This blocks the thread, so it must precede the observers.
   const diskMibPerSec = sequentialMibPerSec(cluster.folder);
   using leader = new Observer(cluster, leads);
   using follower = new Observer(cluster, follows);
+
   if (warmup > 0) await experiment.send(target, { total: warmup, clients: 256 });
   await cluster.stop(behind);
   await fill(target, options);
+
   const cpuMs = () => members.map((at) => cpuMsOf(usageOf([cluster.pid(at)])));
   const { run, outcome } = await experiment.during(target, { clients }, async (time) => {
     await delay(ms / 4);
     const before = await time(() => delay(ms));
-    const [goal = 0, cpuBefore] = [leader.applied, cpuMs()] as const;
+
+    const goal = leader.applied ?? 0;
+    const cpuBefore = cpuMs();
     using late = new Observer(cluster, behind);
     const hasCaughtUp = (): boolean => (late.applied ?? 0) >= goal;
     let respondingSec: number | undefined;
@@ -84,16 +89,20 @@ async function measure(experiment: Experiment, program: Program, method: Method,
       cluster.spawn(behind);
       await until("the follower to respond", () => late.applied !== undefined);
       if (!hasCaughtUp()) {
-        respondingSec = (await time(() => until("the follower to catch up", hasCaughtUp))).seconds;
+        const catchUp = await time(() => until("the follower to catch up", hasCaughtUp));
+        respondingSec = catchUp.seconds;
       }
     });
+
     const cpu = cpuMs().map((after, i) => after - (cpuBefore[i] ?? 0));
     return { before, during, respondingSec, cpu, observers: [leader, follower, late] };
   });
+
   const { before, during, respondingSec, cpu, observers } = outcome;
   const peaks = observers.map(({ peakAnonMiB }) => peakAnonMiB);
   const byRole = (name: string, unit: string, values: readonly number[]) =>
     Object.fromEntries(roles.map((role, i) => [`${role}'s ${name}, ${unit}`, values[i]]));
+
   const costs = {
     "time to catch up, s": during.seconds,
     "slowdown of puts": before.perSec / Math.max(1, during.perSec),
@@ -128,7 +137,7 @@ async function fill(target: Target, { mib, valSize }: Options): Promise<void> {
   );
 }
 
-/** As `dd bs=256M count=1 conv=fsync` does it. */
+/** Measures the disk in the same way as `dd bs=256M count=1 conv=fsync`. */
 function sequentialMibPerSec(folder: string): number {
   const path = join(folder, "sequential");
   const data = Buffer.alloc(256 * mebibyte, 7);

@@ -9,7 +9,7 @@ const everyMs = 20;
 
 /** Sends one status request at a time, and reconnects after a failure. */
 export class Observer implements Disposable {
-  /** Undefined until the first response. */
+  /** The member's applied index, or undefined until its first response. */
   applied: number | undefined;
   readonly terms = new Set<number>();
   /** The slowest request after the first response. */
@@ -29,18 +29,21 @@ export class Observer implements Disposable {
     let connection: GrpcConnection | undefined;
     for (; !this.#isOver; await delay(everyMs)) {
       this.peakAnonMiB = Math.max(this.peakAnonMiB, anonMiB(cluster.pid(at)));
+
       const sentMs = performance.now();
-      if (connection?.isGone !== false) {
+      if (connection === undefined || connection.isGone) {
         connection = await GrpcConnection.open(cluster.member(at).endpoint).catch(() => undefined);
       }
       const position = connection && (await positionOf(connection).catch(() => undefined));
       if (position === undefined) continue;
+
       if (this.applied !== undefined) {
         this.slowestMs = Math.max(this.slowestMs, performance.now() - sentMs);
       }
       this.applied = position.applied;
       this.terms.add(position.term);
     }
+
     connection?.close();
   }
 }
