@@ -36,7 +36,7 @@ export interface Tolerances {
 export const hasTolerance = ({ lossMax, memoryGrowthMax }: Tolerances): boolean =>
   (lossMax ?? memoryGrowthMax) !== undefined;
 
-/** Of the logarithm of a ratio. Two rounds reach it if their ratios differ by 25%. */
+/** This limit applies to the logarithm of a ratio. Two rounds reach it if they differ by 25%. */
 const standardErrorMax = Math.log(1.25) / 2;
 /** Large writes to a virtual disk alone caused this share of steal time on two cores. */
 const ownStealShareMax = 0.12;
@@ -59,7 +59,7 @@ export const peakMemoryOf = (side: Side): number | undefined => spreadOf(peaksOf
 export const ratioOf = (cell: Cell, peer: Side): Ratio | undefined =>
   unpairedRatio(...speedOperands(cell, peer));
 
-/** The same for the peak memory. */
+/** Quorlet's peak memory divided by the peer's. Undefined if either side failed. */
 export const memoryRatioOf = (cell: Cell, peer: Side): Ratio | undefined =>
   unpairedRatio(...memoryOperands(cell, peer));
 
@@ -69,12 +69,11 @@ type Operands = readonly [dividends: readonly number[], divisors: readonly numbe
 const pairedRatios = (...[dividends, divisors]: Operands): readonly number[] =>
   dividends.slice(0, divisors.length).map((dividend, at) => dividend / (divisors[at] ?? 0));
 
-const operands = (
-  { sides: [own] }: Cell,
-  peer: Side,
-  of: (side: Side) => readonly number[],
-): Operands =>
-  own === undefined || hasFailed(own) || hasFailed(peer) ? [[], []] : [of(own), of(peer)];
+function operands(cell: Cell, peer: Side, select: (side: Side) => readonly number[]): Operands {
+  const [own] = cell.sides;
+  if (own === undefined || hasFailed(own) || hasFailed(peer)) return [[], []];
+  return [select(own), select(peer)];
+}
 
 export const memoryOperands = (cell: Cell, peer: Side): Operands => operands(cell, peer, peaksOf);
 
@@ -89,10 +88,7 @@ function disagrees(cell: Cell, peer: Side): boolean {
   return standardErrorOf(logs) > standardErrorMax;
 }
 
-/**
- * The steal time that a server has in all of its rounds is attributed to its own I/O, up to a
- * limit.
- */
+/** Up to a limit, steal time that occurs in all rounds is attributed to the server's own I/O. */
 function disturbedRounds({ runs }: Side): readonly number[] {
   const common = runs.length > 1 ? minOf(runs.map(({ stealCores = 0 }) => stealCores)) : 0;
   return runs.flatMap((run, round) => {
@@ -101,13 +97,12 @@ function disturbedRounds({ runs }: Side): readonly number[] {
   });
 }
 
-/**
- * The first disturbed round, whatever its figures. One that failed or stalled is never replaced.
- */
-export const roundToReplace = ({ sides }: Cell): number | undefined =>
-  sides
-    .flatMap(disturbedRounds)
-    .find((round) => !sides.some(({ runs: { [round]: run } }) => run && verdictOf(run)));
+/** Returns the first disturbed round, whatever its figures, that neither failed nor stalled. */
+export function roundToReplace({ sides }: Cell): number | undefined {
+  const hasFailedOrStalled = (round: number): boolean =>
+    sides.some(({ runs }) => runs[round] && verdictOf(runs[round]));
+  return sides.flatMap(disturbedRounds).find((round) => !hasFailedOrStalled(round));
+}
 
 /** The reasons to distrust a ratio, by their mark in the table. */
 export const marks = {
@@ -129,7 +124,7 @@ export function marksOf(cell: Cell, peer: Side): readonly (keyof typeof marks)[]
   return (Object.keys(marks) as (keyof typeof marks)[]).filter((mark) => applies[mark]);
 }
 
-/** Quorlet's failures, then the lowest ratio to any peer, then the cells without a ratio. */
+/** Sorts Quorlet's failures first, then by the lowest ratio, and cells without a ratio last. */
 export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
   const rankOf = (cell: Cell): number => {
     const [own, ...peers] = cell.sides;
@@ -140,9 +135,7 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
   return cells.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-/**
- * A loss counts only if every round has it, because one slow round among so many is to be expected.
- */
+/** A loss counts only if every round has it, because one slow round among many is expected. */
 export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
@@ -150,6 +143,7 @@ export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): 
     const memory = memoryRatioOf(cell, peer);
     const speeds = pairedRatios(...speedOperands(cell, peer));
     const peaks = pairedRatios(...memoryOperands(cell, peer));
+
     if (speed && lossMax !== undefined && speeds.every((ratio) => ratio < 1 - lossMax / 100)) {
       losses.push(`${(100 * (1 - speed.estimate)).toFixed(0)}% slower than ${peer.name}`);
     }
@@ -168,18 +162,17 @@ export const isInDoubt = (cell: Cell, tolerances: Tolerances): boolean =>
 export const failureOf = ({ error, runs }: Side): string | undefined =>
   error ?? runs.flatMap(({ errors }) => Object.keys(errors))[0];
 
-/**
- * The reasons for exit code 1. A peer's failure is not one: it may be the defect that was fixed.
- */
+/** Lists the reasons for exit code 1. A peer may fail, since it can have a defect now fixed. */
 export function violationsOf(cells: readonly Cell[], tolerances: Tolerances): readonly string[] {
   const found = worstFirst(cells).flatMap((cell) => {
     const [own] = cell.sides;
     const reasons = own && hasFailed(own) ? [failureOf(own)] : lossesOf(cell, tolerances);
     return reasons.map((reason) => `${cell.load}, ${cell.condition}: ${reason}`);
   });
+  if (found.length > 0) return found;
+
+  const isRelevant = (peer: Side): boolean => peer.isBaseline || !hasTolerance(tolerances);
   const isCompared = (cell: Cell): boolean =>
-    cell.sides.some(
-      (side, at) => at > 0 && (side.isBaseline || !hasTolerance(tolerances)) && ratioOf(cell, side),
-    );
-  return found.length > 0 || cells.some(isCompared) ? found : ["no cell could be compared"];
+    cell.sides.slice(1).some((peer) => isRelevant(peer) && ratioOf(cell, peer));
+  return cells.some(isCompared) ? [] : ["no cell could be compared"];
 }

@@ -51,6 +51,7 @@ export function addConditions(program: Command, commandLine: string): void {
     .description("compare with peers on slow or small hardware")
     .addHelpText("after", listsText())
     .action((options: Options) => run(options, commandLine));
+
   const flags = [
     new Option(
       "--peer <kind...>",
@@ -94,22 +95,26 @@ async function run(given: Options, commandLine: string): Promise<void> {
     memoryGrowthMax:
       memoryGrowthMax ?? (lossMax === undefined ? undefined : defaultMemoryGrowthMax),
   };
+
   const options = { ...defaultsOf(), ...flags, transport: "ws" as const };
   const servers = serversOf(peers, options);
   if (hasTolerance(tolerances) && !servers.some(({ isBaseline }) => isBaseline)) {
     const flag = lossMax === undefined ? "--memory-growth-max" : "--loss-max";
     throw new Error(`${flag} requires --peer commit=REVISION or --peer build=DIR`);
   }
+
   // An unusable directory would otherwise be reported as a failure of every cell.
   removeDir(tempDir(flags.dataDir));
   const output = new Output({ name: "conditions", commandLine }, flags);
   await warnIfBusy();
+
   const records: BenchResult[] = [];
   const cells: Cell[] = [];
   let isFinished = false;
   const finish = (isPartial: boolean): void => {
     if (isFinished || cells.length === 0) return;
     isFinished = true;
+
     const tables = conditionTables(cells, isPartial);
     const maps = heatMaps(cells, isPartial);
     const conclusions = conclusionOfCells(cells, isPartial);
@@ -121,6 +126,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
       failures: [],
       body: [heatMapsHtml(maps), ...tables.map(htmlTable)],
     });
+
     output.finish(
       {
         records: isPartial ? records.map((record) => ({ ...record, isPartial })) : records,
@@ -131,20 +137,24 @@ async function run(given: Options, commandLine: string): Promise<void> {
       output.isAnswerOnly ? briefTables(cells, isPartial) : tables,
     );
   };
+
   const onResult = (measured: BenchResult): void => {
     const result = { ...measured, command: commandLine, machine: output.machine };
     records.push(result);
     if (flags.json) output.print(result, []);
   };
   const onCell = (cell: Cell): void => {
-    const position = `${cells.push(cell)}/${loads.length * conditions.length}`;
+    cells.push(cell);
+    const position = `${cells.length}/${loads.length * conditions.length}`;
     if (output.isAnswerOnly && !flags.json) return;
     console.error(wrap(`${position} ${cellText(cell)}`).join("\n"));
   };
+
   const runs = defaultLimit.perRun * loads.length * flags.rounds + defaultLimit.perCondition;
   const plannedMs = servers.length * runs * flags.duration;
   const limitMs = timeLimit ?? conditions.length * plannedMs;
   const schedule = new Schedule(performance.now(), limitMs, loads, conditions);
+
   using _ = onInterruptedExit(() => finish(true));
   try {
     const measurement = {
@@ -168,6 +178,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
   } finally {
     finish(true);
   }
+
   for (const violation of violationsOf(cells, tolerances)) {
     console.error(wrap(`FAIL: ${violation}`).join("\n"));
     process.exitCode = 1;

@@ -11,6 +11,7 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       const peer = cell.sides[at + 1];
       return own && peer ? { cell, own, peer, name: `${cell.load} with ${cell.condition}` } : [];
     });
+
     const ratios = (figure: Figure): readonly CaseRatio[] =>
       pairs.flatMap(({ cell, peer, name }) => {
         const ratio = figure === "speed" ? ratioOf(cell, peer) : memoryRatioOf(cell, peer);
@@ -33,6 +34,7 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
         own.unavailable || peer.unavailable ? cell.condition : [],
       ),
     );
+
     return conclusionOf({
       first,
       second,

@@ -16,9 +16,7 @@ interface DiskLimits {
   readonly device: string;
   readonly readsPerSec?: number | undefined;
   readonly readBytesPerSec?: number | undefined;
-  /**
-   * Version 1 limits what a process's own syncs write, but not the kernel's background writeback.
-   */
+  /** Version 1 limits what a process's syncs write, but not the kernel's background writeback. */
   readonly writeBytesPerSec?: number | undefined;
 }
 
@@ -26,9 +24,9 @@ export interface ControlGroup extends Disposable {
   /** A process that writes its ID to these files is limited before it starts another program. */
   readonly processFiles: readonly string[];
   add(pid: number): void;
-  /** For a group that was created with a CPU limit. Undefined removes the limit. */
+  /** The group must have been created with a CPU limit. Pass undefined to remove the limit. */
   setCores(cores: number | undefined): void;
-  /** For a group that was created with a memory limit. */
+  /** The group must have been created with a memory limit. */
   setMemory(memoryBytes: number): void;
 }
 
@@ -67,7 +65,7 @@ export class ControlGroups implements Disposable {
   readonly #groups = new Set<ControlGroup>();
   /** Reverts the changes to a version 2 parent, when run in reverse order. */
   readonly #undo: (() => void)[] = [];
-  /** /proc/self/cgroup, before this process moved. */
+  /** The contents of /proc/self/cgroup before this process moved to another group. */
   #membership: string | undefined;
   #hasMoved = false;
   #created = 0;
@@ -78,7 +76,8 @@ export class ControlGroups implements Disposable {
 
   /** @throws {Unavailable} */
   create(limits: Limits): ControlGroup {
-    const name = `${this.#name}-${++this.#created}`;
+    this.#created++;
+    const name = `${this.#name}-${this.#created}`;
     const directories = new Set<string>();
     const change = (controller: Controller, changed: Limits): void => {
       const { version, parent } = this.#hierarchyOf(controller);
@@ -86,6 +85,7 @@ export class ControlGroups implements Disposable {
         this.#set(join(parent, name, file), text);
       }
     };
+
     const group: ControlGroup = {
       get processFiles() {
         return [...directories].map((path) => join(path, "cgroup.procs"));
@@ -102,9 +102,11 @@ export class ControlGroups implements Disposable {
       },
     };
     this.#groups.add(group);
+
     try {
       for (const controller of ["cpu", "memory", "io"] as const) {
         if (limits[limitOf[controller]] === undefined) continue;
+
         const { version, parent } = this.#hierarchyOf(controller);
         if (version === 2) this.#enable(controller, parent);
         const path = join(parent, name);
@@ -116,6 +118,7 @@ export class ControlGroups implements Disposable {
     } catch (cause) {
       group[Symbol.dispose]();
       if (cause instanceof Unavailable) throw cause;
+
       const isDenied = ["EACCES", "EPERM", "EROFS"].includes(`${errorCode(cause)}`);
       const reason = isDenied
         ? "root and a writable /sys/fs/cgroup are required"
@@ -132,6 +135,7 @@ export class ControlGroups implements Disposable {
   /** Removes all groups. Their processes must have been killed. */
   [Symbol.dispose](): void {
     for (const group of [...this.#groups]) group[Symbol.dispose]();
+
     for (const undo of this.#undo.splice(0).reverse()) {
       try {
         undo();
@@ -155,17 +159,19 @@ export class ControlGroups implements Disposable {
     this.#membership ??= this.#files.read("/proc/self/cgroup");
     const name = controller === "io" ? "blkio" : controller;
     const groups = [...this.#membership.matchAll(/^\d+:([^:]*):(.*)$/gm)];
-    const first = groups.find(([, names = ""]) => names.split(",").includes(name));
-    const [, , own] = first ?? groups.find(([, names]) => names === "") ?? [];
+    const v1Group = groups.find(([, names = ""]) => names.split(",").includes(name));
+    const [, , own] = v1Group ?? groups.find(([, names]) => names === "") ?? [];
+
     // The fields are the mount's root, its mount point, its type and its options.
     const mount = /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/gm;
     const mounts = this.#files.read("/proc/self/mountinfo").matchAll(mount);
     for (const [, root = "", point = "", type, options = ""] of mounts) {
-      const hasController = first ? options.split(",").includes(name) : type === "cgroup2";
+      const hasController = v1Group ? options.split(",").includes(name) : type === "cgroup2";
       if (!hasController || own === undefined || own.startsWith("/..")) continue;
       const path = relative(root, own);
-      if (!path.startsWith("..")) return { version: first ? 1 : 2, parent: join(point, path) };
+      if (!path.startsWith("..")) return { version: v1Group ? 1 : 2, parent: join(point, path) };
     }
+
     throw new Unavailable(`no control group with the ${controller} controller is mounted`);
   }
 
@@ -175,12 +181,14 @@ export class ControlGroups implements Disposable {
     const words = (file: string) =>
       files.read(join(parent, file)).match(/\S+/g) ?? ([] as string[]);
     if (words("cgroup.subtree_control").includes(controller)) return;
+
     const isAlone = words("cgroup.procs").every((pid) => pid === `${process.pid}`);
     if (!isAlone || !words("cgroup.controllers").includes(controller)) {
       throw new Unavailable(
         `cgroup v2 requires a group with the ${controller} controller and no other process; start the benchmark with systemd-run --scope -p Delegate=yes, and without npm`,
       );
     }
+
     if (!this.#hasMoved) {
       const own = join(parent, this.#name);
       files.mkdir(own);
@@ -189,6 +197,7 @@ export class ControlGroups implements Disposable {
       this.#undo.push(() => files.write(join(parent, "cgroup.procs"), `${process.pid}`));
       this.#hasMoved = true;
     }
+
     const control = join(parent, "cgroup.subtree_control");
     files.write(control, `+${controller}`);
     this.#undo.push(() => files.write(control, `-${controller}`));
@@ -216,6 +225,7 @@ let shared: ControlGroups | undefined;
 /** The groups of this process, which are removed when it exits, also after an interrupt. */
 export function ownControlGroups(): ControlGroups {
   if (shared !== undefined) return shared;
+
   const groups = new ControlGroups();
   process.on("exit", () => groups[Symbol.dispose]());
   shared = groups;
@@ -235,6 +245,7 @@ function settingsOf(
       ["cpu.cfs_quota_us", `${quotaUs ?? -1}`],
     ];
   }
+
   // Swap would hide that a member exceeds the limit.
   if (controller === "memory") {
     return [
@@ -242,6 +253,7 @@ function settingsOf(
       [version === 2 ? "memory.swap.max" : "memory.swappiness", "0"],
     ];
   }
+
   const { device, readsPerSec, readBytesPerSec, writeBytesPerSec } = disk ?? {};
   if (version === 2) {
     const reads = `riops=${readsPerSec ?? "max"} rbps=${readBytesPerSec ?? "max"}`;

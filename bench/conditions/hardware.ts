@@ -28,11 +28,14 @@ export class Hardware implements AsyncDisposable {
     this.#options = options;
     this.#network = rtt ? new PeerNetwork({ delayMs: rtt / 2 }) : undefined;
     this.#syncs = syncDelay ? slowSyncs(program) : undefined;
+
     const volume = nearestExisting(resolve(options.dataDir ?? tmpdir()));
     if (uncached && statfsSync(volume).type === tmpfsType) throw notOnDisk(volume);
+
     const limitsDisk = (readIops ?? readMbps ?? writeMbps) !== undefined;
     if (cpuLimit === undefined && memoryLimit === undefined && !limitsDisk) return;
     if (process.platform !== "linux") throw new Unavailable("control groups require Linux");
+
     const disk = limitsDisk
       ? {
           device: diskOf(volume),
@@ -59,8 +62,12 @@ export class Hardware implements AsyncDisposable {
   /** Syncs become slow only now, since the creation of a cluster is not what is measured. */
   async onReady(cluster: ProcessCluster): Promise<void> {
     const { syncDelay = 0, uncached } = this.#options;
-    // Fails before any keys are written.
-    if (uncached) await (await keepEvicting(cluster.folder, cluster.pids))[Symbol.asyncDispose]();
+    if (uncached) {
+      // If eviction is impossible, this fails before any keys are written.
+      const eviction = await keepEvicting(cluster.folder, cluster.pids);
+      await eviction[Symbol.asyncDispose]();
+    }
+
     for (const at of cluster.all) this.#syncs?.disks.setDelay(at, syncDelay);
   }
 
@@ -84,6 +91,7 @@ function slowSyncs({ kind, name, path }: Program): { disks: SlowDisks; library: 
   if (library === undefined) {
     throw new Unavailable("delaying syncs requires Linux and a C compiler (cc)");
   }
+
   const disks = new SlowDisks();
   if (!disks.supports(kind === "etcd" ? path : process.execPath, library)) {
     throw new Unavailable(

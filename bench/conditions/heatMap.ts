@@ -1,11 +1,10 @@
-// The ratios of `bench conditions` as matrices of loads and conditions: speed and memory for each
-// peer.
+// The speed and memory ratios of `bench conditions`, as matrices of loads and conditions.
 import { digits, styledHtmlTable, type Table } from "../report/table.ts";
 import { type Cell, hasFailed, memoryRatioOf, ratioOf, type Side } from "./cells.ts";
 import { legendOf, ratioText } from "./table.ts";
 
 interface HeatMap extends Table {
-  /** By row and condition: the factor by which Quorlet is better. */
+  /** The factor by which Quorlet is better, indexed by row and condition. */
   readonly advantages: readonly (readonly (number | undefined)[])[];
 }
 
@@ -28,6 +27,7 @@ export function heatMaps(cells: readonly Cell[], isPartial = false): readonly He
     const title = (figure: string): string =>
       `${isPartial ? "PARTIAL: " : ""}${figure} of ${own?.name} divided by that of ${name}`;
     const symbol = `▼: ${own?.name} measured more than 5% worse; the verdict says whether that is clear.`;
+
     return [
       {
         title: title("Speed"),
@@ -69,6 +69,7 @@ function matrixOf(
       return hasFailed(own) ? { text: "FAILED", advantage: 0 } : entryOf(cell, peer);
     }),
   );
+
   return {
     head: ["load", ...conditions],
     rows: entries.map((row, at) => [
@@ -86,11 +87,10 @@ export function heatMapsHtml(maps: readonly HeatMap[]): string {
   return `<div class="heat">${tables.join("\n")}</div>`;
 }
 
-/**
- * Blue and orange differ in the common colour deficiencies. Losses are also bold and have a symbol.
- */
+/** Most colour-blind readers can tell blue from orange. Losses are also bold and have a symbol. */
 function styleOf(advantage = 1): string {
   if (!isWorse(advantage) && advantage <= evenFactorMax) return "";
+
   const strength = Math.min(1, Math.abs(Math.log(advantage)) / Math.log(fullColourFactor));
   const alpha = (0.12 + 0.48 * strength).toFixed(2);
   return isWorse(advantage)

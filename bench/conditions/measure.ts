@@ -54,6 +54,7 @@ export async function measureCondition(
 ): Promise<void> {
   const { options, servers, loads, tolerances, schedule, onResult, onCell } = measurement;
   await using runner = new Runner(condition, measurement);
+
   const measured: MeasuredCell[] = [];
   for (const load of loads) {
     const cell: Cell = {
@@ -62,6 +63,7 @@ export async function measureCondition(
       isFixedRate: load.options.rate !== undefined,
       sides: servers.map(({ name, isBaseline }) => ({ name, isBaseline, runs: [] })),
     };
+
     if (!load.needsNewCluster) await runner.prepare(cell, load);
     try {
       await measureRounds(cell, {
@@ -74,6 +76,7 @@ export async function measureCondition(
     } finally {
       for (const run of cell.sides.flatMap(({ runs }) => runs)) onResult(run);
     }
+
     onCell(cell);
     measured.push({ cell, load });
     // Memory is comparable only between clusters that have served the same loads.
@@ -127,15 +130,14 @@ class Runner implements AsyncDisposable {
     this.#set = set;
   }
 
-  /**
-   * Does the slow steps for all servers first, so that none is idle for long between its rounds.
-   */
+  /** Does the slow steps for all servers first, so that none is long idle between its rounds. */
   async prepare(cell: Cell, load: Load): Promise<void> {
     await this.#startClusters(cell);
     const options = this.#optionsOf(load);
     // Large values need little compilation, and would leave a backlog to the limited members.
     const compiles = options.cpuLimit !== undefined && options.valSize <= unbatchedWarmUp.valSize;
     if (!compiles && !needsKeys(load.verb, options)) return;
+
     const duration = this.#measurement.options.duration * (compiles ? 1 : loadWarmUpShare);
     await this.#forEach(cell, false, async (server) => {
       const target = this.#targetOf(server);
@@ -156,6 +158,7 @@ class Runner implements AsyncDisposable {
       const isFirst = side.runs.every((run) => run.set !== set);
       const result = await this.#run(server, load, round, isFirst);
       interrupted.throwIfAborted();
+
       side.runs[round] = {
         ...result,
         set,
@@ -179,6 +182,7 @@ class Runner implements AsyncDisposable {
       const side = cell.sides[at];
       // Without Quorlet's figures, those of the peers are of no use.
       if (side === undefined || hasFailed(side) || cell.sides[0]?.unavailable) continue;
+
       try {
         const known = this.#unavailable.get(server);
         if (known !== undefined) throw new Unavailable(known);
@@ -192,6 +196,7 @@ class Runner implements AsyncDisposable {
           side.error = errorMessage(error);
         }
       }
+
       // The next load gets a new cluster, so that it does not inherit the failure.
       if (hasFailed(side)) await this.#close(server);
     }
@@ -214,6 +219,7 @@ class Runner implements AsyncDisposable {
       await using target = await server.open(this.#condition);
       return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
     }
+
     const target = this.#targetOf(server);
     const needsWarmUp = isFirst && options.duration !== undefined;
     const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
@@ -237,7 +243,10 @@ class Runner implements AsyncDisposable {
   async #startClusters(cell: Cell): Promise<void> {
     const running = new Set(this.#targets.keys());
     const forEachNew = (step: (server: Server) => Promise<unknown>): Promise<void> =>
-      this.#forEach(cell, false, async (server) => running.has(server) || (await step(server)));
+      this.#forEach(cell, false, async (server) => {
+        if (!running.has(server)) await step(server);
+      });
+
     const options = { ...this.#measurement.options, ...warmUp.options };
     // Errors are left to the measured runs, which attribute them to a load.
     const run = (target: Target, changes: Partial<BenchOptions> = {}): Promise<BenchResult> =>
@@ -252,10 +261,12 @@ class Runner implements AsyncDisposable {
       this.#targets.set(server, await server.open(this.#condition)),
     );
     await warmUpEach(async (target) => {
-      for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++) {
+      let done = 0;
+      for (let runs = 0; runs < warmUp.runsMax && done < warmUp.requests; runs++) {
         done += (await run(target)).done;
       }
     });
+
     const { syncDelay, rtt } = this.#condition.options;
     // With these delays, a few clients complete too few requests to have an effect.
     if (syncDelay || rtt) return;
@@ -284,6 +295,7 @@ async function withPeakMemory({ pids }: Target, run: Promise<BenchResult>): Prom
   const sample = (): void => {
     for (const pid of pids) peakMemoryMiB = Math.max(peakMemoryMiB, anonMiB(pid));
   };
+
   const timer = setInterval(sample, memorySampleMs);
   const result = await run.finally(() => clearInterval(timer));
   sample();

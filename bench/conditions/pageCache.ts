@@ -121,6 +121,7 @@ export async function keepEvicting(
   if (command === undefined) {
     throw new Unavailable("evicting the stores requires Linux and a C compiler (cc)");
   }
+
   const child = new Child({ command, args: [`${realpathSync(folder)}/`, ...pids.map(String)] });
   const stop = () => child.kill9();
   try {
@@ -131,5 +132,6 @@ export async function keepEvicting(
     await stop();
     throw error;
   }
+
   return { pid: child.pid, [Symbol.asyncDispose]: stop };
 }

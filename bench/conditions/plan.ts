@@ -18,7 +18,7 @@ export interface Condition {
   readonly options: Partial<BenchOptions>;
 }
 
-/** It has few keys, because writing them would warm up the servers. */
+/** This load has few keys, because writing them would warm up the servers. */
 const steady = { rate: 200, reads: 1, valSize: 2_048, keySpace: 20, clients: 200, conns: 3 };
 
 const oneLock = `keys:
@@ -27,7 +27,7 @@ operations:
   lock: { type: lock }
 `;
 
-/** In the order of measurement. The last ones leave the most background work. */
+/** The loads run in this order, because the last ones leave the most background work. */
 export const loads: readonly Load[] = [
   {
     name: "steady-first",
@@ -96,10 +96,7 @@ export const conditions: readonly Condition[] = [
   },
 ];
 
-/**
- * Many more values than a member can read between two evictions, and too large for Quorlet's row
- * cache.
- */
+/** These values are too many to read between two evictions, and too large for the row cache. */
 const uncachedValues = { keySpace: 20_000, valSize: 4_096 };
 
 export const optionsOf = (load: Load, condition: Condition): Partial<BenchOptions> => ({

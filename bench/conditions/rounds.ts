@@ -10,7 +10,7 @@ import {
 import { confirmingSets, groupRoundsBySet, hasUnconfirmedDifference } from "./confirmation.ts";
 import type { Condition, Load } from "./plan.ts";
 
-/** Of each cell, so that one noisy cell does not use the time that earlier ones left. */
+/** The limit is per cell, so that one noisy cell does not use the time that earlier ones left. */
 const furtherRoundsMax = 3;
 
 /** Gives each cell a share of the time. What a cell does not use is left to the later ones. */
@@ -46,15 +46,14 @@ export class Schedule {
     this.#deadlineMs += ms;
   }
 
-  /**
-   * Preparing clusters takes longer than the runs, especially with little CPU or an uncached store.
-   */
+  /** Preparing clusters takes longer than the runs, especially with little CPU or no cache. */
   #sharesOf({ options }: Condition, load: Load): number {
     const firstWarm = this.#loads.find(({ needsNewCluster }) => !needsNewCluster);
-    return (
-      (load.needsNewCluster ? 1.5 : load === firstWarm ? 2.25 : 1) *
-      (options.cpuLimit || options.uncached ? 1.3 : 1)
-    );
+    const conditionFactor = options.cpuLimit || options.uncached ? 1.3 : 1;
+
+    if (load.needsNewCluster) return 1.5 * conditionFactor;
+    if (load === firstWarm) return 2.25 * conditionFactor;
+    return conditionFactor;
   }
 }
 
@@ -67,10 +66,7 @@ interface RoundPlan {
   measure(round: number): Promise<void>;
 }
 
-/**
- * The planned rounds always run. Then a disturbed round is replaced, or a round is added if in
- * doubt.
- */
+/** Runs the planned rounds. If time is left, replaces disturbed rounds or adds some if in doubt. */
 export async function measureRounds(cell: Cell, plan: RoundPlan): Promise<void> {
   const { tolerances, deadlineMs, nowMs } = plan;
   let rounds = 0;
@@ -80,13 +76,22 @@ export async function measureRounds(cell: Cell, plan: RoundPlan): Promise<void> 
     await plan.measure(round);
     roundMs = nowMs() - startMs;
   };
-  while (rounds < plan.rounds) await measure(rounds++);
+
+  for (; rounds < plan.rounds; rounds++) await measure(rounds);
+
   for (let i = 0; i < furtherRoundsMax && nowMs() + roundMs <= deadlineMs; i++) {
     if (cell.sides[0] && hasFailed(cell.sides[0])) return;
+
     const disturbed = roundToReplace(cell);
-    if (disturbed !== undefined) cell.replacedRounds = (cell.replacedRounds ?? 0) + 1;
-    else if (!isInDoubt(cell, tolerances)) return;
-    await measure(disturbed ?? rounds++);
+    if (disturbed !== undefined) {
+      cell.replacedRounds = (cell.replacedRounds ?? 0) + 1;
+      await measure(disturbed);
+    } else if (isInDoubt(cell, tolerances)) {
+      await measure(rounds);
+      rounds++;
+    } else {
+      return;
+    }
   }
 }
 

@@ -17,7 +17,7 @@ import {
 const briefRowsMax = 8;
 const memoryTitle = "Peak memory under each condition, worst first";
 
-/** For a terminal: the worst ratios of speed, and the reasons for missing ones. */
+/** Keeps only the worst speed ratios and the reasons for missing ones, to fit a terminal. */
 export function briefTables(cells: readonly Cell[], isPartial: boolean): readonly Table[] {
   const tables = conditionTables(cells, isPartial).filter(({ title }) => title !== memoryTitle);
   return tables.map(({ rows, ...table }) => ({
@@ -40,7 +40,14 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     ...cell.sides.slice(0, hasDetails ? 2 : 1).map((side) => figureText(cell, side)),
     ...cell.sides.slice(1).map((peer) => ratioText(cell, peer)),
   ]);
+
   const replaced = cells.reduce((sum, { replacedRounds = 0 }) => sum + replacedRounds, 0);
+  const notes = [
+    `Above 1, ${own?.name} is faster. Each figure is the median of the rounds, and each ratio that of two figures. The steady loads compare the mean latency, and the others the throughput.`,
+  ];
+  if (replaced > 0) notes.push(`Disturbed rounds that were replaced: ${replaced}.`);
+  notes.push(...legendOf(cells));
+
   const ratios: Table = {
     title: `${isPartial ? "PARTIAL: " : ""}Speed under each condition, worst first`,
     head: [
@@ -51,12 +58,9 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     ],
     rows,
     isText: true,
-    note: [
-      `Above 1, ${own?.name} is faster. Each figure is the median of the rounds, and each ratio that of two figures. The steady loads compare the mean latency, and the others the throughput.`,
-      ...(replaced > 0 ? [`Disturbed rounds that were replaced: ${replaced}.`] : []),
-      ...legendOf(cells),
-    ].join(" "),
+    note: notes.join(" "),
   };
+
   const reasons = reasonRows(cells);
   const head = ["where", "server", "reason"];
   const missing = { title: "Failed or not measured", head, rows: reasons, isText: true };
@@ -81,6 +85,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
     cell.sides.slice(1).map((peer) => memoryRatioOf(cell, peer)?.estimate);
   const highestOf = (cell: Cell): number =>
     Math.max(0, ...ratiosOf(cell).map((ratio) => ratio ?? 0));
+
   const rows = cells
     .filter(({ sides }) => sides.some((side) => peakMemoryOf(side) !== undefined))
     .toSorted((a, b) => highestOf(b) - highestOf(a))
@@ -90,6 +95,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
       ...cell.sides.slice(0, cell.sides.length === 2 ? 2 : 1).map(memoryText),
       ...ratiosOf(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
     ]);
+
   return {
     title: memoryTitle,
     head,
@@ -137,5 +143,7 @@ function reasonRows(cells: readonly Cell[]): readonly (readonly string[])[] {
       return hasFailed(side) ? [[`${condition}\n${load}`, side.name, failureOf(side) ?? ""]] : [];
     }),
   );
-  return [...new Map(rows.map((row) => [row.join(), row])).values()];
+
+  const distinctRows = new Map(rows.map((row) => [row.join(), row]));
+  return [...distinctRows.values()];
 }

@@ -1,4 +1,2 @@
-/**
- * This machine cannot create a condition, because it lacks a privilege, a tool or a kernel feature.
- */
+/** This machine lacks a privilege, a tool or a kernel feature that a condition needs. */
 export class Unavailable extends Error {}
