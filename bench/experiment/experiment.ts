@@ -18,7 +18,7 @@ import { warningsOf } from "../warnings.ts";
 /** The differences from `bench put --conns 1 --warmup 0`, including the members to connect to. */
 export type Load = Partial<BenchOptions> & { readonly verb?: LoadKind };
 
-/** By their names, which end with the unit after a comma. Unknown figures are omitted. */
+/** Figures by name. A name ends with a comma and the unit. Undefined figures are not reported. */
 export type Figures = Readonly<Record<string, number | undefined>>;
 
 /** @returns the duration of `part` of an event, and the rate of the load meanwhile. */
@@ -29,10 +29,7 @@ interface Observed<Outcome> {
   readonly outcome: Outcome;
   /** The slowest operation of each generator. */
   readonly slowestMs: readonly number[];
-  /**
-   * The longest delays of the servers' event loops, and of the generators', which limit the
-   * accuracy.
-   */
+  /** The longest event loop delays of servers and generators. The latter limit the accuracy. */
   readonly delays: Figures;
 }
 
@@ -58,6 +55,7 @@ export const experimentsOf =
     for (const flag of [...flags, ...only(outputFlags(), "json verbose report out")]) {
       command.addOption(flag);
     }
+
     return command.action(() =>
       reportResults({ name, commandLine }, command.opts(), async (onResult) => {
         await using experiment = new Experiment(command.opts(), onResult);
@@ -66,10 +64,7 @@ export const experimentsOf =
     );
   };
 
-/**
- * Small puts to one key. Each is sent when it is due, even if a member stalls for a thousand
- * intervals.
- */
+/** Small puts to one key. Each is sent when due, even if a member stalls for 1,000 intervals. */
 export const periodicPuts = (endpoint: string, everyMs: number): Load => ({
   endpoints: [endpoint],
   rate: 1000 / everyMs,
@@ -119,6 +114,7 @@ export class Experiment implements AsyncDisposable {
   ): Promise<Observed<Outcome>> {
     const plan = this.#plan(target, load);
     const access = await target.access();
+
     // Servers report their delays since the previous scrape.
     const before = await countersOf(target.endpoints, access);
     const { results, outcome } = await runDuring(plan, (completed) =>
@@ -131,6 +127,7 @@ export class Experiment implements AsyncDisposable {
       }),
     );
     const after = await countersOf(target.endpoints, access);
+
     const run = summarize(plan, results, { before, after });
     if (run.stopped !== undefined) throw new Error(`${target.name}: ${run.stopped}`);
     const delays = {
@@ -146,16 +143,15 @@ export class Experiment implements AsyncDisposable {
     return (await this.during(target, load, () => delay(ms))).run;
   }
 
-  /**
-   * @param costs further figures, which are better if lower, and decide the verdict of a
-   *   comparison.
-   */
+  /** @param costs further figures that decide the verdict of a comparison. Lower is better. */
   report(row: string, run: BenchResult, figures: Figures, costs: Figures = {}): void {
     // The cleanup after an interrupt deletes keys, which would count as expired.
     interrupted.throwIfAborted();
+
     const id = `${run.name}: ${row}`;
     const round = this.#rounds.get(id) ?? 0;
     this.#rounds.set(id, round + 1);
+
     const known = Object.entries({ ...costs, ...figures }).filter(
       (figure): figure is [string, number] => Number.isFinite(figure[1]),
     );
@@ -179,6 +175,7 @@ export class Experiment implements AsyncDisposable {
     const options = { ...defaultsOf(), conns: 1, warmup: 0, ...load } as BenchOptions;
     const pool = this.#pools.get(options.generators) ?? loadPool(options.generators);
     this.#pools.set(options.generators, pool);
+
     const plan = { options, pool, round: 0, isFilled: true };
     return { ...plan, verb, target: { ...target, endpoints } };
   }

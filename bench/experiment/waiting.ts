@@ -8,8 +8,10 @@ const waitMsMax = 600_000;
 const restMs = 1_500;
 
 export async function until(what: string, condition: () => unknown, everyMs = 5): Promise<void> {
-  for (const endMs = performance.now() + waitMsMax; !condition(); await delay(everyMs)) {
+  const endMs = performance.now() + waitMsMax;
+  while (!condition()) {
     if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`);
+    await delay(everyMs);
   }
 }
 
@@ -18,7 +20,8 @@ export async function retry<Result>(
   attempt: () => Promise<Result>,
   { transient = /./, everyMs = 20, timeoutMs = waitMsMax } = {},
 ): Promise<Result> {
-  for (const endMs = performance.now() + timeoutMs; ; await delay(everyMs)) {
+  const endMs = performance.now() + timeoutMs;
+  for (;;) {
     try {
       return await attempt();
     } catch (error) {
@@ -27,15 +30,23 @@ export async function retry<Result>(
         throw new Error(`the cluster did not become healthy: ${error}`);
       }
     }
+
+    await delay(everyMs);
   }
 }
 
 /** The resident memory of the servers at rest; NaN if their processes are unknown. */
 export async function restingMiB({ pids }: Target): Promise<number> {
   let least = Infinity;
-  for (let sinceMs = performance.now(); performance.now() - sinceMs < restMs; await delay(100)) {
+  let sinceMs = performance.now();
+  while (performance.now() - sinceMs < restMs) {
     const { rssMiB } = usageOf(pids);
-    if (rssMiB < least - 1) [least, sinceMs] = [rssMiB, performance.now()];
+    if (rssMiB < least - 1) {
+      least = rssMiB;
+      sinceMs = performance.now();
+    }
+    await delay(100);
   }
+
   return least || Number.NaN;
 }
