@@ -32,6 +32,7 @@ export function cpuBreakdown(
   const waits: Costs = new Map();
   const root = newNode({ name: "all members", file: "" });
   let samples = 0;
+
   for (const thread of threads) {
     const stacks = stacksOf(thread, sources);
     const cpuUs = thread.kernel && cpuTimesUs(stacks, thread.kernel);
@@ -39,6 +40,7 @@ export function cpuBreakdown(
       const us = (cpuUs?.[i] ?? stack.elapsedUs) / operations;
       const { name, file } = ownerOf(stack.frames);
       const module = file === "" ? name : moduleOf(file);
+
       modules.set(module, (modules.get(module) ?? 0) + us);
       addCost(functions, [name, file, us]);
       addCost(waits, [name, file, Math.max(0, stack.elapsedUs / operations - us)]);
@@ -46,6 +48,7 @@ export function cpuBreakdown(
       samples += stack.samples;
     }
   }
+
   if (root.us === 0 || operations === 0) return undefined;
   return {
     totalUs: root.us,
@@ -70,11 +73,15 @@ const largest = (costs: Costs, usMin: number): readonly FunctionCost[] =>
     .sort(([, , a], [, , b]) => b - a)
     .map(([name, file, us]) => [name, file, rounded(us)]);
 
-/** For example "state/mvcc", "ws" or "Node.js". */
+/** Returns a name such as "state/mvcc", "ws" or "Node.js". */
 export function moduleOf(file: string): string {
   if (file.startsWith("node:")) return "Node.js";
-  const [, name] = /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file) ?? [];
-  return name ?? (file.split("/").slice(0, -1).slice(0, 2).join("/") || file);
+
+  const [, dependency] = /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file) ?? [];
+  if (dependency !== undefined) return dependency;
+
+  const folders = file.split("/").slice(0, -1);
+  return folders.slice(0, 2).join("/") || file;
 }
 
 function stacksOf(
@@ -85,11 +92,13 @@ function stacksOf(
   const counts = new Map<number, number>();
   for (const id of samples) counts.set(id, (counts.get(id) ?? 0) + 1);
   const sampleUs = (endTime - startTime) / samples.length;
+
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const stacks: Stack[] = [];
   const visit = ({ id, callFrame, children = [] }: Profiler.ProfileNode, outer: Frame[]): void => {
     const { functionName, url, lineNumber, columnNumber } = callFrame;
     if (functionName === "(idle)") return;
+
     const name = specialNames[functionName] ?? (functionName || "(anonymous)");
     const frame = { name, file: sources.fileAt(url, lineNumber, columnNumber) };
     const frames = functionName === "(root)" ? [] : [...outer, frame];
@@ -97,10 +106,12 @@ function stacksOf(
     if (count > 0 && frames.length > 0) {
       stacks.push({ frames, samples: count, elapsedUs: count * sampleUs });
     }
+
     for (const child of children.flatMap((childId) => byId.get(childId) ?? [])) {
       visit(child, frames);
     }
   };
+
   if (nodes[0] !== undefined) visit(nodes[0], []);
   return stacks;
 }
@@ -113,6 +124,7 @@ function ownerOf(frames: readonly Frame[]): Frame {
   // Observers decode a request a second time, which must not count for the request path's decoder.
   const observer = frames.find(({ file }) => file === "server/api/observers/requestSummary.ts");
   if (observer !== undefined) return observer;
+
   const at = frames.findLastIndex(({ file }) => file !== "" && !file.startsWith("node:"));
   const caller = frames[at];
   const callee = frames[at + 1];

@@ -5,14 +5,12 @@ import type { CpuBreakdown, FunctionCost } from "./explanation.ts";
 
 export interface CpuChange {
   readonly name: string;
-  /** Empty for a module. */
+  /** The source file of a function, or "" for a module. */
   readonly file: string;
   /** Medians over the rounds, in microseconds per operation. */
   readonly firstUs: number;
   readonly secondUs: number;
-  /**
-   * Whether sampling, or the differences between the rounds of one side, could explain the change.
-   */
+  /** Whether sampling, or the variation between the rounds of a side, could explain the change. */
   readonly isNoise: boolean;
 }
 
@@ -57,16 +55,15 @@ function changesOf(
       return { costs, sampleUs: run.sampleUs };
     }),
   );
+
   const figuresOf = (runs: typeof ours, key: string) => {
-    const {
-      median = 0,
-      min = 0,
-      max = 0,
-    } = spreadOf(runs.map(({ costs }) => costs.get(key) ?? 0)) ?? {};
+    const costsUs = runs.map(({ costs }) => costs.get(key) ?? 0);
+    const { median = 0, min = 0, max = 0 } = spreadOf(costsUs) ?? {};
     // The number of samples has a Poisson distribution, whose variance is its mean.
     const variance = (Math.max(0, median) * (runs[0]?.sampleUs ?? 0)) / runs.length;
     return { median, range: max - min, variance };
   };
+
   return [...labels]
     .map(([key, [name, file]]) => {
       const a = figuresOf(ours, key);

@@ -30,7 +30,8 @@ export function differs(
   figure: Figure,
   factor = differenceFactorMin,
 ): boolean {
-  const [ms = 0, bestMs] = [figure(member), minOf(members.map((one) => figure(one) ?? Infinity))];
+  const ms = figure(member) ?? 0;
+  const bestMs = minOf(members.map((one) => figure(one) ?? Infinity));
   return ms >= factor * bestMs && ms >= bestMs + certainlySlowMsMin;
 }
 
@@ -46,23 +47,18 @@ const compared: readonly (readonly [name: string, figure: Figure])[] = [
 export function differenceOf({ members, medianMs }: Evidence): string | undefined {
   for (const [name, figure] of compared) {
     const member = most(members, figure);
-    const next = most(
-      members.filter((one) => one !== member),
-      figure,
-    );
-    if (
-      member &&
-      next &&
-      differs(member, [next], figure) &&
-      (figure(member) ?? 0) >= medianMs / 3
-    ) {
+    const others = members.filter((one) => one !== member);
+    const next = most(others, figure);
+    if (!member || !next) continue;
+
+    if (differs(member, [next], figure) && (figure(member) ?? 0) >= medianMs / 3) {
       return `${member.name} differs: its ${name} takes ${digits(figure(member))} ms, against at most ${digits(figure(next))} ms on the others.`;
     }
   }
   return undefined;
 }
 
-/** After such an event, the means of the run do not describe one state of the cluster. */
+/** Finds an event after which the means of the run do not describe one state of the cluster. */
 export function disruptionOf({ members, medianMs }: Evidence): Finding | undefined {
   // A throttled member also responds late, but has a cause.
   const isPaused = ({ throttledShare, responseMsMax = 0 }: MemberEvidence): boolean =>
@@ -70,13 +66,17 @@ export function disruptionOf({ members, medianMs }: Evidence): Finding | undefin
   if (members.length > 1 && members.every((one) => one.isLost || isPaused(one))) {
     return { text: "the benchmark lost contact with all members" };
   }
+
   const lost = members.find(({ isLost }) => isLost);
   if (lost) return finding(lost, "stopped responding");
+
   // Stalled commits, the other obstacle, are usually the consequence of another member's fault.
   const blocked = members.find(({ writeObstacle }) => writeObstacle?.startsWith("disk"));
   if (blocked) return finding(blocked, `reported "${blocked.writeObstacle}"`);
+
   const paused = members.find(isPaused);
   if (paused) return finding(paused, `did not respond for ${digits(paused.responseMsMax)} ms`);
+
   // A peer that is not an endpoint has no clients, and may have been down all the time.
   const peersOf = ({ disconnectedFrom = [] }: MemberEvidence): readonly string[] =>
     disconnectedFrom.filter((peer) => members.some(({ name }) => name === peer));

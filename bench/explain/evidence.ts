@@ -14,17 +14,16 @@ export interface Evidence {
     readonly ms: number;
     readonly targetMs: number;
   }[];
-  /**
-   * Whether the rate was missed, and most operations waited for a client. The stages omit that
-   * wait.
-   */
+
+  /** Whether the rate was missed and most operations waited for a client, which the stages omit. */
   readonly isAboveCapacity?: boolean;
   readonly hasStalled?: boolean;
   /** The part of the operations that failed. */
   readonly failedShare: number;
-  /** Of the busiest generator thread, as in `MemberEvidence`. */
+
+  /** The shares of the busiest generator thread, as defined in `MemberEvidence`. */
   readonly generator: { readonly cpuShare: number; readonly runQueueShare?: number | undefined };
-  /** If the members run on the benchmark's machine: its cores, and how many were busy with what. */
+  /** The machine's cores and their use. It is present only if the members run on this machine. */
   readonly machine?: MachineEvidence | undefined;
   readonly members: readonly MemberEvidence[];
   readonly stages?: StageBreakdown | undefined;
@@ -35,7 +34,7 @@ export interface MachineEvidence {
   readonly cores: number;
   readonly members: number;
   readonly generators: number;
-  /** Other programs and the hypervisor. */
+  /** The cores used by other programs and the hypervisor. */
   readonly others: number;
 }
 

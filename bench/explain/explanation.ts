@@ -3,7 +3,7 @@
 import type { Activity, MemberStage } from "../../src/protocol/stages.ts";
 
 export interface Explanation {
-  /** Absent for the benchmarks without clients. */
+  /** The benchmarks without clients have no limit. */
   readonly limit?: Limit;
   readonly stages?: StageBreakdown;
   readonly members: readonly MemberEvidence[];
@@ -29,7 +29,7 @@ export interface Limit {
   readonly cause: Cause;
   /** The member that was slower than the others, or that disrupted the run. */
   readonly member?: string;
-  /** Names the cause and its evidence. */
+  /** A sentence that names the cause and its evidence. */
   readonly sentence: string;
   readonly advice: string;
 }
@@ -61,10 +61,7 @@ export interface Band {
   readonly mainActivity?: MemberActivity;
 }
 
-/**
- * `startMs` counts from the start of the run. The member is unknown for a compilation in a shared
- * process.
- */
+/** `startMs` counts from the run's start. A compilation in a shared process has no `member`. */
 export interface MemberActivity extends Activity {
   readonly member?: string | undefined;
 }
@@ -75,29 +72,27 @@ export interface StageBreakdown {
   readonly slowest: Band;
   /** The least time that any request waited for other members. No round trip can be longer. */
   readonly replicationMsMin?: number;
-  /** The same for writes alone, each of which includes a sync. */
+  /** The least such time among the writes, each of which includes a sync. */
   readonly commitMsMin?: number;
 }
 
-/**
- * A share is a part of the run's duration, from 0 to 1. Figures that a member did not report are
- * absent.
- */
+/** A share is a part of the run's duration, from 0 to 1. Unreported figures are absent. */
 export interface MemberEvidence {
   readonly name: string;
   readonly isLeader?: boolean | undefined;
-  /**
-   * The member's thread was outside the event loop's wait; on a processor; ready without a
-   * processor.
-   */
+
+  /** The share in which the member's thread was outside the event loop's wait. */
   readonly activeShare?: number | undefined;
+  /** The share in which the thread ran on a processor. */
   readonly cpuShare?: number | undefined;
+  /** The share in which the thread was ready to run, but had no processor. */
   readonly runQueueShare?: number | undefined;
-  /** Of the scheduling periods of its control group, those in which it reached its CPU limit. */
+  /** The part of its control group's scheduling periods in which it reached its CPU limit. */
   readonly throttledShare?: number | undefined;
   readonly majorFaultsPerSec?: number | undefined;
-  /** Of the member's process. */
+  /** The disk reads of the member's whole process. */
   readonly diskReadBytesPerSec?: number | undefined;
+
   /** The mean duration of a sync of the log, and the share of writes and syncs. */
   readonly syncMs?: number | undefined;
   readonly logShare?: number | undefined;
@@ -110,14 +105,16 @@ export interface MemberEvidence {
   readonly peerRoundTripsMs?: Readonly<Record<string, number>> | undefined;
   /** The peers to which it had no direct connection at some time. */
   readonly disconnectedFrom?: readonly string[] | undefined;
+
   /** The mean and the longest wait for its reports, and whether they ended before the run did. */
   readonly responseMs?: number | undefined;
   readonly responseMsMax?: number | undefined;
   readonly isLost?: boolean | undefined;
   readonly hasLostLeadership?: boolean | undefined;
-  /** The first that it reported. */
+  /** The first obstacle to writes that the member reported. */
   readonly writeObstacle?: string | undefined;
-  /** Of the sampled operations that it served. */
+
+  /** The stages of the sampled operations that the member served. */
   readonly stages?: StageBreakdown | undefined;
 }
 
@@ -126,7 +123,7 @@ export interface CpuBreakdown {
   readonly totalUs: number;
   /** What one sample of the profiler stands for. */
   readonly sampleUs: number;
-  /** Largest first. */
+  /** The time of each module, in descending order. */
   readonly modules: readonly (readonly [name: string, us: number])[];
   readonly functions: readonly FunctionCost[];
   /** Time blocked or without a processor. If absent, the other figures may include such time. */
@@ -136,13 +133,13 @@ export interface CpuBreakdown {
   readonly files: readonly string[];
 }
 
-/** Without the functions that it calls. */
+/** The time of a function, excluding the functions that it calls. */
 export type FunctionCost = readonly [name: string, file: string, us: number];
 
 export interface FlameNode {
   readonly name: string;
   readonly file: string;
-  /** Including its children. */
+  /** The time of this node, including its children. */
   readonly us: number;
   readonly children: readonly FlameNode[];
 }

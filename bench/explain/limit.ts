@@ -24,24 +24,24 @@ import {
 
 /** A cause that all members share does not make one of them this many times slower. */
 const sharedCauseFactorMax = 10;
-/** Nor does it delay a member whose thread has work for less of the time than this. */
+/** A shared cause does not delay a member whose thread has work for a smaller share of the time. */
 const sharedCauseDemandMin = 0.5;
 
 export function limitOf(evidence: Evidence): Limit {
   const missed = evidence.targets?.find(({ ms, targetMs }) => ms > targetMs);
   const failure = failureOf(evidence);
   const leaderChange = leaderChangeOf(evidence);
+
   // Above the capacity, any latency target is missed because of what limits the rate.
-  const [cause, targetMs] = evidence.isAboveCapacity
-    ? [asClosedLoop(evidence), undefined]
-    : [evidence, missed?.targetMs];
+  const cause = evidence.isAboveCapacity ? asClosedLoop(evidence) : evidence;
+  const targetMs = evidence.isAboveCapacity ? undefined : missed?.targetMs;
   const limit =
     disrupted(failure, disruptionOf(evidence) ?? (failure ? leaderChange : undefined)) ??
-    // A leader with a slow disk or network transfers the leadership, and still delays its own
-    // clients.
+    // A leader with a slow disk or network transfers the leadership, but still delays its clients.
     ofOneMember(cause, targetMs) ??
     disrupted(undefined, leaderChange) ??
     ofCluster(cause, targetMs);
+
   const sentences = [
     missed &&
       `The ${missed.name} is ${digits(missed.ms)} ms, above the target of ${missed.targetMs} ms.`,
@@ -65,6 +65,7 @@ function disrupted(
   disruption: Finding | undefined,
 ): Limit | undefined {
   if (failure === undefined && disruption === undefined) return undefined;
+
   const reason = [failure, disruption?.text].filter(Boolean).join(", and ");
   return {
     ...unclear(reason, "Check the cluster with `quorlet doctor`, or lower the load."),
@@ -72,13 +73,16 @@ function disrupted(
   };
 }
 
-/** @param targetMs of a latency target that was missed. */
+/** @param targetMs the latency target that was missed, if any. */
 function ofCluster(evidence: Evidence, targetMs: number | undefined): Limit {
   const { stages, medianMs } = evidence;
   const question = { ...evidence, ...bandOf(stages, medianMs, targetMs) };
   const hasMetTargets = targetMs === undefined && (evidence.targets?.length ?? 0) > 0;
   if (hasMetTargets && hasReachedRate(evidence)) return spareCapacity(question);
-  return bottleneckOf(question) ?? (targetMs === undefined ? spareCapacity : unexplained)(question);
+
+  const bottleneck = bottleneckOf(question);
+  if (bottleneck !== undefined) return bottleneck;
+  return targetMs === undefined ? spareCapacity(question) : unexplained(question);
 }
 
 /** If even the median misses the target, its cause is enough, and has far more samples. */
@@ -95,6 +99,7 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
   const { members } = evidence;
   const slowest = most(members, latencyOf);
   if (slowest === undefined || members.length < 2) return undefined;
+
   const isSlower = differs(slowest, members, latencyOf);
   // The medians need not differ: a slow leader delays all clients, and any member can cause the
   // slowest 1%.
@@ -102,17 +107,20 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
   for (const member of new Set([slowest, ...others])) {
     const question = questionAbout(member, evidence, targetMs);
     if ((question.band?.latencyMs ?? 0) <= targetMs) continue;
+
     const limit = bottleneckOf({
       ...question,
       members: [ownFigures(member, members, isSlower && member === slowest)],
     });
     if (limit !== undefined) return { ...limit, member: member.name };
   }
-  const isApart =
-    differs(slowest, members, latencyOf, sharedCauseFactorMax) ||
-    (demandOf(slowest) < sharedCauseDemandMin &&
-      members.filter((one) => differs(one, members, latencyOf)).length === 1);
+
+  const isFarSlower = differs(slowest, members, latencyOf, sharedCauseFactorMax);
+  const isMostlyIdle = () => demandOf(slowest) < sharedCauseDemandMin;
+  const countSlowMembers = () => members.filter((one) => differs(one, members, latencyOf)).length;
+  const isApart = isFarSlower || (isMostlyIdle() && countSlowMembers() === 1);
   if (!isApart || (latencyOf(slowest) ?? 0) <= targetMs) return undefined;
+
   const question = { ...questionAbout(slowest, evidence, targetMs), generator: evidence.generator };
   return { ...unexplained(question), member: slowest.name };
 }
@@ -131,10 +139,9 @@ function questionAbout(member: MemberEvidence, evidence: Evidence, targetMs: num
 }
 
 /**
- * Leaves out the figures that the other members share, which are no cause of this member's own.
+ * Leaves out the figures that the other members share, since they cannot explain a difference.
  *
- * @param isSlower whether its requests are much slower. Only then do the figures of its thread
- *   count.
+ * @param isSlower whether its requests are much slower. Only then do its thread's figures count.
  */
 function ownFigures(
   member: MemberEvidence,
@@ -147,12 +154,13 @@ function ownFigures(
   // A follower's requests go to the leader, and the leader's to a majority.
   const tripOf = (one: MemberEvidence): number =>
     (isLeader ? undefined : one.peerRoundTripsMs?.[leader]) ?? one.roundTripMs ?? 0;
+
+  const hasSlowDisk = measuresDisk(member) && differs(member, members, (one) => one.syncMs);
   return {
     name,
     isLeader,
     ...(isSlower && thread),
-    ...(measuresDisk(member) &&
-      differs(member, members, (one) => one.syncMs) && { syncMs, syncMsMin, logShare }),
+    ...(hasSlowDisk && { syncMs, syncMsMin, logShare }),
     ...(differs(member, members, tripOf) && { roundTripMs: tripOf(member) }),
     ...(differs(member, members, (one) => one.clientRoundTripMs) && { clientRoundTripMs }),
   };

@@ -16,9 +16,7 @@ import type { MemberEvidence } from "./explanation.ts";
 const reportEveryMs = 200;
 /** A member that takes longer is left out, so that a hung one does not keep the result back. */
 const reportMsMax = 10_000;
-/**
- * Further reports at the start, which measure the round trip and the offset of the member's clock.
- */
+/** The number of extra reports at the start, which measure the round trip and the clock offset. */
 const clockProbes = 4;
 /** Beyond this number, the shorter half is dropped. */
 const activitiesMax = 20_000;
@@ -36,15 +34,18 @@ export interface RecordedMember {
 export class MemberRecording {
   /** Why the recording ended early. */
   failure: string | undefined;
+
   readonly #connection: GrpcConnection;
   readonly #stream: MessageStream;
   #request: StagesRequest;
   #onReport: ((report: StagesReport | undefined) => void) | undefined;
+
   #first: StagesReport | undefined;
   #last: StagesReport | undefined;
   #samples: StageSample[] = [];
   #activities: Activity[] = [];
   #clock = { roundTripMs: Infinity, offsetMs: 0 };
+
   #peerRoundTripMs: number | undefined;
   readonly #peerRoundTripsMs = new Map<string, number>();
   readonly #disconnectedFrom = new Set<string>();
@@ -52,6 +53,7 @@ export class MemberRecording {
   #writeObstacle: string | undefined;
   #responses = { count: 0, sumMs: 0, maxMs: 0 };
   #hasLostLeadership = false;
+
   readonly #stopping = new AbortController();
   #polling: Promise<void> | undefined;
   /** One request is in progress at a time. */
@@ -75,6 +77,7 @@ export class MemberRecording {
     const recording = new MemberRecording(await GrpcConnection.open(endpoint, access), request);
     for (let i = 0; i <= clockProbes; i++) await recording.#fetch();
     if (recording.failure !== undefined) throw new Error(recording.failure);
+
     recording.#polling = recording.#poll();
     return recording;
   }
@@ -90,12 +93,16 @@ export class MemberRecording {
     this.#stopping.abort();
     await this.#polling;
     await this.#fetch();
+
+    // Closing the connection on purpose must not count as a failure.
     const { failure } = this;
     this.#fail("");
     this.failure = failure;
+
     const first = this.#first;
     const last = this.#last;
     if (first === undefined || last === undefined) return undefined;
+
     const { offsetMs, roundTripMs } = this.#clock;
     const shifted = <Timed extends { startMs: number }>(timed: Timed): Timed => ({
       ...timed,
@@ -124,10 +131,9 @@ export class MemberRecording {
 
   async #poll(): Promise<void> {
     const { signal } = this.#stopping;
-    while (
-      this.failure === undefined &&
-      (await delay(reportEveryMs, true, { signal }).catch(() => false))
-    ) {
+    while (this.failure === undefined) {
+      const isDue = await delay(reportEveryMs, true, { signal }).catch(() => false);
+      if (!isDue) return;
       await this.#fetch();
     }
   }
@@ -135,6 +141,7 @@ export class MemberRecording {
   #fetch(): Promise<void> {
     this.#queue = this.#queue.then(async () => {
       if (this.failure !== undefined) return;
+
       const sentMs = monotonicMs();
       const timer = setTimeout(() => this.#fail("the member did not respond"), reportMsMax);
       const report = await new Promise<StagesReport | undefined>((resolve) => {
@@ -143,6 +150,7 @@ export class MemberRecording {
         this.#connection.flush();
       });
       clearTimeout(timer);
+
       if (report !== undefined) this.#add(report, sentMs, monotonicMs());
     });
     return this.#queue;
@@ -173,6 +181,7 @@ export class MemberRecording {
     if (syncMs !== undefined) this.#syncMsMin = Math.min(this.#syncMsMin ?? Infinity, syncMs);
     this.#hasLostLeadership ||= previous.isLeader && !report.isLeader;
     this.#writeObstacle ??= report.writeObstacle;
+
     const tripsMs = this.#peerRoundTripsMs;
     for (const { name, isDirect, roundTripMs } of report.peers ?? []) {
       if (!isDirect) this.#disconnectedFrom.add(name);
@@ -186,19 +195,20 @@ export class MemberRecording {
     this.#first ??= report;
     this.#addInterval(this.#last ?? report, report);
     this.#last = report;
+
+    const roundTripMs = receivedMs - sentMs;
     this.#responses.count++;
-    this.#responses.sumMs += receivedMs - sentMs;
-    this.#responses.maxMs = Math.max(this.#responses.maxMs, receivedMs - sentMs);
+    this.#responses.sumMs += roundTripMs;
+    this.#responses.maxMs = Math.max(this.#responses.maxMs, roundTripMs);
+
     // As in NTP, the fastest exchange gives the most precise offset.
-    if (receivedMs - sentMs < this.#clock.roundTripMs) {
-      this.#clock = {
-        roundTripMs: receivedMs - sentMs,
-        offsetMs: (sentMs + receivedMs) / 2 - report.nowMs,
-      };
+    if (roundTripMs < this.#clock.roundTripMs) {
+      this.#clock = { roundTripMs, offsetMs: (sentMs + receivedMs) / 2 - report.nowMs };
     }
     if (report.roundTripMs !== undefined) {
       this.#peerRoundTripMs = Math.min(this.#peerRoundTripMs ?? Infinity, report.roundTripMs);
     }
+
     this.#samples = this.#samples.concat(report.samples);
     // The generators limit the number of marked requests themselves.
     while (this.#request.samplesPerMillion > 1 && this.#samples.length >= sampledOperationsMax) {
@@ -206,9 +216,11 @@ export class MemberRecording {
       this.#request = { ...this.#request, samplesPerMillion };
       this.#samples = this.#samples.filter(({ id }) => id < samplesPerMillion);
     }
+
     this.#activities.push(...report.activities);
     if (this.#activities.length > activitiesMax) {
-      this.#activities.sort((a, b) => b.durationMs - a.durationMs).length = activitiesMax / 2;
+      this.#activities.sort((a, b) => b.durationMs - a.durationMs);
+      this.#activities.length = activitiesMax / 2;
     }
   }
 }
@@ -221,6 +233,7 @@ function evidenceOf(first: StagesReport, last: StagesReport): MemberEvidence {
   };
   const per = (amount: number | undefined, whole = last.nowMs - first.nowMs) =>
     amount === undefined || whole <= 0 ? undefined : amount / whole;
+
   const elapsedSec = (last.nowMs - first.nowMs) / 1000;
   const syncMs = last.log.syncMs - first.log.syncMs;
   return {

@@ -28,16 +28,10 @@ import {
 } from "./stages.ts";
 import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
 
-/**
- * Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom
- * reached.
- */
+/** The initial sampling rate of unmarked requests, which seldom reaches the limit per report. */
 const initialSamplesPerMillion = 250_000;
 
-/**
- * If compilations overlap more of the median operation, the run does not show the speed of warm
- * members.
- */
+/** If compilations overlap more of the median operation, the members were not yet warm. */
 const compilingShareMax = 0.25;
 const injectedSyncMsMin = 1;
 
@@ -52,7 +46,7 @@ export class Observation {
   #processes: readonly ProcessProfile[] = [];
   #startMs = 0;
 
-  /** @param target with all its endpoints, even if the load uses only the leader. */
+  /** @param target must list all its endpoints, even if the load uses only the leader. */
   constructor(target: Target, options: BenchOptions) {
     const { client = "node", embedded } = options;
     this.#target = target;
@@ -62,8 +56,9 @@ export class Observation {
   }
 
   /**
-   * For the warm-up, without a profiler. V8 would otherwise discard the optimized request path when
-   * the first request is recorded, and compile it again during the measurement.
+   * Creates an observation without a profiler. If the warm-up were not recorded, V8 would discard
+   * the optimized request path at the first recorded request, and compile it during the
+   * measurement.
    */
   forWarmUp(): Observation {
     const { profiler: _, ...target } = this.#target;
@@ -74,12 +69,14 @@ export class Observation {
     const { endpoints, profiler, generator } = this.#target;
     if (generator) this.#notes.add(`No stages: ${notQuorlet}.`);
     else await Promise.all(endpoints.map((endpoint) => this.#record(endpoint)));
+
     if (profiler === undefined) {
       this.#notes.add(
         "No CPU profile or compilations: only Quorlet members that the benchmark starts are profiled.",
       );
     }
     await profiler?.start(samplingIntervalUs(this.#options.duration)).catch(this.#onProfilerError);
+
     await Promise.all([...this.#recordings.values()].map((one) => one.resetTotals()));
     this.#startMs = monotonicMs();
   }
@@ -94,6 +91,7 @@ export class Observation {
         return member ?? [];
       }),
     );
+
     // Several endpoints may lead to one member, whose first recording then has all samples.
     const bySamples = members.flat().sort((a, b) => a.samples.length - b.samples.length);
     this.#members = [...new Map(bySamples.map((member) => [member.id, member])).values()];
@@ -110,12 +108,14 @@ export class Observation {
     const threads = this.#processes.flatMap((process) => process.threads);
     const cpu = saveProfiles(threads, result, this.#options);
     const run = runEvidence(result, loads, this.#options);
+
     const sampled = loads.flatMap((load) => load.sampled ?? []);
     const started = missesRate(run) ? withoutBacklog(sampled) : undefined;
     if (started) this.#notes.add("The stages leave out the wait for a free client.");
     const operations = this.#operations(started ?? sampled);
     const leader = this.#members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
     const surroundings = { startMs: this.#startMs, activities: this.#activities(), leader };
+
     const observed = this.#evidenceOfMembers(threads);
     // In memory, a sync takes time only with `fault slow-disk`, which must still be found.
     const hasSyncs =
@@ -135,8 +135,10 @@ export class Observation {
         ),
       }),
     );
+
     const stages = this.#forClient(breakDown(operations, surroundings), result);
     const limit = limitOf({ ...run, isAboveCapacity: started !== undefined, members, stages, cpu });
+
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
     if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs) {
       this.#notes.add("The members were still compiling their code; see --warmup-time.");
@@ -144,6 +146,7 @@ export class Observation {
     if (this.#options.peer !== undefined && (stages || cpu)) {
       this.#notes.add("Profiling and tracing slow this server, so compare without --explain.");
     }
+
     const notes = [...this.#notes];
     const explanation = { limit, members, notes, ...(stages && { stages }), ...(cpu && { cpu }) };
     return { ...result, explanation };
@@ -158,6 +161,7 @@ export class Observation {
       recording: this.marks ?? randomBytes(6).toString("hex"),
       samplesPerMillion: this.marks === undefined ? initialSamplesPerMillion : 0,
     };
+
     try {
       const access = await (this.#target.adminAccess ?? this.#target.access)();
       this.#recordings.set(endpoint, await MemberRecording.start(endpoint, access, request));
@@ -180,6 +184,7 @@ export class Observation {
       const share = (ms?: number) => (ms === undefined ? undefined : ms / wallMs);
       return { name, cpuShare: share(kernel?.cpuMs), runQueueShare: share(kernel?.runQueueMs) };
     };
+
     const recorded = this.#members.map(({ evidence }) => evidence);
     const members = recorded.length > 0 ? recorded : threads.map(fromProfile);
     return members.toSorted((a, b) => a.name.localeCompare(b.name));
@@ -209,6 +214,7 @@ export class Observation {
       return stages;
     }
     if (this.marks !== undefined) return stages;
+
     this.#notes.add(
       "This client cannot mark its requests. The members sampled all clients' requests, and the time in the client and the network is unexplained.",
     );
@@ -254,6 +260,7 @@ function runEvidence(
       targetMs: workload?.operations.find((one) => one.name === name)?.p99Ms,
     })),
   ];
+
   return {
     targets: targets.flatMap(({ targetMs, ...figure }) =>
       targetMs ? { ...figure, targetMs } : [],

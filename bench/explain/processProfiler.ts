@@ -16,19 +16,23 @@ const replyMsMax = 60_000;
 
 export const profilerAgent = new URL("../../workers/profilerAgent.js", import.meta.url);
 
-/** @param cluster started with `profilerAgent` as its `agent`. */
+/** @param cluster must have been started with `profilerAgent` as its `agent`. */
 export function processProfiler(cluster: ProcessCluster): Profiler {
   const ask = async (request: AgentRequest): Promise<readonly ProcessProfile[]> => {
     const children = cluster.all.flatMap((at) => cluster.member(at).child ?? []);
     const replies = (await Promise.all(
       children.filter(({ running }) => running).map((child) => child.ask(request, replyMsMax)),
     )) as readonly AgentReply[];
+
     const error = replies.find((reply) => reply.error)?.error;
     if (error !== undefined) throw new Error(error);
     return replies.flatMap(({ profiles }) => profiles);
   };
+
   return {
-    start: async (intervalUs) => void (await ask({ kind: "start", intervalUs })),
+    start: async (intervalUs) => {
+      await ask({ kind: "start", intervalUs });
+    },
     stop: () => ask({ kind: "stop" }),
   };
 }

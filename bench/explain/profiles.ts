@@ -29,15 +29,18 @@ export function saveProfiles(
 ): CpuBreakdown | undefined {
   const cpu = cpuBreakdown(threads, done, sources);
   if (cpu === undefined) return undefined;
+
   defaultFolder ??= out ?? (report ? dirname(report) : mkdtempSync(join(tmpdir(), "profiles-")));
   const folder = defaultFolder;
   const stem = `${name} ${row}`
     .replace(/[^a-z\d]+/gi, "-")
     .replace(/^-|-$/g, "")
     .slice(0, 100);
+
   let run = 1;
   const fileOf = ({ name }: ThreadProfile) => join(folder, `${stem}-run${run}-${name}.cpuprofile`);
   while (threads.map(fileOf).some(existsSync)) run++;
+
   const files = threads.map((thread) => {
     const file = fileOf(thread);
     writeOutput(file, JSON.stringify(thread.profile));
@@ -46,7 +49,7 @@ export function saveProfiles(
   return { ...cpu, files };
 }
 
-/** For the benchmarks without clients, which have neither stages nor a limit to find. */
+/** Explains a benchmark without clients, which has neither stages nor a limit to find. */
 export function withProfiles(
   result: BenchResult,
   threads: readonly ThreadProfile[],

@@ -25,9 +25,9 @@ import { sumOfStages } from "./stages.ts";
 /** The evidence, and the operations whose latency is to be explained. */
 export interface Question extends Evidence {
   readonly band: Band | undefined;
-  /** Describes the band, for example "the median request". */
+  /** The name of the band in a sentence, for example "the median request". */
   readonly subject: string;
-  /** Set if the evidence is that of one member, and of the operations that it served. */
+  /** A member's name, if the evidence covers only that member and the operations it served. */
   readonly only?: string;
 }
 
@@ -39,20 +39,17 @@ const throttledShareMin = 0.25;
 const runQueueShareMin = 0.4;
 /** From this share in the run queue on, the measured syncs include much waiting for a core. */
 const contendedShareMin = 0.15;
-/**
- * Shorter syncs and round trips are those of a local disk and network, which more clients can
- * share.
- */
+
+/** Shorter syncs and round trips mean a local disk and network, which more clients can share. */
 const slowMsMin = 2;
 /** Waiting for a core does not make even the fastest commit of a run take this long. */
 export const certainlySlowMsMin = 5;
 /** A write waits for up to two rounds, each with two syncs or round trips. */
 const waitsPerWriteMax = 5;
-/** One page for every tenth operation. */
+
+/** This is about one page for every tenth operation. */
 const fetchedBytesPerOperationMin = 400;
-/**
- * If the slowest 1% take this many times the median, the clients spend much of their time in them.
- */
+/** If the slowest 1% take this many times the median, they use much of the clients' time. */
 const stallFactorMin = 10;
 const rateShareMin = 0.95;
 /** The advice names a function that takes this share of the members' CPU time. */
@@ -110,6 +107,7 @@ function cpuQuota(evidence: Evidence): Limit | undefined {
   );
   const member = most(throttled, ({ throttledShare }) => throttledShare);
   if (member === undefined) return undefined;
+
   return limit(
     "CPU limit",
     "a CPU limit",
@@ -123,34 +121,45 @@ const isSaturated = ({ cpuShare = 0, runQueueShare = 0 }: Thread): boolean =>
   cpuShare >= saturatedShare ||
   (cpuShare + runQueueShare >= saturatedShare + 0.05 && cpuShare >= 1.5 * runQueueShare);
 
-const threadText = ({ cpuShare, runQueueShare = 0 }: Thread): string =>
-  `ran for ${percentText(cpuShare)} of the time${runQueueShare >= 0.1 ? ` and waited for a core for ${percentText(runQueueShare)}` : ""}`;
+function threadText({ cpuShare, runQueueShare = 0 }: Thread): string {
+  const ran = `ran for ${percentText(cpuShare)} of the time`;
+  return runQueueShare >= 0.1
+    ? `${ran} and waited for a core for ${percentText(runQueueShare)}`
+    : ran;
+}
+
+function roleOf({ isLeader }: MemberEvidence): "leader" | "follower" | "member" {
+  if (isLeader === undefined) return "member";
+  return isLeader ? "leader" : "follower";
+}
 
 function busyThread(evidence: Evidence): Limit | undefined {
   const { generator } = evidence;
-  // Without /proc, the time outside the event loop's wait stands for CPU time, less that in the
-  // log.
+  // Without /proc, the CPU time is estimated as the active time minus the time spent in the log.
   const members = evidence.members.map((member) => ({
     ...member,
     cpuShare: member.cpuShare ?? Math.max(0, (member.activeShare ?? 0) - (member.logShare ?? 0)),
   }));
-  // All members apply the same entries. If they are about equally busy, the others wait for the
-  // leader.
+  // All members apply the same entries. If about equally busy, the others wait for the leader.
   const member = most(
     affected(members, isSaturated),
     ({ cpuShare, isLeader }) => cpuShare + (isLeader ? 0.1 : 0),
   );
+
   const busiestShare = maxOf([0, ...members.map(({ cpuShare }) => cpuShare)]);
   if (isSaturated(generator) && generator.cpuShare > (member?.cpuShare ?? 0)) {
+    const comparison =
+      busiestShare > 0 ? `, and the busiest member ran for ${percentText(busiestShare)}` : "";
     return limit(
       "load generator",
       "the load generator",
-      `its thread ${threadText(generator)}${busiestShare > 0 ? `, and the busiest member ran for ${percentText(busiestShare)}` : ""}`,
+      `its thread ${threadText(generator)}${comparison}`,
       "Add threads with --generators, or generate the load on other machines.",
     );
   }
   if (member === undefined) return undefined;
-  const role = member.isLeader === undefined ? "member" : member.isLeader ? "leader" : "follower";
+
+  const role = roleOf(member);
   const advice = {
     leader:
       "A member uses one thread: use a faster core, combine writes in transactions, or connect more clients to the followers.",
@@ -176,6 +185,7 @@ function storeReads({ members }: Evidence): Limit | undefined {
     blockedShareOf,
   );
   if (member === undefined) return undefined;
+
   return limit(
     "disk",
     "the disk",
@@ -190,6 +200,7 @@ function storeFetches({ members, stages, perSec }: Evidence): Limit | undefined 
   const bytesPerSec = member?.diskReadBytesPerSec ?? 0;
   if (member === undefined || stages === undefined) return undefined;
   if (bytesPerSec < fetchedBytesPerOperationMin * perSec) return undefined;
+
   const { median, slowest } = stages;
   // A volume with a limit serves most reads at once, and then none until its next period.
   const bands =
@@ -198,10 +209,12 @@ function storeFetches({ members, stages, perSec }: Evidence): Limit | undefined 
     ({ latencyMs, stagesMs: { read = 0 } }) => read >= Math.max(slowMsMin, latencyMs / 2),
   );
   if (band === undefined) return undefined;
+
+  const subject = band === median ? "the median operation" : "the slowest operations";
   return limit(
     "disk",
     "the disk",
-    `${member.name} read ${digits(bytesPerSec / 1e6)} MB per second that were not in memory, and ${band === median ? "the median operation" : "the slowest operations"} waited ${digits(band.stagesMs.read)} of ${digits(band.latencyMs)} ms for rows`,
+    `${member.name} read ${digits(bytesPerSec / 1e6)} MB per second that were not in memory, and ${subject} waited ${digits(band.stagesMs.read)} of ${digits(band.latencyMs)} ms for rows`,
     readAdvice,
   );
 }
@@ -215,6 +228,7 @@ function busyMachine(evidence: Question): Limit | undefined {
     rate > 0 ? Math.min(1, (rate * (band?.latencyMs ?? evidence.medianMs)) / 1000) : 1;
   const demand = [generator, ...members].reduce((sum, thread) => sum + demandOf(thread), 0);
   if (only || (members.length > 0 && demand < relaxedShare * inProgressShare)) return undefined;
+
   const advice = `Give each member and the load generator a core of its own.${hotFunction(evidence)}`;
   if (machine !== undefined && busyShareOf(machine) >= saturatedShare) {
     const others = machine.others >= 0.1 ? `, other work ${digits(machine.others)}` : "";
@@ -227,6 +241,7 @@ function busyMachine(evidence: Question): Limit | undefined {
         : advice,
     );
   }
+
   const waiting = affected(members, ({ runQueueShare = 0 }) => runQueueShare >= runQueueShareMin);
   const member = most(waiting, ({ runQueueShare }) => runQueueShare);
   if (member === undefined) return undefined;
@@ -239,6 +254,7 @@ function alwaysSlowDiskOrNetwork(question: Question): Limit | undefined {
   const isCertain = (fastestMs = 0): boolean =>
     fastestMs >= certainlySlowMsMin && waitsPerWriteMax * fastestMs >= (band?.latencyMs ?? 0);
   if (!isCertain(stages?.commitMsMin ?? stages?.replicationMsMin)) return undefined;
+
   const found = slowDiskOrNetwork(question);
   const syncMs = medianOf(members, (one) =>
     measuresDisk(one) ? (one.syncMsMin ?? one.syncMs) : 0,
@@ -257,22 +273,25 @@ function slowDiskOrNetworkWithFreeCores(question: Question): Limit | undefined {
 
 function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): Limit | undefined {
   if (stages === undefined || band === undefined) return undefined;
+
   const { latencyMs, stagesMs } = band;
   const waits = ["write window", "batching", "forwarding", "log sync", "quorum"] as const;
-  // A member that blocks in a sync leaves further requests in its sockets, so they also wait
-  // outside.
+  // A member that blocks in a sync leaves requests in its sockets, so they also wait outside it.
   const waitShare = sumOfStages(stagesMs, waits) / latencyMs;
+
   // A commit needs a majority, so one slow disk of three does not delay it.
   const meanSyncMs = medianOf(members, (member) => member.syncMs);
   // On a member whose log lags behind the others, linearizable reads wait for it too.
   const waitsForLog = only ? 4 * latencyMs >= meanSyncMs : stagesMs["log sync"] !== undefined;
   const syncMs = waitsForLog ? meanSyncMs : 0;
   const logShare = waitsForLog ? medianOf(members, (member) => member.logShare) : 0;
+
   const roundTripMs = Math.min(
     members.find(({ isLeader }) => isLeader)?.roundTripMs ??
       medianOf(members, (member) => member.roundTripMs),
     stages.replicationMsMin ?? 0,
   );
+
   const explains = (ms: number): boolean => ms >= slowMsMin && waitsPerWriteMax * ms >= latencyMs;
   const waited = `${subject} waited ${digits(waitShare * latencyMs)} of ${digits(latencyMs)} ms for`;
   if (roundTripMs > syncMs && waitShare >= 0.5 && explains(roundTripMs)) {
@@ -287,10 +306,9 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
         : "Place a majority of the members closer together, and connect to the leader. More clients raise the throughput, and serializable reads need no round trip.",
     );
   }
-  if (
-    waitShare >= 0.3 &&
-    (explains(syncMs) || (logShare >= saturatedShare && band === stages.median))
-  ) {
+
+  const isLogSaturated = logShare >= saturatedShare && band === stages.median;
+  if (waitShare >= 0.3 && (explains(syncMs) || isLogSaturated)) {
     return limit(
       "disk",
       only ? `the disk of ${only}` : "the disk",
@@ -307,6 +325,7 @@ function distantClient({ members, band, subject, only }: Question): Limit | unde
   const roundTripMs = medianOf(members, ({ clientRoundTripMs }) => clientRoundTripMs);
   const { latencyMs = Infinity } = band ?? {};
   if (roundTripMs < slowMsMin || roundTripMs < latencyMs / 2) return undefined;
+
   return limit(
     "round trip",
     `the round trip to ${only ?? "the members"}`,
@@ -318,6 +337,7 @@ function distantClient({ members, band, subject, only }: Question): Limit | unde
 function lockContention({ band, subject, only }: Question): Limit | undefined {
   if (band === undefined || only) return undefined;
   const { latencyMs, stagesMs } = band;
+
   // Without contention, acquiring the lock is one of an operation's three writes.
   const waitMs = stagesMs["lock wait"] ?? 0;
   if (waitMs < 0.6 * latencyMs) return undefined;
@@ -332,7 +352,7 @@ function lockContention({ band, subject, only }: Question): Limit | undefined {
 export const hasReachedRate = ({ rate, perSec, targets }: Omit<Evidence, "members">): boolean =>
   rate > 0 && perSec >= (targets?.length ? achievedShareMin : rateShareMin) * rate;
 
-/** For a run without a bottleneck, which has missed no latency target. */
+/** Explains a run that has no bottleneck and has missed no latency target. */
 export function spareCapacity(evidence: Question): Limit {
   const { rate, perSec, clients, medianMs, members, stages, generator, machine } = evidence;
   if (hasReachedRate(evidence)) {
@@ -343,6 +363,7 @@ export function spareCapacity(evidence: Question): Limit {
       "Raise or omit --rate to find the cluster's limit, or use `bench capacity`.",
     );
   }
+
   if (members.every(({ isLeader }) => isLeader === undefined)) {
     return unclear(
       `no observed thread was saturated, and the members reported no stages (${usageText(evidence)})`,
@@ -355,6 +376,7 @@ export function spareCapacity(evidence: Question): Limit {
       "List all members in --endpoints.",
     );
   }
+
   const latencyMs = stages?.median.latencyMs ?? medianMs;
   const busyShares = [
     generator.cpuShare,
@@ -369,6 +391,7 @@ export function spareCapacity(evidence: Question): Limit {
   if ((perSec * latencyMs) / 1000 < clients / 3) {
     return unexplained({ ...evidence, band: stages?.slowest, subject: slowestSubject });
   }
+
   return limit(
     "number of clients",
     "the number of clients",
@@ -397,20 +420,23 @@ const busyShareOf = ({ cores, members, generators, others }: MachineEvidence): n
 
 function usageText({ members, generator, machine }: Evidence): string {
   const shares = members.flatMap(({ cpuShare, activeShare }) => cpuShare ?? activeShare ?? []);
-  const parts = [
-    ...(shares.length > 0 ? [`busiest member ${percentText(maxOf(shares))}`] : []),
-    `load generator ${percentText(generator.cpuShare)}`,
-    ...(machine ? [`machine ${percentText(busyShareOf(machine))}`] : []),
-  ];
+
+  const parts: string[] = [];
+  if (shares.length > 0) parts.push(`busiest member ${percentText(maxOf(shares))}`);
+  parts.push(`load generator ${percentText(generator.cpuShare)}`);
+  if (machine) parts.push(`machine ${percentText(busyShareOf(machine))}`);
   return `CPU: ${parts.join(", ")}`;
 }
 
-/** A further sentence, or nothing. */
+/** Returns a sentence to append to the advice, or "" if no function stands out. */
 function hotFunction({ cpu }: Evidence): string {
   const [name, file, us = 0] = cpu?.functions[0] ?? [];
   if (cpu?.waits === undefined || us < hotShareMin * cpu.totalUs) return "";
+
   // The CPU time of a native call that also waited is too uncertain for advice.
   const isNative = file === "" || name?.includes(" > ");
   if (isNative && cpu.waits.some(([waiter]) => waiter === name)) return "";
-  return ` ${percentText(us / cpu.totalUs)} of the members' CPU time is in ${name}${file && ` (${file})`}.`;
+
+  const location = file && ` (${file})`;
+  return ` ${percentText(us / cpu.totalUs)} of the members' CPU time is in ${name}${location}.`;
 }

@@ -4,15 +4,14 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { decode } from "@jridgewell/sourcemap-codec";
 
-/**
- * Where the code of each source file starts, in ascending order. Lines and columns count from 0.
- */
+/** Where the code of each source file starts, in ascending order. Positions count from 0. */
 type SourceIndex = readonly (readonly [line: number, column: number, file: string])[];
 
 export const sourceIndexSuffix = ".sources.json";
 
 export function sourceIndexOf(sourceMap: string): SourceIndex {
   const { sources, mappings }: { sources: string[]; mappings: string } = JSON.parse(sourceMap);
+
   const index: [number, number, string][] = [];
   let current: number | undefined;
   for (const [line, segments] of decode(mappings).entries()) {
@@ -28,15 +27,14 @@ export function sourceIndexOf(sourceMap: string): SourceIndex {
 export class SourceFiles {
   readonly #indexes = new Map<string, SourceIndex>();
 
-  /**
-   * @returns a path such as "state/mvcc/store.ts" or "node_modules/ws/lib/sender.js", or Node's own
-   *   URL.
-   */
+  /** @returns a path like "state/mvcc/store.ts" or "node_modules/ws/index.js", or a node: URL. */
   fileAt(url: string, line: number, column: number): string {
     if (url === "" || url.startsWith("node:")) return url;
+
     const path = url.startsWith("file:") ? fileURLToPath(url) : url;
     // The paths in a dependency's own source map do not name the dependency.
     if (shortPath(path).startsWith("node_modules/")) return shortPath(path);
+
     const index = this.#indexes.get(path) ?? readIndex(path);
     this.#indexes.set(path, index);
     const entry = index.findLast(([at, from]) => at < line || (at === line && from <= column));

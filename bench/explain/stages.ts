@@ -20,9 +20,9 @@ export interface MemberSample extends StageSample {
 export interface DividedOperation {
   readonly startMs: number;
   readonly latencyMs: number;
-  /** Their sum is at most the latency. */
+  /** The stages add up to at most the latency. */
   readonly stagesMs: Readonly<StagesMs>;
-  /** Those that received its requests. */
+  /** The members that received its requests. */
   readonly members: readonly string[];
 }
 
@@ -48,6 +48,7 @@ export function joinSamples(
     for (const request of requests) {
       const sample = byId.get(request.id);
       if (sample === undefined) continue;
+
       const outsideMs = Math.max(0, request.latencyMs - sample.durationMs);
       addStages(stagesMs, { ...sample.stages, "client and network": outsideMs });
       members.push(sample.member);
@@ -67,6 +68,7 @@ export function withoutBacklog(
 ): readonly SampledOperation[] | undefined {
   const delayed = operations.filter(({ delayMs, latencyMs }) => 2 * delayMs > latencyMs);
   if (2 * delayed.length <= operations.length) return undefined;
+
   return operations.map(({ startMs, latencyMs, delayMs, requests }) => ({
     startMs: startMs + delayMs,
     latencyMs: latencyMs - delayMs,
@@ -75,7 +77,10 @@ export function withoutBacklog(
   }));
 }
 
-/** For clients that cannot mark their requests. The time outside the member is unknown. */
+/**
+ * Uses a member's sample alone, if the client cannot mark its requests. The time outside the member
+ * is then unknown.
+ */
 export const asOperation = (sample: MemberSample): DividedOperation => ({
   startMs: sample.startMs,
   latencyMs: sample.durationMs,
@@ -89,12 +94,14 @@ export function breakDown(
   surroundings: Surroundings,
 ): StageBreakdown | undefined {
   if (operations.every(({ members }) => members.length === 0)) return undefined;
+
   const sorted = operations.toSorted((a, b) => a.latencyMs - b.latencyMs);
   const band = (from: number, to: number): Band =>
     bandOf(
       sorted.slice(Math.floor(from * sorted.length), Math.ceil(to * sorted.length)),
       surroundings,
     );
+
   const replicated = operations.map(({ stagesMs }) => stagesMs).filter(replicationMsOf);
   const writes = replicated.filter((stagesMs) => stagesMs["log sync"] !== undefined);
   return {
@@ -106,10 +113,7 @@ export function breakDown(
   };
 }
 
-/**
- * Sets a band's latency to what the client measured, if that is more. The difference is
- * unexplained.
- */
+/** Raises a band's latency to what the client measured. The difference counts as unexplained. */
 export function withLatency(band: Band, latencyMs: number): Band {
   if (latencyMs <= band.latencyMs) return band;
   const unexplained = (band.stagesMs.unexplained ?? 0) + latencyMs - band.latencyMs;
@@ -138,6 +142,7 @@ function bandOf(operations: readonly DividedOperation[], surroundings: Surroundi
     latencyMs += weight * operation.latencyMs;
   }
   stagesMs.unexplained = Math.max(0, latencyMs - sumOfStages(stagesMs, stageNames));
+
   return {
     operations: operations.length,
     latencyMs,
@@ -154,19 +159,22 @@ function coincidences(
   const activities = surroundings.activities.toSorted((a, b) => a.startMs - b.startMs);
   const activitiesMs: Partial<Record<Activity["kind"], number>> = {};
   const overlapsMs = new Map<MemberActivity, number>();
+
   for (const { startMs, latencyMs, members } of operations) {
     const endMs = startMs + latencyMs;
     // Activities of one kind may overlap each other, and count once.
     const countedToMs: Partial<Record<Activity["kind"], number>> = {};
     for (const activity of activities) {
       if (activity.startMs >= endMs) break;
+
       const { kind, member } = activity;
       const fromMs = Math.max(startMs, activity.startMs);
       const toMs = Math.min(endMs, activity.startMs + activity.durationMs);
       if (toMs <= fromMs) continue;
-      if (member !== undefined && member !== surroundings.leader && !members.includes(member)) {
-        continue;
-      }
+      const isRelevant =
+        member === undefined || member === surroundings.leader || members.includes(member);
+      if (!isRelevant) continue;
+
       overlapsMs.set(activity, (overlapsMs.get(activity) ?? 0) + toMs - fromMs);
       const newMs = toMs - Math.max(fromMs, countedToMs[kind] ?? fromMs);
       if (newMs <= 0) continue;
@@ -174,6 +182,7 @@ function coincidences(
       activitiesMs[kind] = (activitiesMs[kind] ?? 0) + newMs / operations.length;
     }
   }
+
   const [main] = [...overlapsMs].sort(([, a], [, b]) => b - a)[0] ?? [];
   return {
     activitiesMs,

@@ -5,10 +5,10 @@ import { Session } from "node:inspector/promises";
 import { setFlagsFromString } from "node:v8";
 
 export interface ThreadProfile {
-  /** Of the member. */
+  /** The name of the member. */
   readonly name: string;
   readonly profile: V8Profiler.Profile;
-  /** While it was profiled; absent without Linux's /proc. */
+  /** The thread's times while it was profiled. They require Linux's /proc. */
   readonly kernel?: KernelTimes;
 }
 
@@ -21,7 +21,7 @@ export interface KernelTimes {
 
 export interface ProcessProfile {
   readonly threads: readonly ThreadProfile[];
-  /** By `monotonicMs`. */
+  /** The start times are on the clock of `monotonicMs`. */
   readonly compilations: readonly Compilation[];
 }
 
@@ -32,14 +32,14 @@ interface Compilation {
 
 export interface Profiler {
   start(intervalUs: number): Promise<void>;
-  /** @returns one for each process. */
+  /** @returns one profile for each process. */
   stop(): Promise<readonly ProcessProfile[]>;
 }
 
 /** Sends a command of the inspector protocol to one thread. */
 type Post = (method: string, params?: object) => Promise<unknown>;
 
-/** Later ones are dropped. A member compiles some thousand functions. */
+/** Further compilations are dropped. A member compiles a few thousand functions. */
 const compilationsMax = 50_000;
 const compilationEvent =
   /^V8\.(CompileCode|Optimize(Code|Background|ConcurrentFinalize)|Maglev(Task|Background))$/;
@@ -63,11 +63,13 @@ export class MemberThreadProfiler implements Profiler {
       workers.map(({ name, post }) => startProfile(name, post, intervalUs)),
     );
     const stopTrace = await traceCompilations(session);
+
     this.#running = async () => {
       // A member that has crashed meanwhile has no profile.
       const ended = await Promise.allSettled(stops.map((stop) => stop()));
       const compilations = await stopTrace();
       session.disconnect();
+
       const threads = ended.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
       return { threads, compilations };
     };
@@ -105,11 +107,13 @@ async function startProfile(
   await post("Profiler.setSamplingInterval", { interval });
   await post("Profiler.start");
   const before = await kernelTimes(post);
+
   return async () => {
     const after = await kernelTimes(post);
     const { profile } = (await post("Profiler.stop")) as V8Profiler.StopReturnType;
     await post("Profiler.disable");
     if (before === undefined || after === undefined) return { name, profile };
+
     const kernel = {
       cpuMs: after.cpuMs - before.cpuMs,
       systemMs: after.systemMs - before.systemMs,
@@ -119,29 +123,32 @@ async function startProfile(
   };
 }
 
-/** Of the thread since its start; undefined without Linux's /proc. */
+/** Reads the thread's times since its start. Returns undefined without Linux's /proc. */
 async function kernelTimes(post: Post): Promise<KernelTimes | undefined> {
   const expression = `["schedstat", "stat"].map((file) => process.getBuiltinModule("node:fs").readFileSync("/proc/thread-self/" + file, "latin1")).join("")`;
   const { result } = (await post("Runtime.evaluate", { expression, silent: true })) as {
     result: { value?: unknown };
   };
   if (typeof result.value !== "string") return undefined;
+
   const [cpuMs = 0, runQueueMs = 0] = result.value.split(" ", 2).map((ns) => Number(ns) / 1e6);
   // The name in parentheses may contain spaces. System time is field 15, in hundredths of a second.
   const fields = result.value.slice(result.value.lastIndexOf(")") + 2).split(" ");
   return { cpuMs, runQueueMs, systemMs: 10 * Number(fields[12]) };
 }
 
+interface Reply {
+  readonly id?: number;
+  readonly result?: unknown;
+  readonly error?: { readonly message: string };
+}
+
 async function attachToMembers(session: Session): Promise<readonly { name: string; post: Post }[]> {
   const members = new Map<string, string>();
   const waiting = new Map<number, { sessionId: string; settle(reply: Reply): void }>();
   let lastId = 0;
-  interface Reply {
-    readonly id?: number;
-    readonly result?: unknown;
-    readonly error?: { readonly message: string };
-  }
   const exited = { error: { message: "the thread has exited" } };
+
   session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
     const [, name] = memberTitle.exec(workerInfo.title) ?? [];
     if (name !== undefined) members.set(sessionId, name);
@@ -157,21 +164,25 @@ async function attachToMembers(session: Session): Promise<readonly { name: strin
     }
   });
   await session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
+
   const postTo =
     (sessionId: string): Post =>
     (method, params) =>
       new Promise((resolve, reject) => {
-        const id = ++lastId;
+        lastId++;
+        const id = lastId;
         const settle = ({ result, error }: Reply): void => {
           waiting.delete(id);
           if (error === undefined) resolve(result);
           else reject(new Error(`${method}: ${error.message}`));
         };
         if (!members.has(sessionId)) return settle(exited);
+
         waiting.set(id, { sessionId, settle });
         const message = JSON.stringify({ id, method, params });
         session.post("NodeWorker.sendMessageToWorker", { sessionId, message }).catch(reject);
       });
+
   return [...members].map(([sessionId, name]) => ({ name, post: postTo(sessionId) }));
 }
 
@@ -186,8 +197,10 @@ async function traceCompilations(session: Session): Promise<() => Promise<readon
       }
     }
   });
+
   const traceConfig = { includedCategories: ["disabled-by-default-v8.compile"] };
   await session.post("NodeTracing.start", { traceConfig });
+
   return async () => {
     const complete = new Promise((resolve) => session.once("NodeTracing.tracingComplete", resolve));
     await session.post("NodeTracing.stop");

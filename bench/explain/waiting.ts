@@ -11,14 +11,14 @@ export interface Frame {
 }
 
 export interface SampledStack {
-  /** Outermost first. */
+  /** The outermost frame comes first. */
   readonly frames: readonly Frame[];
   readonly elapsedUs: number;
 }
 
 export const garbageCollection = "garbage collection";
 
-/** Their native functions do nearly all of their work in the kernel. */
+/** The native functions of these modules do nearly all of their work in the kernel. */
 const ioModules = /^node:(internal\/)?(fs|net|dgram|child_process|stream_base_commons)\b/;
 /** Any native function may block, but these always do. */
 const alwaysBlocking = /^(f(data)?sync|wait|sleep)$/;
@@ -27,7 +27,7 @@ const alwaysBlocking = /^(f(data)?sync|wait|sleep)$/;
 const systemShareMax = 0.95;
 
 interface Part {
-  /** Of the innermost function. */
+  /** The name of the innermost function. */
   readonly name: string;
   readonly kind: "computation" | "system call" | "native call";
   us: number;
@@ -47,14 +47,17 @@ export function cpuTimesUs(
   const ofKind = (...kinds: Part["kind"][]) => parts.filter(({ kind }) => kinds.includes(kind));
   const calls = ofKind("system call", "native call");
   const blocking = calls.filter(({ name }) => alwaysBlocking.test(name));
-  // A lower bound, because a thread is also in the run queue when it returns from being idle.
+
+  // This is a lower bound, because a thread is also in the run queue after being idle.
   const blockedUs = sumUs(parts) - cpuUs - 1000 * runQueueMs;
   shortenLongest(blocking, Math.max(0, sumUs(blocking) - blockedUs));
   shortenLongest(ofKind("system call"), systemUs);
+
   // A thread mostly loses its processor in a call that blocks, or that wakes another thread.
   const computation = ofKind("computation");
   scaleTo(computation, Math.min(sumUs(computation), cpuUs - systemUs));
   shortenLongest(calls, cpuUs - sumUs(computation));
+
   // What remains had no samples, such as the kernel's work in the event loop's wait.
   scaleTo(ofKind("computation", "native call"), cpuUs - sumUs(ofKind("system call")));
   return parts.map(({ us }) => us);
@@ -62,9 +65,9 @@ export function cpuTimesUs(
 
 function partOf({ frames, elapsedUs: us }: SampledStack): Part {
   const { name = "", file = "" } = frames.at(-1) ?? {};
-  if (ioModules.test(frames.findLast((frame) => frame.file !== "")?.file ?? "")) {
-    return { name, us, kind: "system call" };
-  }
+  const innermostFile = frames.findLast((frame) => frame.file !== "")?.file ?? "";
+  if (ioModules.test(innermostFile)) return { name, us, kind: "system call" };
+
   const isNative = file === "" && name !== garbageCollection;
   return { name, us, kind: isNative ? "native call" : "computation" };
 }
@@ -76,9 +79,7 @@ function scaleTo(parts: readonly Part[], totalUs: number): void {
   for (const part of parts) part.us *= factor;
 }
 
-/**
- * Takes the excess from the functions with the most time, since waiting is what makes a call long.
- */
+/** Takes the excess from the functions with the most time, since waiting makes a call long. */
 function shortenLongest(parts: readonly Part[], totalUsMax: number): void {
   const functions = groupsOf(parts, ({ name }) => name).toSorted((a, b) => sumUs(a) - sumUs(b));
   let leftUs = totalUsMax;
