@@ -5,11 +5,11 @@ export interface Probe {
   succeeded: boolean;
 }
 
-/** null: it did not happen during the observation. */
+/** A figure is null if its event did not happen during the observation. */
 export interface Availability {
   /** The longest time without an acknowledged put. */
   readonly outageMs: number | null;
-  /** From when on every put had a normal latency. */
+  /** The time after which every put had a normal latency. */
   readonly recoveryMs: number | null;
   /** Mean latency of the puts acknowledged in the last `stableMs`. */
   readonly finalLatencyMs: number | null;
@@ -32,12 +32,14 @@ export function availabilityOf(
     0,
   );
   const recent = acknowledged.filter(({ atMs }) => atMs > endMs - stableMs);
+
   const lastBad = probes.findLastIndex(
     ({ sentMs, respondedMs, succeeded }) =>
       (respondedMs ?? endMs) - sentMs > normalLatencyMsMax ||
       (respondedMs !== undefined && !succeeded && !expectsErrors),
   );
   const recoveryMs = probes[lastBad + 1]?.respondedMs ?? endMs;
+
   return {
     outageMs: recent.length === 0 ? null : Math.max(gap, endMs - (recent.at(-1)?.atMs ?? 0)),
     recoveryMs: endMs - recoveryMs >= stableMs ? recoveryMs : null,

@@ -46,6 +46,7 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   const library = selected.some(([, { needs }]) => needs === "disks") ? buildSlowDisk() : undefined;
   const output = new Output({ name: "failover", commandLine }, options);
   const wasBusy = await warnIfBusy();
+
   const trials: Trial[] = [];
   const failures: (readonly string[])[] = [];
   const servers = programs.map(({ name }) => name);
@@ -68,9 +69,11 @@ async function run(names: readonly string[], options: Options, commandLine: stri
     failures.push(["all", "PARTIAL: the command ended before it had completed every trial"]);
     if (trials.length > 0) finish();
   });
+
   const measure = async (fault: string, preset: Fault): Promise<void> => {
     const settings = { ...preset, windowMs: options.window ?? preset.windowMs };
     const all = programs.map((program) => new Experiment(program, settings));
+
     try {
       // The load is light, so the servers run together. Neither starts while the other is observed.
       const started = await Promise.all(all.map((one) => one.start(library)));
@@ -78,19 +81,20 @@ async function run(names: readonly string[], options: Options, commandLine: stri
       if (running.length < all.length) {
         console.error(`${fault} requires Linux 5.19, a C compiler and a dynamically linked server`);
       }
+
       for (let i = 0; i < (options.repetitions ?? preset.repetitions); i++) {
         const observed = await runTrial(fault, running);
         // Ctrl-C also ends the servers, which is not the fault that the trial measures.
         if (interrupted.aborted) return;
+
         for (const trial of observed) {
           const record = { ...trial, command: commandLine, machine: output.machine };
           trials.push(record);
-          output.print(
-            record,
-            wrap(
-              `${trial.name}: ${fault}: outage ${seconds([trial], "outageMs")}, recovery ${seconds([trial], "recoveryMs")}, ${trial.lostWrites} writes lost`,
-            ),
-          );
+
+          const outage = seconds([trial], "outageMs");
+          const recovery = seconds([trial], "recoveryMs");
+          const text = `${trial.name}: ${fault}: outage ${outage}, recovery ${recovery}, ${trial.lostWrites} writes lost`;
+          output.print(record, wrap(text));
         }
       }
     } catch (error) {
@@ -102,6 +106,7 @@ async function run(names: readonly string[], options: Options, commandLine: stri
       await Promise.all(all.map((one) => one[Symbol.asyncDispose]()));
     }
   };
+
   await runSteps(
     selected.map(([fault, preset]) => ({
       title: fault,
@@ -110,6 +115,7 @@ async function run(names: readonly string[], options: Options, commandLine: stri
     })),
   );
   if (interrupted.aborted) return;
+
   partialReport[Symbol.dispose]();
   finish();
   if (trials.length === 0) throw new Error("FAIL: no fault was measured");
@@ -126,6 +132,7 @@ async function runTrial(
   const observed = await Promise.all(
     experiments.map(async (one) => ({ one, found: await one.observe() })),
   );
+
   return await Promise.all(
     observed.map(async ({ one, found }) => ({
       name: one.program.name,

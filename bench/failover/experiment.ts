@@ -47,6 +47,7 @@ export class Experiment implements AsyncDisposable {
     if (needs === "disks" && !(diskLibrary && this.#disks.supports(executable, diskLibrary))) {
       return false;
     }
+
     this.#started = await ProcessCluster.start({
       program,
       ...(needs === "network" && { peerProxy: this.#network.addProxy }),
@@ -63,6 +64,7 @@ export class Experiment implements AsyncDisposable {
     const cluster = this.#cluster;
     const roles = await whenHealthy(() => this.#roles());
     using connection = await GrpcConnection.open(cluster.member(roles.follower).endpoint);
+
     const end = new AbortController();
     const probes: Probe[] = [];
     const startMs = performance.now();
@@ -74,6 +76,7 @@ export class Experiment implements AsyncDisposable {
       disks: this.#disks,
       signal: end.signal,
     });
+
     for (;;) {
       const probe: Probe = { sentMs: elapsedMs(), respondedMs: undefined, succeeded: false };
       const respond = (succeeded: boolean) =>
@@ -84,6 +87,7 @@ export class Experiment implements AsyncDisposable {
         () => respond(false),
       );
       await delay(probeEveryMs);
+
       const observedMs = elapsedMs();
       const found = availabilityOf(probes, observedMs, fault);
       // A fault that has had no effect yet may still have one, unless the leader is dead.
@@ -97,6 +101,7 @@ export class Experiment implements AsyncDisposable {
       const isRecovering =
         found.recoveryMs === null && (normalSinceMs ?? observedMs) < fault.windowMs;
       if (isRecovering || (!isOver && observedMs < fault.windowMs)) continue;
+
       end.abort();
       return { ...found, observedMs: Math.min(observedMs, fault.windowMs) };
     }
@@ -110,6 +115,7 @@ export class Experiment implements AsyncDisposable {
     for (const at of cluster.all) {
       if (cluster.pid(at) === 0) await cluster.run(at);
     }
+
     const expected = [...this.#acknowledged];
     const lost = await Promise.all(
       cluster.endpoints.map((endpoint) =>
@@ -118,6 +124,7 @@ export class Experiment implements AsyncDisposable {
           for (let i = 0; i < healthyPuts; i++) {
             await Promise.all([this.#put(connection), delay(probeEveryMs)]);
           }
+
           const { kvs } = await range(connection, { ...keysUnder("probe/"), keysOnly: true });
           const stored = new Set(kvs.map(({ key }) => utf8Text(key)));
           return expected.filter((key) => !stored.has(key)).length;
@@ -144,6 +151,7 @@ export class Experiment implements AsyncDisposable {
         return { at, ...(await positionOf(connection)) };
       }),
     );
+
     const [leader, ...rivals] = members.filter(({ leads }) => leads);
     const [follower] = members.filter(({ leads }) => !leads).sort((a, b) => (a.id > b.id ? -1 : 1));
     if (!leader || !follower || rivals.length > 0) throw new Error("there is no single leader");
@@ -151,7 +159,9 @@ export class Experiment implements AsyncDisposable {
   }
 
   async #put(connection: GrpcConnection): Promise<void> {
-    const key = `probe/${this.#nextKey++}`;
+    const key = `probe/${this.#nextKey}`;
+    this.#nextKey++;
+
     const request = putRequest(Buffer.from(key), Buffer.alloc(this.#fault.valueBytes ?? 16));
     await callOnce(connection, paths.put, encodePutRequest(writer, request));
     this.#acknowledged.push(key);

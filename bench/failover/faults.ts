@@ -10,7 +10,7 @@ interface FaultContext {
   readonly leader: number;
   /** The member that the client uses. */
   readonly follower: number;
-  /** Aborted at the end of the observation. */
+  /** This signal aborts at the end of the observation. */
   readonly signal: AbortSignal;
 }
 
@@ -31,7 +31,7 @@ const once = { repetitions: 1, stableMs: 2_500 };
 
 export const faults: ReadonlyMap<string, Fault> = new Map(
   Object.entries<Fault>({
-    // No proxy, because it would accept connections for the dead process.
+    // This fault uses no proxy, which would accept connections for the dead process.
     "leader-killed": {
       description: "leader process killed",
       repetitions: 10,
@@ -63,8 +63,13 @@ export const faults: ReadonlyMap<string, Fault> = new Map(
       needs: "network",
       windowMs: 15_000,
       inject({ network, leader, signal }) {
-        let ticks = 0;
-        const toggle = () => (ticks++ % 2 === 0 ? network.partition(leader) : network.heal());
+        let isDown = false;
+        const toggle = (): void => {
+          isDown = !isDown;
+          if (isDown) network.partition(leader);
+          else network.heal();
+        };
+
         const timer = setInterval(toggle, 500);
         signal.addEventListener("abort", () => clearInterval(timer));
         toggle();

@@ -144,6 +144,7 @@ export function conclusionOfTrials(
   doubts: readonly (string | false)[],
 ): readonly string[] {
   if (second === undefined) return [];
+
   const ratios = (figure: "outageMs" | "recoveryMs"): readonly CaseRatio[] =>
     [...new Set(trials.map(({ fault }) => fault))].flatMap((name) => {
       const sides = [first, second].map((side) =>
@@ -154,14 +155,17 @@ export function conclusionOfTrials(
       );
       const ratio = unpairedRatio(own, other);
       if (ratio === undefined) return [];
+
       const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
       // Single trials have no interval, and can be off by one probe. An unfinished one cannot win.
       const isNoise = ratio.interval
         ? ratio.isNoise
         : Math.abs(maxOf(own) - maxOf(other)) <= 2 * probeEveryMs;
-      const isUnfinished = sides[ratio.estimate < 1 ? 0 : 1]?.some((one) => one[figure] === null);
+      const winner = ratio.estimate < 1 ? sides[0] : sides[1];
+      const isUnfinished = winner?.some((one) => one[figure] === null);
       return { ...ratio, name, ratio: ratio.estimate, isNoise: isUnfinished || isNoise, text };
     });
+
   const measures = [
     { name: "outage", better: "lower", ratios: ratios("outageMs") },
     { name: "recovery time", better: "lower", ratios: ratios("recoveryMs") },
@@ -193,12 +197,14 @@ function tablesOf(
       return [faults.get(fault)?.description ?? fault, `${sides[0]?.length}`, ...cells];
     }),
   });
+
   const recovery = (side: readonly Trial[]): string => {
     const { recoveryMs, finalLatencyMs = null } = side.at(-1) ?? {};
     const text = seconds(side, "recoveryMs");
     if (finalLatencyMs === null) return recoveryMs === null ? text : `${text} (fails fast)`;
     return recoveryMs === null ? `${text} (${integerText(finalLatencyMs)} ms)` : text;
   };
+
   return [
     table(
       "Outage, median / worst",

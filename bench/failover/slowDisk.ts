@@ -84,9 +84,8 @@ export class SlowDisks {
   /** Whether a process with these variables can be slowed. A static binary cannot. */
   supports(executable: string, library: string): boolean {
     const env = { ...process.env, ...this.environment(0, library) };
-    return `${spawnSync(executable, ["--version"], { env }).stderr}`.includes(
-      "sync delay installed",
-    );
+    const { stderr } = spawnSync(executable, ["--version"], { env });
+    return `${stderr}`.includes("sync delay installed");
   }
 
   environment(member: number, library: string): Environment {
