@@ -5,10 +5,7 @@ import { createInterface } from "node:readline";
 
 /** Lines kept for a failure message; older ones are dropped. */
 const keptLinesMax = 400;
-/**
- * How long a process may take to exit after SIGTERM. A member that relays for its peers may need 30
- * s.
- */
+/** The time allowed for an exit after SIGTERM. A member that relays for peers may need 30 s. */
 const stopTimeoutMs = 45_000;
 
 /** Changes to the inherited environment; undefined removes a variable. */
@@ -39,16 +36,18 @@ export class Child {
     this.#title = [command, ...args].join(" ");
     this.#process = spawn(command, args, {
       env: { ...process.env, ...env },
-      stdio: ["ignore", "pipe", "pipe", ...(hasChannel ? ["ipc" as const] : [])],
+      stdio: hasChannel ? ["ignore", "pipe", "pipe", "ipc"] : ["ignore", "pipe", "pipe"],
     });
+
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
       if (stream) createInterface({ input: stream }).on("line", (line) => this.#onLine(line));
     }
     this.#process.on("error", (error) => this.#onExit(`could not start: ${error.message}`));
     // "close" comes after the last line, "exit" may come before it.
     this.#process.on("close", (code, signal) => this.#onExit(`ended with ${signal ?? code}`));
+
     process.setMaxListeners(process.getMaxListeners() + 1);
-    // Runs before temporary directories are removed.
+    // The child must be killed before temporary directories are removed.
     process.prependListener("exit", this.#killOnExit);
   }
 
@@ -60,17 +59,17 @@ export class Child {
     return this.#exit === undefined;
   }
 
-  /** How it ended: "ended with" its code or signal; undefined while it runs. */
+  /** The text "ended with" and the exit code or signal; undefined while the process runs. */
   get ending(): string | undefined {
     return this.#exit;
   }
 
-  /** Everything it printed lately, both streams. */
+  /** The most recent lines of stdout and stderr. */
   get output(): string {
     return this.#lines.join("\n");
   }
 
-  /** @returns the match in the first line, printed before or after the call, that fits. */
+  /** Waits for the first line that matches, which may have been printed before this call. */
   line({ pattern, timeoutMs }: LineWait): Promise<RegExpExecArray> {
     return new Promise((resolve, reject) => {
       const finish = (act: () => void) => {
@@ -85,6 +84,7 @@ export class Child {
         if (match) finish(() => resolve(match));
       };
       const onClose = () => finish(() => reject(this.#failure(`no line like ${pattern}`)));
+
       const deadline = setTimeout(
         () => finish(() => reject(this.#failure(`no line like ${pattern} in ${timeoutMs} ms`))),
         timeoutMs,
@@ -92,6 +92,7 @@ export class Child {
       this.#listeners.add(onLine);
       this.#process.on("close", onClose);
       this.#process.on("error", onClose);
+
       for (const line of [...this.#lines]) onLine(line);
       if (!this.running) onClose();
     });
@@ -103,9 +104,12 @@ export class Child {
     const timer = setTimeout(() => done.abort(), timeoutMs);
     const onClose = () => done.abort();
     this.#process.once("close", onClose);
+
     try {
       const reply = once(this.#process, "message", { signal: done.signal });
-      this.#process.send(message, (error) => error && done.abort());
+      this.#process.send(message, (error) => {
+        if (error) done.abort();
+      });
       return (await reply)[0];
     } catch {
       throw new Error(`process ${this.pid} did not respond; ${this.#exit ?? "still running"}`);
@@ -125,9 +129,10 @@ export class Child {
     return this.#exit ?? "";
   }
 
-  /** SIGTERM, then waits. @throws when it does not exit in time; it is killed then. */
+  /** Sends SIGTERM and waits. @throws if the process does not exit in time, after killing it. */
   async stop(): Promise<void> {
     if (!this.running) return;
+
     const closed = once(this.#process, "close", { signal: AbortSignal.timeout(stopTimeoutMs) });
     this.#process.kill("SIGTERM");
     try {
@@ -140,6 +145,7 @@ export class Child {
 
   async kill9(): Promise<void> {
     if (!this.running) return;
+
     const closed = once(this.#process, "close");
     this.#process.kill("SIGKILL");
     await closed;

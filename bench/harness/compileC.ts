@@ -5,16 +5,14 @@ import { tempDir } from "./tempDir.ts";
 
 const built = new Map<string, string | undefined>();
 
-/**
- * @returns the path of the result, built once for each name; undefined if this machine cannot build
- *   it.
- */
+/** Compiles each name once. @returns the output's path, or undefined if compilation fails. */
 export function compileC(
   name: string,
   source: string,
   flags: readonly string[] = [],
 ): string | undefined {
   if (built.has(name)) return built.get(name);
+
   const path = join(tempDir(), name);
   const { status } = spawnSync("cc", [...flags, "-o", path, "-x", "c", "-"], { input: source });
   built.set(name, status === 0 ? path : undefined);

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-/** Below the ephemeral range, from which any outgoing connection could take a port meanwhile. */
+/** These ports are below the ephemeral range, where an outgoing connection could take them. */
 const portMin = 23_000;
 const portMax = 32_000;
 const attemptsMax = 100;
@@ -18,11 +18,13 @@ async function reservePort(): Promise<number> {
   for (let attempt = 1; ; attempt++) {
     const port = randomInt(portMin, portMax);
     const reservation = createSocket("udp4");
+
     try {
       await once(reservation.bind(port, "127.0.0.1"), "listening");
       const probe = createServer().listen(port, "127.0.0.1");
       await once(probe, "listening");
       await once(probe.close(), "close");
+
       reservation.unref();
       return port;
     } catch (error) {

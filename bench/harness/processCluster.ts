@@ -14,20 +14,23 @@ const readyLines = {
 };
 
 export interface ProcessClusterOptions {
-  /** Default: this build of Quorlet. */
+  /** The server to start; by default, this build of Quorlet. */
   readonly program?: Program;
-  /** Default: 3. */
+  /** The number of members; 3 by default. */
   readonly members?: number;
   /** Runs all members in the process of member 0, with `quorlet dev`. Ignored for etcd. */
   readonly threads?: boolean;
   readonly flags?: readonly string[];
-  /** Used as it is, and kept afterwards. Default: a temporary directory. */
+
+  /** This directory is used as it is, and kept afterwards. The default is a temporary one. */
   readonly dataDir?: string | undefined;
   /** Where the temporary directory is created. Default: the system's. */
   readonly parentDir?: string | undefined;
+
   /** Scheme of the client URLs. */
   readonly scheme?: "http" | "https";
   readonly peerScheme?: "http" | "https";
+
   readonly env?: (member: number) => Environment;
   /** A module that each Quorlet process loads first. It receives the messages of `Child.ask`. */
   readonly agent?: URL;
@@ -126,19 +129,22 @@ export class ProcessCluster implements AsyncDisposable {
   /** Starts a member without waiting for it. */
   spawn(at: number): void {
     if (this.#isThreaded && at > 0) return;
+
     const { kind, path } = this.#program;
     const { flags = [], env, onSpawn, agent } = this.#options;
+    const args: string[] = [];
+    if (agent) args.push("--import", agent.href);
+    if (kind === "etcd") args.push("--logger=zap", "--log-outputs=stderr");
+    else args.push(path);
+    const memberArgs = this.#isThreaded ? this.#devArguments() : this.#serverFlags(at);
+    args.push(...memberArgs, ...flags);
+
     // The user's variables describe another server, possibly with its data directory.
     const unset = Object.keys(process.env).filter((name) => name.startsWith("ETCD_"));
     this.member(at).child = new Child({
       command: kind === "etcd" ? path : process.execPath,
       hasChannel: agent !== undefined,
-      args: [
-        ...(agent ? ["--import", agent.href] : []),
-        ...(kind === "etcd" ? ["--logger=zap", "--log-outputs=stderr"] : [path]),
-        ...(this.#isThreaded ? this.#devArguments() : this.#serverFlags(at)),
-        ...flags,
-      ],
+      args,
       env: { ...Object.fromEntries(unset.map((name) => [name, undefined])), ...env?.(at) },
     });
     if (this.pid(at) !== 0) onSpawn?.(at, this.pid(at));
@@ -150,6 +156,7 @@ export class ProcessCluster implements AsyncDisposable {
     const pattern = readyLines[this.#program.kind];
     const ready = await this.member(at).child?.line({ pattern, timeoutMs: startTimeoutMs });
     if (!this.#isThreaded) return;
+
     for (const [i, endpoint] of ready?.[1]?.split(",").entries() ?? []) {
       this.member(i).endpoint = endpoint;
     }
@@ -167,7 +174,7 @@ export class ProcessCluster implements AsyncDisposable {
     await Promise.all(this.#children(at).map((child) => child.stop()));
   }
 
-  /** Like `stop`, with SIGKILL. */
+  /** Sends SIGKILL to one member or to all, and waits for the exit. */
   async kill9(at?: number): Promise<void> {
     await Promise.all(this.#children(at).map((child) => child.kill9()));
   }
@@ -179,7 +186,9 @@ export class ProcessCluster implements AsyncDisposable {
 
   /** Separate processes are killed, since each would wait seconds to transfer leadership. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await (this.#isThreaded ? this.stop() : this.kill9());
+    if (this.#isThreaded) await this.stop();
+    else await this.kill9();
+
     if (this.#options.dataDir === undefined) removeDir(this.folder);
   }
 
@@ -190,6 +199,7 @@ export class ProcessCluster implements AsyncDisposable {
   async #allocate(count: number): Promise<void> {
     const { peerScheme = "http", peerProxy } = this.#options;
     const ports = this.#isThreaded ? [] : await freePorts(2 * count);
+
     for (let i = 0; i < count; i++) {
       const [client = 0, peer = 0] = ports.slice(2 * i);
       const at = this.#members.length;
@@ -211,11 +221,12 @@ export class ProcessCluster implements AsyncDisposable {
 
   #identityFlags(at: number): readonly string[] {
     const known = this.#members.slice(0, Math.max(this.#initialCount, at + 1));
+    const initialCluster = known.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
     return [
       `--name=${this.member(at).name}`,
       `--data-dir=${this.dataDir(at)}`,
       `--initial-advertise-peer-urls=${this.member(at).peerUrl}`,
-      `--initial-cluster=${known.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`,
+      `--initial-cluster=${initialCluster}`,
     ];
   }
 

@@ -5,18 +5,18 @@ import { fileURLToPath } from "node:url";
 
 export interface Program {
   readonly kind: "quorlet" | "etcd";
-  /** Name in reports. */
+  /** The name that reports show. */
   readonly name: string;
   /** Quorlet's entry script, or etcd's binary. */
   readonly path: string;
 }
 
 export interface EtcdProgram extends Program {
-  /** For example "3.5.30". */
+  /** A version number such as "3.5.30". */
   readonly version: string;
 }
 
-/** This build. */
+/** The build of Quorlet to which this file belongs. */
 export const quorlet: Program = {
   kind: "quorlet",
   name: "quorlet",
@@ -45,7 +45,9 @@ export function locateEtcd(location = process.env.QUORLET_ETCD): EtcdProgram | u
 export function requireEtcd(location = process.env.QUORLET_ETCD): EtcdProgram {
   const etcd = locateEtcd(location);
   if (etcd !== undefined) return etcd;
-  throw new Error(`etcd was not found ${location ? `at ${location}` : "on the PATH"}. To install it:
+
+  const where = location ? `at ${location}` : "on the PATH";
+  throw new Error(`etcd was not found ${where}. To install it:
   Debian, Ubuntu   apt install etcd-server
   macOS            brew install etcd
   other systems    https://github.com/etcd-io/etcd/releases
@@ -55,6 +57,7 @@ Use --peer etcd=PATH for another location, or omit --peer to measure only Quorle
 /** Quorlet, followed by the program that `--peer etcd[=PATH]` selects. */
 export function programsOf(peer: string | undefined): readonly Program[] {
   if (peer === undefined) return [quorlet];
+
   const match = /^etcd(?:=(.+))?$/.exec(peer);
   if (match === null) throw new Error(`--peer must be etcd or etcd=PATH; received "${peer}"`);
   return [quorlet, requireEtcd(match[1])];

@@ -12,7 +12,7 @@ const queuedBytesMax = 16 << 20;
 export class Link {
   delayMs: number;
   lossPercent = 0;
-  /** For each connection. */
+  /** The bandwidth of each connection. */
   bytesPerSec = Infinity;
   /** A larger chunk blocks its connection, since every retransmission is dropped too. */
   chunkBytesMax = Infinity;
@@ -34,19 +34,19 @@ export class Link {
 }
 
 export interface Route {
-  /** From the side that dials. */
+  /** The direction from the side that dials to the side that listens. */
   readonly forward: Link;
   readonly back: Link;
 }
 
 interface ProxyOptions {
-  /** 0: any free port. */
+  /** Port 0 selects any free port. */
   readonly listenPort: number;
   readonly port: number;
-  /** Both default to 127.0.0.1. */
+  /** Both hosts default to 127.0.0.1. */
   readonly listenHost?: string;
   readonly host?: string;
-  /** One way. */
+  /** The delay in each direction. */
   readonly delayMs: number;
   /** The links of all connections, in place of `delayMs`. */
   readonly route?: Route;
@@ -92,6 +92,7 @@ export class DelayProxy implements AsyncDisposable {
       this.#connect(client, route ?? { forward: new Link(delayMs), back: new Link(delayMs) });
       return;
     }
+
     let head = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       head = Buffer.concat([head, chunk]);
@@ -122,6 +123,7 @@ function relay(from: Socket, to: Socket, link: Link): void {
   let queuedBytes = 0;
   let sentMs = 0;
   let timer: NodeJS.Timeout | undefined;
+
   const drain = (): void => {
     clearTimeout(timer);
     for (let [next] = queue; next && next.bytes <= link.chunkBytesMax; [next] = queue) {
@@ -130,13 +132,16 @@ function relay(from: Socket, to: Socket, link: Link): void {
         timer = setTimeout(drain, waitMs);
         break;
       }
+
       queue.shift();
       queuedBytes -= next.bytes;
       next.deliver();
     }
+
     if (queuedBytes + to.writableLength > queuedBytesMax) from.pause();
     else from.resume();
   };
+
   const push = (bytes: number, deliver: () => void): void => {
     const lossMs = 100 * Math.random() < link.lossPercent ? retransmitMs : 0;
     sentMs = Math.max(sentMs, performance.now()) + (1000 * bytes) / link.bytesPerSec;
@@ -144,6 +149,7 @@ function relay(from: Socket, to: Socket, link: Link): void {
     queuedBytes += bytes;
     drain();
   };
+
   link.onHeal.add(drain);
   to.on("drain", drain).on("close", () => link.onHeal.delete(drain));
   from.on("data", (chunk: Buffer) => push(chunk.length, () => to.write(chunk)));

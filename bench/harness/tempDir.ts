@@ -11,7 +11,9 @@ export function tempDir(parent = tmpdir()): string {
     if (!existsSync(parent)) mkdirSync(parent, { recursive: true });
     return mkdtempSync(join(parent, "quorlet-"));
   });
-  if (created.push(path) === 1) process.on("exit", () => created.forEach(removeDir));
+
+  created.push(path);
+  if (created.length === 1) process.on("exit", () => created.forEach(removeDir));
   return path;
 }
 
