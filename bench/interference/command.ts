@@ -18,7 +18,7 @@ import { makeHeavyCall } from "./heavyCall.ts";
 import { type HeavyRequest, heavyRequests, type Needs } from "./heavyRequests.ts";
 import { type Amounts, Preparation } from "./preparation.ts";
 
-/** Few: more transactions in flight than a slow machine does in seconds would time out. */
+/** With more connections, the transactions in flight would time out on a slow machine. */
 const connections = 2;
 
 interface Options extends Amounts, BenchOptions {
@@ -41,6 +41,7 @@ export function addInterference(add: AddExperiment): void {
   const isFlood = (name: string): boolean => requests[name]?.floodWidth !== undefined;
   const measured = (selected: readonly string[]): readonly string[] =>
     selected.length === 0 ? names.filter((name) => !isFlood(name)) : selected;
+
   const command = add<Options>({
     name: "interference",
     description: "measure put latency during expensive requests (alias: beside)",
@@ -72,18 +73,21 @@ export function addInterference(add: AddExperiment): void {
       if (unknown !== undefined) {
         throw new Error(`unknown request "${unknown}"; --help lists the names`);
       }
+
       const unbounded = selected.find(
         (name) => isFlood(name) && requests[name]?.path === paths.put,
       );
       if (unbounded !== undefined && options.endpoints.length > 0) {
         throw new Error(`${unbounded} cannot be used with --endpoints: it could fill the store`);
       }
+
       return run(experiment, measured(selected), options);
     },
   })
     .alias("beside")
     .argument("[requests...]", "requests to measure; by default, all except the floods")
     .addHelpText("after", `\nRequests:\n${list.join("\n")}`);
+
   const lacks =
     (...needs: readonly (Needs | undefined)[]) =>
     (): boolean =>
@@ -106,7 +110,9 @@ export function addInterference(add: AddExperiment): void {
 async function run(experiment: Experiment, names: readonly string[], options: Options) {
   const { endpoints, peer, peerOnly, members, processes, users: auth = false } = options;
   const settings = { members, auth, transport: processes || peer ? "ws" : "port" } as const;
-  for (const [, program] of alternating(programsOf(peer).slice(peerOnly ? 1 : 0), options.rounds)) {
+  const programs = programsOf(peer).slice(peerOnly ? 1 : 0);
+
+  for (const [, program] of alternating(programs, options.rounds)) {
     await using target = await (endpoints.length > 0
       ? openTarget(options)
       : startTarget(program, settings));
@@ -116,7 +122,7 @@ async function run(experiment: Experiment, names: readonly string[], options: Op
 
 type Requests = readonly (readonly [name: string, HeavyRequest])[];
 
-/** Each request --times times, except those that the cluster does not allow. */
+/** Lists each request as often as --times says, except those that the cluster does not allow. */
 function requestsOf(names: readonly string[], { scope }: Target, options: Options): Requests {
   const requests = heavyRequests(scope.prefix);
   return names.flatMap((name) => {
@@ -124,6 +130,7 @@ function requestsOf(names: readonly string[], { scope }: Target, options: Option
     if (heavy?.path !== paths.compact || scope.mayCompact) {
       return Array(options.times).fill([name, heavy]);
     }
+
     const requirement = options.users ? "the root role" : "--compact";
     console.error(`${name}: skipped, because it requires ${requirement}`);
     return [];
@@ -141,11 +148,13 @@ async function measure(
   const preparation = new Preparation(callers, options, target.scope);
   const footprint = preparation.footprintOf(requests.map(([, heavy]) => heavy));
   await target.admit?.({ footprint, isOpenEnded: false });
+
   for (const [name, heavy] of requests) {
     if (await preparation.make(heavy.needs)) await delay(options.settle);
     const state = await preparation.state();
     const at = { endpoint, access: await target.access(), floodMs: options.floodMs };
     const { term } = await positionOf(callers[0]);
+
     const load = periodicPuts(endpoint, options.every);
     const { run, outcome, delays } = await experiment.during(target, load, async () => {
       const result = await makeHeavyCall(heavy, state, at).catch(errorMessage);
@@ -153,6 +162,7 @@ async function measure(
       return result;
     });
     if (heavy.consumes) preparation.forget(heavy.needs);
+
     const result = typeof outcome === "string" ? undefined : outcome;
     const errors = { ...run.errors, ...(typeof outcome === "string" && { [outcome]: 1 }) };
     const costs = {

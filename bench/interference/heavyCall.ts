@@ -17,7 +17,7 @@ const retryMs = 100;
 interface Destination {
   readonly endpoint: string;
   readonly access?: Access;
-  /** Without it, a flood consists of one call. */
+  /** The duration of a flood. Without it, a flood consists of one call. */
   readonly floodMs?: number;
 }
 
@@ -48,6 +48,7 @@ export async function makeHeavyCall(
     }
     return { path, message: encodeRequest(path, fields) };
   };
+
   const call = callOf(heavy.path, typeof body === "function" ? body(state) : body);
   const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
   const watch =
@@ -55,6 +56,7 @@ export async function makeHeavyCall(
   if (protocol === "json") {
     return await timed(() => (watch ? postWatched(at, call, watch) : post(at, call)));
   }
+
   const caller =
     protocol === "ws"
       ? openSockets([endpoint], access)
@@ -82,11 +84,14 @@ async function flood(caller: Caller, { path, message }: Call, width: number, ms:
   const counts = { served: 0, rejected: 0 };
   let responseBytes = 0;
   let isOver = false;
+
   const send = (): void => {
     if (isOver) return;
     caller.call(path, message, (reply) => {
-      counts[reply === undefined ? "rejected" : "served"]++;
+      if (reply === undefined) counts.rejected++;
+      else counts.served++;
       responseBytes += reply?.length ?? 0;
+
       if (reply !== undefined) send();
       else setTimeout(sendAll, retryMs, 1);
     });
@@ -95,6 +100,7 @@ async function flood(caller: Caller, { path, message }: Call, width: number, ms:
     for (let i = 0; i < count; i++) send();
     caller.flush();
   };
+
   sendAll(width);
   await delay(ms);
   isOver = true;
@@ -122,6 +128,7 @@ function callWatched(caller: Caller, request: Call, watch: Call): Promise<number
       },
       onEnd: (reason) => reject(new Error(`the watch ended: ${reason}`)),
     });
+
     stream.send(watch.message);
     caller.flush();
   });
@@ -132,6 +139,7 @@ async function postWatched(at: Destination, request: Call, watch: Call): Promise
   let call: Promise<unknown> | undefined;
   let bytes = 0;
   const stream = await responseOf(at, watch);
+
   for await (const chunk of stream) {
     bytes += chunk.length;
     if (!chunk.includes("\n")) continue;
@@ -152,6 +160,7 @@ async function responseOf({ endpoint, access = {} }: Destination, { path, messag
   const request = httpRequest(endpoint, access, { path, method: "POST" }).end(message);
   const [response] = (await once(request, "response")) as [IncomingMessage];
   if (response.statusCode === 200) return response;
+
   response.destroy();
   throw new Error(`${path}: status ${response.statusCode}`);
 }

@@ -18,10 +18,10 @@ export type Needs = "keys" | "leasedKeys" | "leases" | "largeValues";
 export const largeKeyOf = (i: number, prefix: string): string => `${prefix}large/${i}`;
 
 export interface State {
-  /** Before a tenth of the keys was written again. */
+  /** The revision before a tenth of the keys was written again. */
   readonly oldRevision: number;
   readonly revision: number;
-  /** Has many keys. */
+  /** A lease with many keys. */
   readonly lease: LeaseId;
 }
 
@@ -35,7 +35,7 @@ export interface HeavyRequest {
   readonly needs: Needs;
   /** The request removes the data that it needs. */
   readonly consumes?: true;
-  /** Default: gRPC. */
+  /** The default protocol is gRPC. */
   readonly protocol?: "ws" | "json";
   /** One connection keeps this many of the requests in progress. */
   readonly floodWidth?: number;
@@ -72,6 +72,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
   };
   const all = under("scale/");
   const large = under("large/");
+
   const old = (fields: Fields) => (state: State) => ({
     ...all,
     ...fields,
@@ -81,6 +82,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
   const few = { ...sorted, limit: 10 };
   const keysOnly = { ...all, keys_only: true };
   const withPrevious = { ...all, prev_kv: true };
+
   const { key, value } = putOf(0, prefix);
   const putOp = { request_put: { key, value } };
   const reads = (fields: Fields, ...others: Fields[]) => ({
@@ -91,7 +93,8 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     compare: [{ ...keys, target, result: CompareResult.greater }],
     success: [putOp],
   });
-  /** Each has too few keys to be expensive on its own. */
+
+  /** Each slice has too few keys to be expensive on its own. */
   const slices = Array.from({ length: txnOpsMax - 1 }, (_, i) => ({
     key: putOf(2_000 * i, prefix).key,
     range_end: putOf(2_000 * (i + 1), prefix).key,
@@ -99,6 +102,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
   const largePuts = Array.from({ length: txnOpsMax }, (_, i) => ({
     request_put: { key: largeKeyOf(i, prefix), value: putOf(i).value, prev_kv: true },
   }));
+
   const usage = (text: string, separator: string) =>
     method(usagePath)(
       text,
@@ -106,6 +110,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     );
   const json = method("/v3/kv/range", { protocol: "json" });
   const onLarge = { needs: "largeValues" } as const;
+
   return {
     quiet: range("baseline: count an empty range", {
       ...all,
@@ -124,6 +129,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     })),
     count: range("count of all", { ...all, count_only: true }),
     "old-count": range("count at an old revision", old({ count_only: true })),
+
     txn: txn("all keys in a txn", reads(keysOnly)),
     "txn-sorted": txn("sorted by value, limit 10, in a txn", reads(few)),
     "txn-write": txn("all keys in a txn that puts", reads(keysOnly, putOp)),
@@ -138,6 +144,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     "many-ranges": txn("127 ranges of 2,000 keys in a txn that puts", {
       success: [...slices.map((request_range) => ({ request_range })), putOp],
     }),
+
     json: json("all keys and values as JSON", all),
     "json-sorted": json("sorted by value as JSON", sorted),
     // The typed client accepts 64 MiB.
@@ -146,6 +153,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       { ...all, limit: 100_000 },
       { protocol: "ws" },
     ),
+
     hash: method("/etcdserverpb.Maintenance/HashKV")("HashKV", {}),
     ttl: lease("TimeToLive")("TimeToLive with the keys of a lease", (state) => ({
       ID: state.lease,
@@ -160,11 +168,13 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     revoke: lease("Revoke")("revoke a lease with many keys", (state) => ({ ID: state.lease }), {
       consumes: true,
     }),
+
     du: usage("quorlet du --depth 4", "/"),
     "du-prefixes": usage("quorlet du, with very many prefixes", "1"),
     compact: method(paths.compact)("a compaction", ({ revision }) => ({ revision }), {
       consumes: true,
     }),
+
     delete: remove("delete all keys", all),
     "delete-prev": remove("delete all keys, with prev_kv", withPrevious),
     "delete-txn": txn(
@@ -188,6 +198,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       { success: slices.map((request_delete_range) => ({ request_delete_range })) },
       { consumes: true },
     ),
+
     "flood-puts": put("5,000 concurrent small puts", { key, value }, { floodWidth: 5_000 }),
     "flood-large": put(
       "200 concurrent puts of 500 kB",
@@ -204,6 +215,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       { ...few, sort_target: SortTarget.mod },
       { floodWidth: 20 },
     ),
+
     "large-keys": range("keys only, of large values", { ...large, keys_only: true }, onLarge),
     "large-guard": txn(
       "a put if large values pass a compare",

@@ -17,16 +17,16 @@ import type { Scope } from "../load/scope.ts";
 import { fillKeys } from "../scale/fill.ts";
 import { type HeavyRequest, largeKeyOf, type Needs, type State } from "./heavyRequests.ts";
 
-/** Of the keys, one in so many has more than one revision. */
+/** One in this many keys has more than one revision. */
 const rewrittenShare = 10;
 
 export interface Amounts {
   readonly keys: number;
   /** Writes the keys out of order, so that their rows are scattered in the store. */
   readonly shuffled?: boolean;
-  /** Keys of one lease, and leases without keys. */
+  /** The number of keys of one lease, and also of leases without keys. */
   readonly leased: number;
-  /** Values of 1 MiB. */
+  /** The number of 1 MiB values. */
   readonly large: number;
 }
 
@@ -44,7 +44,7 @@ export class Preparation {
     this.#amounts = amounts;
   }
 
-  /** Of the data that these requests need, in this order. */
+  /** Estimates the data that must be written if these requests run in this order. */
   footprintOf(requests: readonly HeavyRequest[]): Footprint {
     const { keys, leased, large } = this.#amounts;
     const { prefix } = this.#scope;
@@ -54,6 +54,7 @@ export class Preparation {
       largeValues: times(large, putFootprint(largeKeyOf(0, prefix).length, 1 << 20, true)),
       leases: times(leased, leaseFootprint),
     };
+
     const isMissing = ({ needs }: HeavyRequest, at: number): boolean => {
       const previous = requests.slice(0, at).findLast((one) => one.needs === needs);
       return previous === undefined || previous.consumes === true;
@@ -67,11 +68,13 @@ export class Preparation {
   async make(needs: Needs): Promise<boolean> {
     if (this.#prepared.has(needs)) return false;
     this.#prepared.add(needs);
+
     const { keys, leased, large, shuffled } = this.#amounts;
     const [caller] = this.#callers;
     const { prefix } = this.#scope;
     const fill = (count: number, lease = noLease) =>
       fillKeys(this.#callers, { keys: count, lease, shuffled, prefix });
+
     if (needs === "keys") {
       await fill(keys);
       this.#oldRevision = await revisionAfterPut(caller, prefix);
@@ -90,7 +93,7 @@ export class Preparation {
     return true;
   }
 
-  /** It is written again when it is needed again. */
+  /** Records that a request consumed the data, so that `make` writes it again. */
   forget(needs: Needs): void {
     this.#prepared.delete(needs);
   }
