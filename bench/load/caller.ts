@@ -1,12 +1,12 @@
 // A transport for requests: a connection, or message ports to the members.
 
-/** `reply` is valid only within the call; undefined: refused, reset or cut off, as `why` says. */
+/** `reply` is valid only within the call. It is undefined after a failure, which `reason` names. */
 export type OnReply = (reply: Uint8Array | undefined, reason: string) => void;
 
 export interface StreamEvents {
   /** `message` is valid only within the call. */
   onMessage(message: Uint8Array): void;
-  /** Nothing follows. */
+  /** This is the last event of a stream. */
   onEnd(reason: string): void;
 }
 
@@ -32,14 +32,15 @@ export interface Caller {
   readonly isGone: boolean;
   /** How many calls have waited because the server allows no more concurrent streams. */
   readonly streamWaits?: number;
-  /** If it is set, it receives such calls, which would otherwise fail. */
+  /** If set, this receives the unprocessed calls, which would otherwise fail. */
   onUnprocessed?: ((call: UnprocessedCall) => void) | undefined;
+
   /**
    * Queues a call; it leaves at the next flush, or automatically within a reply's callback.
    * @param mark asks the member to record the call's stages. Only gRPC connections send it.
    */
   call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void;
-  /** @throws where only unary calls are carried. */
+  /** @throws if the transport supports only unary calls. */
   stream(path: string, events: StreamEvents): MessageStream;
   flush(): void;
   close(): void;

@@ -21,11 +21,13 @@ export function openConnections(
   const checks = new Map<string, Promise<Access>>();
   const connect: Connect = async (endpoint, isFirst) => {
     if (isFirst) return await GrpcConnection.open(endpoint, access);
+
     const check =
       checks.get(endpoint) ?? checkMember(endpoint, access).finally(() => checks.delete(endpoint));
     checks.set(endpoint, check);
     return await GrpcConnection.open(endpoint, { ...access, token: (await check).token });
   };
+
   const rotated = (list: readonly string[], by: number) =>
     list.map((_, i) => list[(i + by) % list.length] ?? "");
   return Promise.all(
@@ -42,6 +44,7 @@ async function checkMember(endpoint: string, access: Access): Promise<Access> {
   const timeoutMs = access.dialTimeoutMs ?? reconnectTimeoutMs;
   const quick = { ...access, dialTimeoutMs: timeoutMs, timeoutMs };
   if (access.credentials) return await logIn(endpoint, { ...quick, token: "" }, access.credentials);
+
   using _ = await GrpcConnection.open(endpoint, quick);
   return access;
 }
@@ -54,6 +57,7 @@ export function openSockets(endpoints: readonly string[], access: Access): Calle
     if (tunnel?.isFallback === false) return endpoint;
     return webSocketUrl(url.origin.replace("http", "ws"));
   });
+
   const channel = new SocketChannel(urls, dialNode(access.tls, access.proxy));
   return new EmbeddedCaller(channel, access.scope);
 }

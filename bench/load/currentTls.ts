@@ -9,11 +9,12 @@ export interface FollowedTls {
   readonly tlsFiles?: TlsFlags;
 }
 
-/** By the path of the certificate. Each thread has its own. */
+/** The key is the path of the certificate. Each thread has its own map. */
 const followed = new Map<string, Certificates>();
 
 export async function currentTls({ tls = {}, tlsFiles }: FollowedTls): Promise<TlsOptions> {
   if (tlsFiles === undefined) return tls;
+
   const certificates =
     followed.get(tlsFiles.cert) ??
     new Certificates(tls, async () => ({ ...tls, ...(await tlsOf(tlsFiles)) }));

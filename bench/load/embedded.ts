@@ -23,6 +23,7 @@ export class EmbeddedCaller implements Caller {
       setImmediate(onReply, undefined, rejection);
       return;
     }
+
     const response = this.#channel.unary(path, message);
     if (scope?.meter) {
       // The cleanup waits for the requests in flight.
@@ -30,6 +31,7 @@ export class EmbeddedCaller implements Caller {
       const onEnd = (): number => Atomics.sub(scope.counters, ScopeCounter.inFlight, 1);
       response.then(onEnd, onEnd);
     }
+
     response.then(
       (reply) => onReply(reply, ""),
       (error: unknown) => onReply(undefined, errorMessage(error)),

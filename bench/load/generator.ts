@@ -1,6 +1,5 @@
 // One load generator. In a closed loop, each client starts an operation when its last one
-// completes. In an open loop, operations are due at a fixed rate, and latency counts from the due
-// time.
+// completes. In an open loop, operations are due at a fixed rate, and latency counts from then.
 import {
   type IntervalHistogram,
   monitorEventLoopDelay,
@@ -92,16 +91,19 @@ class Generator implements Recorder {
   readonly #callers: readonly Caller[];
   readonly #clock: LoadClock;
   readonly #scenario: Scenario;
+
   readonly #latencies = newLatencies();
   readonly #sendDelays = newLatencies();
   readonly #operations = new Map<string, Latencies>();
   readonly #timeline = new TimelineRecorder();
   readonly #errors = new Map<string, number>();
+
   readonly #clients: readonly Client[];
   readonly #idle: Client[] = [];
   readonly #total: number;
   readonly #sampler: OperationSampler | undefined;
   readonly #rate: RateMeter;
+
   #startedMs = 0;
   #firstDueMs = 0;
   #deadlineMs = 0;
@@ -120,9 +122,11 @@ class Generator implements Recorder {
     this.#sampler = recording ? new OperationSampler({ ...task, recording, progress }) : undefined;
     this.#task = task;
     this.#callers = callers;
+
     const random = seed === undefined ? {} : { random: new Prng(seed) };
     const keys = new KeyPicker({ keySpace: scenario.keySpace, first: task.firstKey, ...random });
     this.#scenario = scenarioOf({ task, keys, recorder: this });
+
     this.#activeCount = task.clients;
     // The first operation is due at the start, and the last at the end.
     const scheduled = ratePerSec > 0 ? Math.floor((ratePerSec * durationMs) / 1000) + 1 : Infinity;
@@ -147,6 +151,7 @@ class Generator implements Recorder {
       gate,
       startAtMs = 0,
     } = this.#task;
+
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
     if (gate !== undefined) await passGate(gate);
     while (Date.now() < startAtMs && !isClosed(scope)) {
@@ -201,6 +206,7 @@ class Generator implements Recorder {
 
   record(latencyMs: number, nowMs: number): void {
     if (this.#stopped !== undefined) return;
+
     this.#timeline.record(nowMs - this.#startedMs, recordMs(this.#latencies, latencyMs));
     this.#rate.onCompletion(nowMs - this.#firstDueMs, latencyMs);
     this.#task.progress[this.#task.generator] = this.#latencies.count;
@@ -208,6 +214,7 @@ class Generator implements Recorder {
 
   recordAs(operation: string, latencyMs: number): void {
     if (this.#stopped !== undefined) return;
+
     const latencies = this.#operations.get(operation) ?? newLatencies();
     if (latencies.count === 0) this.#operations.set(operation, latencies);
     recordMs(latencies, latencyMs);
@@ -216,6 +223,7 @@ class Generator implements Recorder {
   fail(reason: string, count = 1): void {
     // Ctrl-C also ends the servers that the benchmark started.
     if (this.#hasStopped()) return;
+
     this.#timeline.fail(this.#clock.now() - this.#startedMs, count);
     const kind = this.#errors.has(reason) || this.#errors.size < errorKindsMax ? reason : "other";
     this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
@@ -232,6 +240,7 @@ class Generator implements Recorder {
       }
       this.#next(client, nowMs);
     };
+
     const client: Client = { number, caller, dueMs: 0, onReply };
     return client;
   }
@@ -240,6 +249,7 @@ class Generator implements Recorder {
     this.fail(reason);
     const mayRecover = this.#task.hasEvent || nowMs - this.#lastSuccessMs <= failingMsMax;
     if (!isPersistent(reason) && mayRecover) return;
+
     const waiting = this.#activeCount - this.#idle.length - 1;
     if (waiting > 0) this.fail("still in progress when the run ended", waiting);
     this.#stop(reason);
@@ -260,7 +270,8 @@ class Generator implements Recorder {
   #next(client: Client, nowMs: number): void {
     const dueMs = this.#task.ratePerSec > 0 ? this.#nextDueMs() : nowMs;
     if (this.#isOver(nowMs)) {
-      if (--this.#activeCount === 0) this.#onEnd?.();
+      this.#activeCount--;
+      if (this.#activeCount === 0) this.#onEnd?.();
     } else if (dueMs > nowMs) {
       this.#idle.push(client);
     } else {
@@ -270,6 +281,7 @@ class Generator implements Recorder {
       // The first operation starts before the other clients have become idle.
       const idleClients = this.#startedCount === 1 ? this.#task.clients - 1 : this.#idle.length;
       this.#rate.onSend(nowMs - this.#firstDueMs, idleClients);
+
       client.dueMs = dueMs;
       const { caller, onReply } =
         this.#sampler?.begin(client.caller, client.onReply, dueMs) ?? client;
@@ -279,6 +291,7 @@ class Generator implements Recorder {
 
   #isOver(nowMs: number): boolean {
     if (this.#hasStopped() || this.#startedCount >= this.#total) return true;
+
     const { gate, hasEvent, totalMin = 0 } = this.#task;
     const isTimeUp = hasEvent && gate ? hasEnded(gate) : nowMs >= this.#deadlineMs;
     return isTimeUp && this.#startedCount >= totalMin;
@@ -290,6 +303,7 @@ class Generator implements Recorder {
 
   #onTimer(): void {
     if (this.#hasStopped() || this.#task.ratePerSec === 0) return;
+
     const nowMs = this.#clock.now();
     while (this.#isOver(nowMs) || this.#nextDueMs() <= nowMs) {
       // First in, first out, so that a low rate also uses every connection.
@@ -326,6 +340,7 @@ class UsageMonitor {
   end(): LoadUsage {
     this.#delay.disable();
     this.#observer.disconnect();
+
     // The histogram holds whole timer periods.
     const delayMs = (periodNs: number): number => Math.max(0, periodNs / 1e6 - this.#resolutionMs);
     const before = this.#before;

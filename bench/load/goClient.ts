@@ -31,11 +31,13 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
     );
   }
   if (options.startAt !== undefined) throw new Error("--start-at requires the built-in generator");
+
   const { scope } = target;
   // The requests of another process can only be charged in advance.
   const { footprint } = plannedWrites(verb, options, { ...scope, isFilled: plan.isFilled });
   const rejection = scope.meter && spend(scope.meter.allowance, footprint);
   if (rejection !== undefined) throw new Error(`${target.name}: ${rejection}`);
+
   const limits = { timeout: runMsMax, signal: interrupted };
   const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
   if (scope.prefix !== "") {
@@ -45,17 +47,20 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
     const fill = ["-mode", "range", "-prefill", "-clients", "1", "-total", "10"];
     await run(goClient, [...where, ...shapeOf(options), ...fill], limits);
   }
+
   const pids = target.pids.length > 0 ? ["-pids", target.pids.join(",")] : [];
   const flags = [...where, ...pids, ...shapeOf(options), ...loadOf(verb, options)];
   const { stdout } = await run(goClient, flags, limits);
+
   const figures = figuresOf(stdout);
   const of = (name: string): number => figures[name] ?? 0;
   const done = of("ops") - (verb.startsWith("watch") ? 0 : of("errors"));
   const load = {
     cpuUs: of("client_cpu_per_100k") * 10,
-    // All its threads; it has as many as there are cores.
+    // The share covers all threads of the generator, which has one for each core.
     busy: (of("client_cpu_per_100k") * of("qps")) / 1e5 / machineFacts().cores,
   };
+
   const result = {
     name: target.name,
     setup: target.setup,
@@ -111,25 +116,31 @@ const modes: Readonly<Partial<Record<LoadKind, string>>> = {
 };
 
 function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
-  const mode = modes[verb];
+  let mode = modes[verb];
   if (mode === undefined) throw new Error(`the Go client does not support ${verb}`);
   if (options.givenRange) throw new Error("the Go client reads only its own keys");
+
   const { compare, prefix, limit, serializable, reads, watchers, streams } = options;
-  const special = verb === "txn-put" && compare ? "txn-cas" : prefix ? "prefix" : mode;
+  if (verb === "txn-put" && compare) mode = "txn-cas";
+  else if (prefix) mode = "prefix";
+
   const { clients, conns, total, rate, warmup, txnOps } = options;
-  const values = { mode: special, clients, conns, total, rate, warmup, watchers, rw: reads };
-  return [
-    ...flagsOf({ ...values, "txn-ops": txnOps, "watch-streams": streams > 1 ? streams : 0 }),
-    ...(prefix ? ["-limit", `${limit}`] : []),
-    ...(serializable ? ["-serializable"] : []),
-    ...(options.sequential ? ["-sequential"] : []),
-  ];
+  const values = { mode, clients, conns, total, rate, warmup, watchers, rw: reads };
+  const flags = flagsOf({
+    ...values,
+    "txn-ops": txnOps,
+    "watch-streams": streams > 1 ? streams : 0,
+  });
+  if (prefix) flags.push("-limit", `${limit}`);
+  if (serializable) flags.push("-serializable");
+  if (options.sequential) flags.push("-sequential");
+  return flags;
 }
 
 const shapeOf = ({ keySize, valSize, keySpace }: BenchOptions): readonly string[] =>
   flagsOf({ "key-size": keySize, "val-size": valSize, "key-space": keySpace });
 
-const flagsOf = (values: object): readonly string[] =>
+const flagsOf = (values: object): string[] =>
   Object.entries(values).flatMap(([name, value]) => [`-${name}`, `${value}`]);
 
 const figuresOf = (stdout: string): Readonly<Record<string, number>> =>

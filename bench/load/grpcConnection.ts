@@ -37,7 +37,7 @@ export interface Access extends FollowedTls, Pick<DialOptions, "proxy"> {
   /** Whether endpoints without a scheme use TLS. */
   readonly isSecure?: boolean;
   readonly token?: string | undefined;
-  /** For a new token after a reconnection. */
+  /** These are used to get a new token after a reconnection. */
   readonly credentials?: Credentials | undefined;
   readonly dialTimeoutMs?: number;
   /** Closes the connection if a request gets no response in this time. Default: no limit. */
@@ -58,19 +58,17 @@ interface Stream {
   readonly mark: string | undefined;
   /** The data to send when it starts. A unary call keeps it, in case it must be repeated. */
   request: Buffer | undefined;
-  /** Undefined for a unary call. */
+  /** The receiver of a stream's data. A unary call has none. */
   readonly onData: ((chunk: Buffer) => void) | undefined;
   readonly onReply: OnReply;
-  /**
-   * Whether the first request ends the client's side. etcd does not respond to such a method before
-   * that.
-   */
+  /** Whether the first request ends the client's side, which etcd awaits before it responds. */
   hasOneRequest: boolean;
+
   /** The response to a unary call. A single part is not copied. */
   readonly parts: Buffer[];
   /** Window updates from the server, less the bytes sent. */
   creditBytes: number;
-  /** Since the last window update to the server. */
+  /** The bytes received since the last window update to the server. */
   receivedBytes: number;
   /** Number of timeout checks at which it was waiting for a response; -1 if it is not waiting. */
   age: number;
@@ -79,6 +77,7 @@ interface Stream {
 export class GrpcConnection implements Caller {
   streamWaits = 0;
   onUnprocessed: Caller["onUnprocessed"];
+
   readonly #socket: Socket;
   readonly #headers: RequestHeaders;
   readonly #scope: Scope | undefined;
@@ -88,6 +87,7 @@ export class GrpcConnection implements Caller {
   /** Data that flow control holds back; at most one message for each request in flight. */
   readonly #blocked = new Map<Stream, Buffer[]>();
   readonly #content = { from: 0, to: 0 };
+
   #out = Buffer.allocUnsafe(1 << 16);
   #outBytes = 0;
   #nextId = 1;
@@ -95,6 +95,7 @@ export class GrpcConnection implements Caller {
   #sendWindowBytes = initialWindowBytes;
   #streamWindowBytes = initialWindowBytes;
   #receivedBytes = 0;
+
   #onSettings: (() => void) | undefined;
   #closeReason: string | undefined;
 
@@ -102,6 +103,7 @@ export class GrpcConnection implements Caller {
     this.#socket = socket;
     this.#headers = new RequestHeaders(url, token);
     this.#scope = scope;
+
     const reader = new Http2FrameReader();
     socket.on("data", (chunk: Buffer) => {
       try {
@@ -110,6 +112,7 @@ export class GrpcConnection implements Caller {
         if (!(error instanceof ConnectionFault)) throw error;
         this.#fail(`invalid HTTP/2 response: ${error.reason}`);
       }
+
       this.#sendBlocked();
       this.flush();
       // After a GOAWAY, the server may wait for the client to close the connection.
@@ -120,6 +123,7 @@ export class GrpcConnection implements Caller {
     );
     socket.on("close", () => this.#fail("connection closed"));
     if (timeoutMs) this.#enforceTimeout(timeoutMs);
+
     socket.write(connectionPreface);
     // Without a dynamic table, a header block can be decoded without those before it.
     const settings = Buffer.alloc(12);
@@ -131,7 +135,7 @@ export class GrpcConnection implements Caller {
     this.flush();
   }
 
-  /** @param endpoint in any form that the CLI accepts. Resolves on the server's settings. */
+  /** Resolves on the server's settings. `endpoint` may have any form that the CLI accepts. */
   static async open(endpoint: string, access: Access = {}): Promise<GrpcConnection> {
     const { url, ...route } = addressOf(endpoint, access);
     const tls = { ALPNProtocols: ["h2"], ...(await currentTls(access)) };
@@ -139,6 +143,7 @@ export class GrpcConnection implements Caller {
     const socket = await dial(url, { ...route, tls, timeoutMs }).catch((cause: Error) => {
       throw new Error(`${endpoint}: ${cause.message}`, { cause });
     });
+
     const connection = new GrpcConnection(socket, url, access);
     const timer = setTimeout(() => connection.#fail("connection timed out"), timeoutMs);
     await new Promise<void>((resolve, reject) => {
@@ -158,6 +163,7 @@ export class GrpcConnection implements Caller {
       setImmediate(onReply, undefined, rejection);
       return;
     }
+
     const stream = this.#open(path, undefined, onReply, mark);
     if (stream) this.#send(stream, message);
   }
@@ -173,8 +179,11 @@ export class GrpcConnection implements Caller {
     };
     const stream = this.#open(path, onData, (_reply, reason) => events.onEnd(reason));
     if (stream) stream.hasOneRequest = hasOneRequest;
+
     return {
-      send: (message) => stream && this.#send(stream, message),
+      send: (message) => {
+        if (stream) this.#send(stream, message);
+      },
       cancel: () => {
         if (stream && this.#waiting.has(stream)) this.#end(stream, "cancelled");
         if (stream === undefined || !this.#streams.has(stream.id)) return;
@@ -187,6 +196,7 @@ export class GrpcConnection implements Caller {
   flush(): void {
     if (this.#waiting.size > 0) this.#startWaiting();
     if (this.#outBytes === 0) return;
+
     if (this.#socket.writable) {
       this.#socket.write(Buffer.from(this.#out.subarray(0, this.#outBytes)));
     }
@@ -247,6 +257,7 @@ export class GrpcConnection implements Caller {
       setImmediate(onReply, undefined, this.#closeReason);
       return undefined;
     }
+
     // Count first: cleanup either sees this request, or this request sees that cleanup has begun.
     if (!onData) this.#countInFlight(1);
     if (!onData && this.#scope && isClosed(this.#scope)) {
@@ -303,6 +314,7 @@ export class GrpcConnection implements Caller {
     const data = Buffer.allocUnsafe(grpcPrefixBytes + message.length);
     data.writeUIntBE(message.length, 0, grpcPrefixBytes);
     data.set(message, grpcPrefixBytes);
+
     stream.age = 0;
     if (stream.id === 0) {
       stream.request = stream.request ? Buffer.concat([stream.request, data]) : data;
@@ -317,19 +329,26 @@ export class GrpcConnection implements Caller {
 
   /** Sends as much as both windows allow, and queues the rest. */
   #sendData(stream: Stream, data: Buffer): void {
-    for (let rest = data; ; ) {
+    let rest = data;
+    for (;;) {
       const windowBytes = Math.min(
         this.#sendWindowBytes,
         this.#streamWindowBytes + stream.creditBytes,
       );
       const bytes = Math.min(rest.length, windowBytes, framePayloadBytesMax);
-      if (bytes <= 0) return void this.#blocked.set(stream, [rest]);
+      if (bytes <= 0) {
+        this.#blocked.set(stream, [rest]);
+        return;
+      }
+
       this.#sendWindowBytes -= bytes;
       stream.creditBytes -= bytes;
       if (bytes === rest.length) {
         this.#frame(FrameType.data, stream.hasOneRequest ? Flag.endStream : 0, stream.id, rest);
-        return void this.#blocked.delete(stream);
+        this.#blocked.delete(stream);
+        return;
       }
+
       this.#frame(FrameType.data, 0, stream.id, rest.subarray(0, bytes));
       rest = rest.subarray(bytes);
     }
@@ -348,6 +367,7 @@ export class GrpcConnection implements Caller {
     if (this.#outBytes > this.#out.length) {
       this.#out = Buffer.concat([this.#out], 2 * this.#outBytes);
     }
+
     this.#out.writeUInt32BE(payload.length * 0x100 + type, at);
     this.#out[at + 4] = flags;
     this.#out.writeUInt32BE(id, at + 5);
@@ -367,11 +387,13 @@ export class GrpcConnection implements Caller {
       this.#receivedBytes = 0;
     }
     if (stream === undefined) return;
+
     stream.receivedBytes += frame.to - frame.from;
     if (stream.receivedBytes >= receiveWindowBytes / 2) {
       this.#grant(stream.id, stream.receivedBytes);
       stream.receivedBytes = 0;
     }
+
     stream.age = stream.onData ? -1 : 0;
     stripPadding(frame, this.#content, false);
     const chunk = frame.bytes.subarray(this.#content.from, this.#content.to);
@@ -384,6 +406,7 @@ export class GrpcConnection implements Caller {
     const decoder = new HpackDecoder({ listBytesMax: 4 * framePayloadBytesMax });
     stripPadding(frame, this.#content, true);
     decoder.decode(frame.bytes, this.#content.from, this.#content.to);
+
     const field = decoder.fields
       .slice(0, decoder.count)
       .find(({ name }) => name === "grpc-message");
@@ -442,6 +465,7 @@ export class GrpcConnection implements Caller {
       if (name === Setting.maxConcurrentStreams) this.#streamsMax = value;
       if (name === Setting.initialWindowSize) this.#streamWindowBytes = value;
     }
+
     this.#frame(FrameType.settings, Flag.ack, 0, Buffer.alloc(0));
     this.#onSettings?.();
   }
@@ -451,14 +475,16 @@ export class GrpcConnection implements Caller {
     const checks = 10;
     const timer = setInterval(() => {
       for (const stream of this.#streams.values()) {
-        if (stream.age >= 0 && ++stream.age > checks) {
-          this.#fail(`no response within ${timeoutMs} ms`);
-        }
+        if (stream.age < 0) continue;
+        stream.age++;
+        if (stream.age > checks) this.#fail(`no response within ${timeoutMs} ms`);
       }
 
       // Watches and lease renewals can occupy all streams for the whole run.
       const [next] = this.#waiting;
-      if (next && ++next.age > checks) {
+      if (next === undefined) return;
+      next.age++;
+      if (next.age > checks) {
         this.#fail(`all ${this.#streamsMax} streams of a connection are in use; increase --conns`);
       }
     }, timeoutMs / checks);

@@ -1,5 +1,5 @@
-// Latencies as counts of buckets, 512 to each doubling: 0.1 % exact from a quarter microsecond to
-// 17 minutes. Plain data, so that generators hand theirs over and results keep them.
+// A latency histogram with 512 buckets per doubling. It is accurate to 0.1%, and ranges from a
+// quarter of a microsecond to 17 minutes. It is plain data, so it can be posted and stored.
 
 export interface Latencies {
   readonly counts: Uint32Array;
@@ -82,6 +82,7 @@ export function latencyMs(latencies: Latencies): LatencyMs {
 
 function momentsOf({ counts, count, sumMs }: Latencies): Pick<LatencyMs, "mean" | "stddev"> {
   if (count === 0) return { mean: 0, stddev: 0 };
+
   const mean = sumMs / count;
   const squares = counts.reduce(
     (sum, n, at) => (n === 0 ? sum : sum + n * (middleMs(at) - mean) ** 2),
@@ -90,7 +91,7 @@ function momentsOf({ counts, count, sumMs }: Latencies): Pick<LatencyMs, "mean" 
   return { mean, stddev: Math.sqrt(squares / count) };
 }
 
-/** The smallest latency that `share` of all do not exceed; 0 for none. */
+/** The smallest latency that `share` of all do not exceed, or 0 if the histogram is empty. */
 function quantileMs({ counts, count }: Latencies, share: number): number {
   let left = Math.ceil(count * share);
   for (let at = 0; at < counts.length; at++) {
@@ -113,7 +114,7 @@ export function meanAbove({ counts, count }: Latencies, share: number): number {
   return sumMs / wanted;
 }
 
-/** Pairs of lower bound in ms and count, eight to a doubling: enough to draw. */
+/** Returns eight buckets per doubling for a chart, each as its lower bound in ms and its count. */
 export function coarseBuckets({ counts }: Latencies): readonly (readonly [number, number])[] {
   const pairs: [number, number][] = [];
   for (let from = 0; from < counts.length; from += coarseWidth) {
@@ -130,6 +131,7 @@ export function pack(counts: ArrayLike<number>, width: number): Packed {
     const at = Math.floor(i / width);
     sums[at] = (sums[at] ?? 0) + (counts[i] ?? 0);
   }
+
   const first = Math.max(0, sums.findIndex(Boolean));
   return { first, counts: sums.slice(first, sums.findLastIndex(Boolean) + 1) };
 }

@@ -10,7 +10,7 @@ import { type Caller, gracefulCloseReason, type MessageStream, type OnReply } fr
 import { callOnce, paths, verificationFailed, writer } from "./requests.ts";
 import { reserveLeases, type Scope } from "./scope.ts";
 
-/** For leases that must outlive the run. Cleanup revokes them. */
+/** The TTL of leases that must outlive the run. Cleanup revokes them. */
 const longTtlSec = 7 * 86_400;
 /** A keep-alive fails if this many connections in a row close before its response. */
 const repeatsMax = 100;
@@ -50,6 +50,7 @@ export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
     repeats = 0;
     onReply?.(reply, reason);
   };
+
   const open = (): MessageStream =>
     caller.stream(paths.keepAlive, {
       onMessage: (message) => {
@@ -59,8 +60,11 @@ export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
       },
       onEnd: (reason) => {
         stream = undefined;
+
         // A renewal is idempotent, so it can move to the next connection.
-        if (waiting && reason === gracefulCloseReason && !caller.isGone && ++repeats < repeatsMax) {
+        const canRepeat = waiting && reason === gracefulCloseReason && !caller.isGone;
+        if (canRepeat) repeats++;
+        if (canRepeat && repeats < repeatsMax) {
           stream = open();
           stream.send(request);
         } else {
@@ -68,6 +72,7 @@ export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
         }
       },
     });
+
   stream = open();
   return (onReply) => {
     waiting = onReply;

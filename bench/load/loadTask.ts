@@ -15,15 +15,18 @@ export interface LoadTask {
   readonly endpoints: readonly string[];
   readonly access: Access;
   readonly scope: Scope;
+
   /** Server processes whose CPU time is measured. */
   readonly pids: readonly number[];
   /** The block device whose writes are measured. */
   readonly device?: string | undefined;
   readonly related?: RelatedPids;
+
   readonly conns: number;
-  /** "ws": WebSockets, otherwise gRPC. */
+  /** "ws" selects WebSockets. The other clients use gRPC. */
   readonly client: "node" | "ws" | "go";
   readonly clients: number;
+
   /** The run ends at whichever limit it reaches first. One may be infinite. */
   readonly total: number;
   readonly durationMs: number;
@@ -33,22 +36,24 @@ export interface LoadTask {
   readonly startAtMs?: number | undefined;
   /** Longest wait for a response or a watch event. */
   readonly timeoutMs: number;
-  /** Of this generator; 0: closed loop. */
+
+  /** The rate of this generator alone, or 0 for a closed loop. */
   readonly ratePerSec: number;
   /** When operations are due within their interval, from 0 to 1. Default: the first is due now. */
   readonly phase?: number | undefined;
-  /** Of the key order; undefined: all keys in order, from `firstKey`. */
+
+  /** The seed of the key order. Without one, the keys are used in order, from `firstKey`. */
   readonly seed: number | undefined;
   readonly firstKey: number;
+
   readonly generator: number;
   readonly generators: number;
   /** Completed operations by generator, in shared memory. */
   readonly progress: Float64Array;
-  /**
-   * For --explain: where to wait after the preparation, and the recording for which to mark
-   * requests.
-   */
+
+  /** The gate at which the generator waits after its preparation. */
   readonly gate?: StartGate | undefined;
+  /** The recording for which requests are marked, with --explain. */
   readonly recording?: string | undefined;
   /** The run lasts until the gate ends it, even if all requests fail for a while. */
   readonly hasEvent?: boolean;
@@ -65,22 +70,24 @@ export interface LoadResult {
   readonly stopped: string | undefined;
   /** Failed operations by reason. */
   readonly errors: ReadonlyMap<string, number>;
+
   readonly elapsedMs: number;
   /** Unlike `elapsedMs`, it excludes the wait for the last responses. */
   readonly perSec: number;
   readonly reachedStreamLimit?: boolean;
+
   readonly usage: LoadUsage;
   readonly window: UsageWindow;
-  /** Open loop: how late requests were sent although a client was idle. */
+  /** How late an open loop sent its requests although a client was idle. */
   readonly sendDelays: Latencies;
-  /** Only if the task names a recording. */
+  /** Operations are sampled only if the task names a recording. */
   readonly sampled?: readonly SampledOperation[] | undefined;
 }
 
 /** The cost of the generator's own thread. */
 export interface LoadUsage {
   readonly cpuMs: number;
-  /** Ready to run, but without a processor; 0 if unknown. */
+  /** The time in which the thread was ready to run but had no processor; 0 if unknown. */
   readonly runQueueMs: number;
   readonly gcMs: number;
   readonly loopDelayP99Ms: number;

@@ -11,14 +11,13 @@ import type { PutRequest, RangeRequest } from "../../src/protocol/proto/kv.ts";
 import { keysUnder, putRequest, rangeRequest } from "./requests.ts";
 
 const valueBytes = 256;
-/** Odd, so that values sort in another order than keys. */
+/** A large odd multiplier, so that the values sort in a different order than the keys. */
 const stride = 2_654_435_761;
 
 /** A put of key `i`. Keys with a lease are not part of `allKeys`. */
 export function putOf(i: number, prefix = "", lease: LeaseId = noLease): PutRequest {
-  const key = Buffer.from(
-    `${prefix}${lease === noLease ? "scale" : "tied"}/${String(i).padStart(8, "0")}`,
-  );
+  const directory = lease === noLease ? "scale" : "tied";
+  const key = Buffer.from(`${prefix}${directory}/${String(i).padStart(8, "0")}`);
   const value = Buffer.allocUnsafe(valueBytes).fill(7);
   value.writeUInt32BE(Math.imul(i, stride) >>> 0);
   return putRequest(key, value, lease);
@@ -26,7 +25,7 @@ export function putOf(i: number, prefix = "", lease: LeaseId = noLease): PutRequ
 
 export const putsPerTxn = 100;
 
-/** Of `puts` from `putOf` to so many keys, in transactions. */
+/** Estimates the footprint of `puts` such puts to `keys` distinct keys, sent in transactions. */
 export function footprintOfPuts(puts: number, keys: number, prefix: string): Footprint {
   const put = (isNew: boolean): Footprint =>
     putFootprint(putOf(0, prefix).key.length, valueBytes, isNew);

@@ -1,15 +1,11 @@
-// For --explain: selects a uniform sample of a generator's operations, marks their requests, and
-// times them.
+// Selects a uniform sample of operations for --explain, marks their requests, and times them.
 import { monotonicMs } from "../explain/clock.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { paths } from "./requests.ts";
 
-/**
- * Whenever the sample is about to outgrow this, half of it is dropped and the sampling rate is
- * halved.
- */
+/** When the sample is about to outgrow this, both the sample and the sampling rate are halved. */
 export const sampledOperationsMax = 2_500;
-/** An earlier rate says too little about the rest of a run. */
+/** Before this part of a run is over, its rate says too little about the rest. */
 const progressMin = 0.05;
 /**
  * V8 optimizes the members' code for marked requests only after each has received many thousands. A
@@ -21,7 +17,7 @@ export interface SampledOperation {
   /** When it was due, by `monotonicMs`. */
   readonly startMs: number;
   readonly latencyMs: number;
-  /** From its due time to its start. */
+  /** The time from when it was due until it started. */
   readonly delayMs: number;
   readonly requests: readonly SampledRequest[];
 }
@@ -61,9 +57,7 @@ export class OperationSampler {
     return this.#kept;
   }
 
-  /**
-   * @returns the caller and the callback to run the operation with; undefined if it is not sampled.
-   */
+  /** @returns the caller and callback for the operation, or undefined if it is not sampled. */
   begin(
     caller: Caller,
     onReply: OnReply,
@@ -71,8 +65,13 @@ export class OperationSampler {
   ): { readonly caller: Caller; readonly onReply: OnReply } | undefined {
     const draw = Math.random();
     if (draw >= this.#share) return undefined;
+
     const { isWarmUp } = this.#options;
-    if (isWarmUp && --this.#warmUpMarksLeft <= 0) this.#share = 0;
+    if (isWarmUp) {
+      this.#warmUpMarksLeft--;
+      if (this.#warmUpMarksLeft <= 0) this.#share = 0;
+    }
+
     const delayMs = performance.now() - dueMs;
     const marking = new MarkingCaller(caller, this.#options.recording, this.#nextId);
     return {
@@ -84,6 +83,7 @@ export class OperationSampler {
         if (!isWarmUp && reply !== undefined && draw < this.#share) {
           this.#kept.push({ draw, startMs, latencyMs, delayMs, requests });
         }
+
         const progress = Math.min(1, Math.max(progressMin, this.#options.progress()));
         if (this.#kept.length > progress * sampledOperationsMax) this.#halve();
         onReply(reply, reason);
@@ -91,8 +91,11 @@ export class OperationSampler {
     };
   }
 
-  readonly #nextId = (): number =>
-    this.#options.generator + this.#options.generators * this.#requestCount++;
+  readonly #nextId = (): number => {
+    const id = this.#options.generator + this.#options.generators * this.#requestCount;
+    this.#requestCount++;
+    return id;
+  };
 
   #halve(): void {
     this.#share /= 2;
@@ -130,6 +133,7 @@ class MarkingCaller implements Caller {
       this.#caller.call(path, message, onReply);
       return;
     }
+
     const id = this.#nextId();
     const sentMs = performance.now();
     const onTimedReply: OnReply = (reply, reason) => {

@@ -20,6 +20,7 @@ export class RateMeter {
   readonly #intervalMs: number;
   /** It is infinite for a closed loop with a total. */
   readonly #plannedMs: number;
+
   readonly #earlyLatencies = newLatencies();
   /** The first `#finalCount` entries are the times of the completions since the last send. */
   readonly #finalTimesMs: number[] = [];
@@ -43,7 +44,8 @@ export class RateMeter {
 
   onCompletion(atMs: number, tookMs: number): void {
     this.#count++;
-    this.#finalTimesMs[this.#finalCount++] = atMs;
+    this.#finalTimesMs[this.#finalCount] = atMs;
+    this.#finalCount++;
     if (!this.#isOpenLoop) return;
 
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);

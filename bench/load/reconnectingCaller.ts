@@ -16,7 +16,7 @@ import {
 /** Opens a connection, and logs in again if `isFirst` is false: a restart may invalidate tokens. */
 export type Connect = (endpoint: string, isFirst: boolean) => Promise<Caller>;
 
-/** Also limits the rate at which a client fails while no member is available. */
+/** This pause also limits the rate at which a client fails while no member is available. */
 export const reconnectPauseMs = 100;
 const returnEveryMs = 1_000;
 /** A call fails if one connection after another has left it unprocessed for this long. */
@@ -26,10 +26,11 @@ export class ReconnectingCaller implements Caller {
   isGone = false;
   readonly #endpoints: readonly string[];
   readonly #connect: Connect;
-  /** By endpoint. A replaced one stays open for its requests and streams. */
+  /** The connections by endpoint. A replaced one stays open for its requests and streams. */
   readonly #connections = new Map<string, Caller>();
   /** When each repeated call was first left unprocessed. */
   readonly #repeatedSinceMs = new WeakMap<OnReply, number>();
+
   #replacedStreamWaits = 0;
   #current: Caller | undefined;
   /** Resolves to the new connection, or to the reason that there is none. */
@@ -61,6 +62,7 @@ export class ReconnectingCaller implements Caller {
       if (this.#hasReconnected) this.#flushSoon();
       return;
     }
+
     const copy = Buffer.from(message);
     this.#afterReconnecting(
       (connection) => connection.call(path, copy, onReply, mark),
@@ -70,6 +72,7 @@ export class ReconnectingCaller implements Caller {
 
   stream(path: string, events: StreamEvents): MessageStream {
     if (this.#current?.isGone === false) return this.#flushing(this.#current.stream(path, events));
+
     let stream: MessageStream | undefined;
     const queued: Uint8Array[] = [];
     this.#afterReconnecting(
@@ -79,8 +82,12 @@ export class ReconnectingCaller implements Caller {
       },
       (reason) => events.onEnd(reason),
     );
+
     return {
-      send: (message) => (stream ? stream.send(message) : queued.push(Buffer.from(message))),
+      send: (message) => {
+        if (stream) stream.send(message);
+        else queued.push(Buffer.from(message));
+      },
     };
   }
 
@@ -128,9 +135,7 @@ export class ReconnectingCaller implements Caller {
     });
   }
 
-  /**
-   * A connection sends only its own queue after a response, which may start a request on another.
-   */
+  /** After a response, a connection flushes only itself, but the next request may use another. */
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -141,9 +146,11 @@ export class ReconnectingCaller implements Caller {
   }
 
   async #reconnect(): Promise<Caller | string> {
-    const lost = (endpoint: string) => Number(this.#connections.get(endpoint) === this.#current);
-    const order = this.#endpoints.toSorted((a, b) => lost(a) - lost(b));
-    const outcome = await this.#connectToAny(order, false);
+    const isLost = (endpoint: string) => this.#connections.get(endpoint) === this.#current;
+    const lost = this.#endpoints.filter(isLost);
+    const others = this.#endpoints.filter((endpoint) => !isLost(endpoint));
+
+    const outcome = await this.#connectToAny([...others, ...lost], false);
     if (typeof outcome === "string") await delay(reconnectPauseMs);
     return outcome;
   }
@@ -163,7 +170,11 @@ export class ReconnectingCaller implements Caller {
   }
 
   async #use(endpoint: string, isFirst: boolean): Promise<Caller> {
-    const live = () => [this.#connections.get(endpoint)].find((one) => one?.isGone === false);
+    const live = (): Caller | undefined => {
+      const known = this.#connections.get(endpoint);
+      return known?.isGone === false ? known : undefined;
+    };
+
     if (!this.isGone && !live()) {
       const connection = await this.#connect(endpoint, isFirst);
       connection.onUnprocessed = (call) => this.#repeat(call);
@@ -174,6 +185,7 @@ export class ReconnectingCaller implements Caller {
         this.#connections.set(endpoint, connection);
       }
     }
+
     const connection = live();
     if (connection === undefined) throw new Error("connection closed");
     this.#current = connection;
@@ -184,6 +196,7 @@ export class ReconnectingCaller implements Caller {
   async #return(): Promise<void> {
     if (this.#isReturning) return;
     this.#isReturning = true;
+
     const [own = ""] = this.#endpoints;
     while (!this.isGone && this.#current !== this.#connections.get(own)) {
       await delay(returnEveryMs, undefined, { ref: false });

@@ -9,7 +9,7 @@ import { markHeader } from "../../src/protocol/stages.ts";
 const defaultTableBytes = 4096;
 const entryOverheadBytes = 32;
 const firstDynamicIndex = 62;
-/** Keeps every index within one byte. */
+/** This limit keeps every index within one byte. */
 const entriesMax = 64;
 
 export class RequestHeaders {
@@ -20,14 +20,15 @@ export class RequestHeaders {
   #freeBytes = defaultTableBytes;
 
   constructor({ protocol, host }: URL, token: string | undefined) {
-    this.#fields = [
+    const fields: FieldPair[] = [
       [":method", "POST"],
       [":scheme", protocol.slice(0, -1)],
       [":authority", host],
       ["content-type", "application/grpc"],
       ["te", "trailers"],
-      ...(token ? [["token", token] as const] : []),
     ];
+    if (token) fields.push(["token", token]);
+    this.#fields = fields;
   }
 
   /** Applies the server's table size, which it announces before the first request. */
@@ -38,11 +39,13 @@ export class RequestHeaders {
   of(path: string): Buffer {
     const cached = this.#blocks.get(path);
     if (cached) return cached;
+
     const entries = this.#table.length;
     const fields: readonly FieldPair[] = [[":path", path], ...this.#fields];
     const block = Buffer.concat(fields.map((field) => this.#encode(field)));
+
+    // New entries renumber the old ones, which invalidates the cached blocks.
     if (this.#table.length === entries) this.#blocks.set(path, block);
-    // New entries renumber the old ones.
     else this.#blocks.clear();
     return block;
   }
@@ -55,8 +58,10 @@ export class RequestHeaders {
     const entry = field.join("");
     const at = this.#table.indexOf(entry);
     if (at >= 0) return Buffer.from([0x80 | (firstDynamicIndex + at)]);
+
     const bytes = entry.length + entryOverheadBytes;
     if (bytes > this.#freeBytes || this.#table.length === entriesMax) return literalFields([field]);
+
     this.#freeBytes -= bytes;
     this.#table.unshift(entry);
     return storedFields([field]);

@@ -137,18 +137,21 @@ export async function inParallel(
   let next = 0;
   const work = async (): Promise<void> => {
     try {
-      while (next < count) await task(next++);
+      while (next < count) {
+        const i = next;
+        next++;
+        await task(i);
+      }
     } finally {
       // An error also stops the other workers.
       next = count;
     }
   };
+
   await Promise.all(Array.from({ length: width }, work));
 }
 
-/**
- * Runs `task` for 0 to `count - 1` with the callers in turn, and at most `width` at a time on each.
- */
+/** Runs `task` for 0 to `count - 1` on the callers in turn, with `width` in flight per caller. */
 export const onCallers = (
   callers: readonly Caller[],
   count: number,

@@ -6,14 +6,14 @@ import { LeaseId } from "../../src/base/brand.ts";
 import type { WriteMeter } from "./writeMeter.ts";
 
 export interface Scope {
-  /** Starts every key. Empty only in a cluster that the benchmark started. */
+  /** The prefix of every key. It is empty only in a cluster that the benchmark started. */
   readonly prefix: string;
   /** Compaction affects every key of a cluster, whatever the prefix. */
   readonly mayCompact: boolean;
   /** Lease IDs are consecutive, so that cleanup also finds a lease whose response was lost. */
   readonly firstLease: bigint;
   readonly counters: Int32Array;
-  /** Only for an existing cluster. */
+  /** Only the writes to an existing cluster are metered. */
   readonly meter?: WriteMeter;
 }
 

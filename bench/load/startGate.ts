@@ -2,24 +2,30 @@
 // and ends a run that lasts as long as an event.
 import { setTimeout as delay } from "node:timers/promises";
 
-/**
- * In shared memory: the number of waiting generators, and 1 once they may start or 2 once they must
- * end.
- */
+/** Two numbers in shared memory: how many generators are waiting, and the state of the gate. */
 export type StartGate = Int32Array;
+
+const waitingIndex = 0;
+const stateIndex = 1;
+const GateState = { closed: 0, open: 1, ended: 2 } as const;
 
 export const newStartGate = (): StartGate => new Int32Array(new SharedArrayBuffer(8));
 
-export const waitingAt = (gate: StartGate): number => Atomics.load(gate, 0);
+export const waitingAt = (gate: StartGate): number => Atomics.load(gate, waitingIndex);
 
-export const openGate = (gate: StartGate): void => void Atomics.store(gate, 1, 1);
+export function openGate(gate: StartGate): void {
+  Atomics.store(gate, stateIndex, GateState.open);
+}
 
-export const endRun = (gate: StartGate): void => void Atomics.store(gate, 1, 2);
+export function endRun(gate: StartGate): void {
+  Atomics.store(gate, stateIndex, GateState.ended);
+}
 
-export const hasEnded = (gate: StartGate): boolean => Atomics.load(gate, 1) === 2;
+export const hasEnded = (gate: StartGate): boolean =>
+  Atomics.load(gate, stateIndex) === GateState.ended;
 
 /** Polls, because the thread must keep serving its connections. */
 export async function passGate(gate: StartGate): Promise<void> {
-  Atomics.add(gate, 0, 1);
-  while (Atomics.load(gate, 1) === 0) await delay(1);
+  Atomics.add(gate, waitingIndex, 1);
+  while (Atomics.load(gate, stateIndex) === GateState.closed) await delay(1);
 }

@@ -23,7 +23,7 @@ export class TimelineRecorder {
   #histograms: number[][] = [];
   #histogramMs = timelineMs;
 
-  /** @param atMs since the start. @param bucket of the latency, from `recordMs`. */
+  /** `atMs` counts from the start. `bucket` is what `recordMs` returned for the latency. */
   record(atMs: number, bucket: number, operations = 1): void {
     increase(this.#counts, Math.floor(atMs / timelineMs), operations);
     const histogram = this.#histogramAt(atMs);
@@ -41,6 +41,7 @@ export class TimelineRecorder {
     for (const [i, count] of counts.entries()) increase(this.#counts, offset + i, count);
     for (const [i, count] of errors.entries()) increase(this.#errors, offset + i, count);
     if (latency === undefined) return;
+
     while (this.#histogramMs < latency.everyMs) this.#doubleIntervals();
     for (const [i, packed] of latency.histograms.entries()) {
       addPacked(this.#histogramAt(offsetMs + (i + 0.5) * latency.everyMs), packed);
@@ -48,7 +49,10 @@ export class TimelineRecorder {
   }
 
   end(elapsedMs: number): Timeline {
-    increase(this.#counts, maxOf([Math.floor(elapsedMs / timelineMs), this.#errors.length - 1]), 0);
+    // Adding 0 pads the counts to the length of the run.
+    const lastInterval = maxOf([Math.floor(elapsedMs / timelineMs), this.#errors.length - 1]);
+    increase(this.#counts, lastInterval, 0);
+
     const histograms = this.#histograms.map((counts) => pack(counts, 1));
     return {
       everyMs: timelineMs,

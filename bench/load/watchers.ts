@@ -19,9 +19,10 @@ interface Write {
   readonly arrivalsMs: number[];
 }
 
-/** The revisions at which it was first created and of its last event; 0 until then. */
 interface Watcher {
+  /** The revision at which the watcher was first created; 0 until then. */
   createdAt: number;
+  /** The revision of its last event; 0 before the first. */
   last: number;
 }
 
@@ -29,7 +30,7 @@ interface Watcher {
 export class Watchers {
   readonly #count: number;
   readonly #recorder: Pick<Recorder, "record" | "fail">;
-  /** By revision, until the write is acknowledged and delivered to all watchers. */
+  /** The writes by revision. Each stays until it is acknowledged and all watchers have it. */
   readonly #writes = new Map<number, Write>();
   #missing = 0;
   #lastEventMs = 0;
@@ -66,11 +67,13 @@ export class Watchers {
         this.#failure = `watch ended: ${reason}`;
         reject(new Error(this.#failure));
       };
+
       const onResponse = (response: WatchResponse): void => {
         // The server creates the watchers of a stream in order.
         if (response.created) byId.set(response.watchId, watchers[byId.size]);
         const watcher = byId.get(response.watchId);
         if (watcher === undefined) return;
+
         watcher.createdAt ||= response.header.revision;
         this.#onEvents(response, watcher);
         if (response.created && byId.size === watchers.length) resolve();
@@ -81,14 +84,16 @@ export class Watchers {
         else if (response.canceled) fail(response.cancelReason || "compacted");
         else onResponse(response);
       };
+
       const resume = () => void this.#openStream(caller, request, watchers).catch(() => {});
       const onEnd = (reason: string): void => {
         if (caller.isGone || watchers.some(({ createdAt }) => createdAt === 0)) fail(reason);
         else if (!this.#isFinished) setTimeout(resume, reconnectPauseMs);
       };
+
       const stream = caller.stream(paths.watch, { onMessage, onEnd });
       for (const { createdAt, last } of watchers) {
-        const startRevision = createdAt && (last || createdAt) + 1;
+        const startRevision = createdAt === 0 ? 0 : (last || createdAt) + 1;
         stream.send(encodeWatch({ ...request, startRevision }));
       }
       caller.flush();
@@ -114,6 +119,7 @@ export class Watchers {
     ) {
       await delay(1);
     }
+
     this.#isFinished = true;
     if (this.#missing > 0) {
       this.#recorder.fail(
@@ -134,11 +140,13 @@ export class Watchers {
         this.#recorder.fail(`${verificationFailed}: duplicate or reordered watch event`);
         continue;
       }
+
       last = revision;
       this.#lastEventMs = nowMs;
       const { sentMs, arrivalsMs } = this.#writeAt(revision);
       arrivalsMs.push(nowMs);
       if (sentMs === undefined) continue;
+
       this.#missing--;
       this.#recorder.record(nowMs - sentMs, nowMs);
       if (arrivalsMs.length === this.#count) this.#writes.delete(revision);

@@ -19,10 +19,7 @@ import { paths, wellFormed } from "./requests.ts";
 /** Plain data that all threads share. */
 export interface WriteMeter {
   readonly allowance: Allowance;
-  /**
-   * One bit for the hash of each existing key. The members' own numbers correct the rare
-   * collisions.
-   */
+  /** One bit for the hash of each existing key. The members' figures correct rare collisions. */
   readonly knownKeys: Int32Array;
 }
 
@@ -81,6 +78,7 @@ function chargePuts(
     const put = putFootprint(key.length, value.length, isNew);
     sum = sum ? { ...plus(sum, put), revisions: 1 } : put;
   }
+
   const rejection = sum && spend(allowance, sum);
   if (rejection === undefined) {
     for (const hash of newHashes) Atomics.or(knownKeys, hash >>> 5, bitOf(hash));
@@ -101,7 +99,7 @@ export function chargeDeletion(
 
 const bitOf = (hash: number): number => 1 << (hash & 31);
 
-/** FNV-1a. */
+/** Returns the top bits of the key's FNV-1a hash. */
 function hashOf(key: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);

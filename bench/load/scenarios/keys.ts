@@ -9,7 +9,7 @@ export class KeyPicker {
   readonly #keySpace: number;
   #next: number;
 
-  /** @param random undefined: in order from `first`. */
+  /** Without `random`, the keys are chosen in order, starting at `first`. */
   constructor({ keySpace, first = 0, random }: KeyOrder) {
     this.#keySpace = keySpace;
     this.#next = first;
@@ -17,7 +17,11 @@ export class KeyPicker {
   }
 
   next(): number {
-    return this.#random?.integer(this.#keySpace) ?? this.#next++ % this.#keySpace;
+    if (this.#random) return this.#random.integer(this.#keySpace);
+
+    const key = this.#next % this.#keySpace;
+    this.#next++;
+    return key;
   }
 }
 
@@ -27,17 +31,16 @@ interface KeyOrder {
   readonly random?: Prng;
 }
 
-/** A message and the places of its keys, which are all marked by the same bytes at first. */
+/** An encoded message whose keys are placeholders, which `fill` overwrites in place. */
 export class Template {
   readonly message: Buffer;
   readonly #keyOffsets: readonly number[];
   readonly #endOffsets: readonly number[];
 
-  /**
-   * @param message encoded with `templateKey` wherever a key belongs, `templateEnd` where its end.
-   */
+  /** @param message must have `templateKey` for each key, and `templateEnd` for each range end. */
   constructor(message: Uint8Array, keySize: number, prefix = "") {
     this.message = Buffer.from(message);
+
     // The number is in the last 8 bytes. The bytes before are the same in all keys.
     const numbersOf = (key: Uint8Array) =>
       offsetsOf(this.message, key).map((at) => at + key.length - 8);
@@ -45,7 +48,7 @@ export class Template {
     this.#endOffsets = numbersOf(templateEnd(keySize, prefix));
   }
 
-  /** Writes one key number after the other. */
+  /** Writes the next key into each placeholder. A range ends `width` keys after its start. */
   fill(keys: Pick<KeyPicker, "next">, width = 0): Uint8Array {
     for (const [i, offset] of this.#keyOffsets.entries()) {
       const key = keys.next();
@@ -70,12 +73,12 @@ function writeKey(message: Buffer, offset: number, key: number): void {
   message.writeUInt32BE(key >>> 0, offset + 4);
 }
 
-/** Bytes that occur nowhere else in a request. */
+/** The placeholder for a key. Its bytes occur nowhere else in a request. */
 function templateKey(keySize: number, prefix: string): Buffer {
   return Buffer.concat([Buffer.from(prefix), Buffer.alloc(keySize, 0xa5)]);
 }
 
-/** Marks the end of a range. The bytes before the number are those of the keys. */
+/** The placeholder for the end of a range. The bytes before the number are those of the keys. */
 export function templateEnd(keySize: number, prefix: string): Uint8Array {
   const end = templateKey(keySize, prefix);
   return end.fill(0x5a, end.length - 8);
@@ -87,7 +90,7 @@ export function keyOf(keySize: number, number: number, prefix: string): Uint8Arr
   return key;
 }
 
-/** A put of a marked key. */
+/** A put whose key is the placeholder. */
 export function templatePut(
   { keySize, valSize }: Pick<ScenarioOptions, "keySize" | "valSize">,
   prefix = "",

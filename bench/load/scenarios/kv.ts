@@ -21,18 +21,22 @@ export function kvScenario(parts: ScenarioParts): Scenario {
   if (scenario.givenRange) return givenReads(scenario.givenRange, scenario.serializable);
   if (verb === "range") return reads(parts);
   if (verb === "put" || verb === "txn-put") return writes(parts);
+
   const read = reads(parts);
   const write = writes(parts);
   let count = 0;
   return {
     run(client, caller, onReply, dueMs) {
       // `reads` may be a fraction.
-      const isWrite = count++ % (scenario.reads + 1) < 1;
+      const isWrite = count % (scenario.reads + 1) < 1;
+      count++;
+
       const record: typeof onReply = (reply, reason) => {
         if (reply) parts.recorder.recordAs(isWrite ? "write" : "read", performance.now() - dueMs);
         onReply(reply, reason);
       };
-      (isWrite ? write : read).run(client, caller, record, dueMs);
+      const operation = isWrite ? write : read;
+      operation.run(client, caller, record, dueMs);
     },
   };
 }
@@ -48,14 +52,25 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
   };
   const compare = scenario.compare ? [alwaysTrue] : [];
   const success = Array<RequestOp>(scenario.txnOps).fill({ kind: "put", request });
-  const [path, message] = verb.startsWith("txn")
-    ? [paths.txn, encodeTxnRequest(writer, { compare, success, failure: [] })]
-    : [paths.put, encodePutRequest(writer, request)];
+  const isTxn = verb.startsWith("txn");
+  const path = isTxn ? paths.txn : paths.put;
+  const message = isTxn
+    ? encodeTxnRequest(writer, { compare, success, failure: [] })
+    : encodePutRequest(writer, request);
+
   const template = new Template(message, scenario.keySize, scope.prefix);
   const changeValues = scenario.randomValues ? randomValues(template, request.value) : undefined;
+
   // A transaction must not put a key twice, so its keys are consecutive.
   let key = 0;
-  const consecutive = { next: () => key++ % scenario.keySpace };
+  const consecutive = {
+    next: () => {
+      const current = key % scenario.keySpace;
+      key++;
+      return current;
+    },
+  };
+
   return {
     run(_client, caller, onReply) {
       changeValues?.();
@@ -65,12 +80,9 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
   };
 }
 
-/**
- * @returns a function that replaces each `value` in the message by text that compresses to three
- *   quarters.
- */
+/** @returns a function that overwrites each `value` with text that compresses to three quarters. */
 function randomValues({ message }: Template, value: Uint8Array): () => void {
-  // Much longer than gzip's window, so that values do not repeat within it.
+  // The text is much longer than gzip's window, so that values do not repeat within that.
   const text = Buffer.from(randomBytes(3 << 20).toString("base64"));
   const offsets = offsetsOf(message, value);
   let from = 0;
@@ -99,9 +111,12 @@ function reads({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scenar
     ...(prefix && { rangeEnd: templateEnd(keySize, scope.prefix), limit }),
   });
   const success = [{ kind: "range", request } as const];
-  const [path, message] = verb.startsWith("txn")
-    ? [paths.txn, encodeTxnRequest(writer, { compare: [], success, failure: [] })]
-    : [paths.range, encodeRangeRequest(writer, request)];
+  const isTxn = verb.startsWith("txn");
+  const path = isTxn ? paths.txn : paths.range;
+  const message = isTxn
+    ? encodeTxnRequest(writer, { compare: [], success, failure: [] })
+    : encodeRangeRequest(writer, request);
+
   const template = new Template(message, keySize, scope.prefix);
   return {
     run: (_client, caller, onReply) =>

@@ -20,6 +20,7 @@ const attemptsMax = 1_000;
 export function stmScenario({ task: { scenario, scope }, keys: picker }: ScenarioParts): Scenario {
   const { keySize, txnOps, serializable } = scenario;
   const { value } = templatePut(scenario);
+
   const transact = async (caller: Caller, keys: readonly Uint8Array[]): Promise<Uint8Array> => {
     const txn = (compare: readonly Compare[], success: readonly RequestOp[]) =>
       callOnce(caller, paths.txn, encodeTxnRequest(writer, { compare, success, failure: [] }));
@@ -27,6 +28,7 @@ export function stmScenario({ task: { scenario, scope }, keys: picker }: Scenari
       (key): RequestOp => ({ kind: "range", request: rangeRequest({ key, serializable }) }),
     );
     const puts = keys.map((key): RequestOp => ({ kind: "put", request: putRequest(key, value) }));
+
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { responses } = wellFormed(decodeTxnResponse(await txn([], reads)));
       const found = responses.map((op) => (op.kind === "range" ? op.response.kvs[0] : undefined));
@@ -36,6 +38,7 @@ export function stmScenario({ task: { scenario, scope }, keys: picker }: Scenari
     }
     throw new Error("too many conflicts");
   };
+
   return {
     run(_client, caller, onReply) {
       const numbers = new Set(Array.from({ length: txnOps }, () => picker.next()));

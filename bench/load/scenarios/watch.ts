@@ -12,6 +12,7 @@ export function watchScenario({ task, recorder }: ScenarioParts): Scenario {
   const key = keyOf(scenario.keySize, 0x7fff_0000_0000 + generator, scope.prefix);
   const put = Buffer.from(encodePutRequest(writer, { ...templatePut(scenario), key }));
   const watchers = new Watchers(scenario.watchers, recorder);
+
   return {
     recordsItself: true,
     prepare(callers) {
