@@ -8,7 +8,7 @@ export interface Counters {
   readonly syncs: number | undefined;
   readonly entries: number | undefined;
   readonly gcSec: number | undefined;
-  /** The slowest member's; since the previous scrape. */
+  /** The event loop delays of the slowest member since the previous scrape. */
   readonly loopDelayP99Ms: number | undefined;
   readonly loopDelayMaxMs: number | undefined;
 }
@@ -18,7 +18,7 @@ const connectMsMax = 2_000;
 export const pageMsMax = 10_000;
 const pageBytesMax = 4 << 20;
 
-/** @returns undefined when not a single server has such a page. */
+/** @returns undefined if no server has a metrics page. */
 export async function countersOf(
   endpoints: readonly string[],
   access: Access,
@@ -26,12 +26,14 @@ export async function countersOf(
   const pages = await Promise.all(endpoints.map((endpoint) => metricsPage(endpoint, access)));
   const known = pages.filter((page) => page !== undefined).map((page) => metricValues(page));
   if (known.length === 0) return undefined;
+
   const sum = (name: string) => sumOf(known.map((page) => page.get(name)));
   const loopDelayMs = (quantile: string) => {
     const sample = `quorlet_event_loop_delay_seconds{quantile="${quantile}"}`;
     const delays = known.map((page) => page.get(sample)).filter((sec) => sec !== undefined);
     return delays.length === 0 ? undefined : maxOf(delays) * 1000;
   };
+
   return {
     syncs: sum("etcd_disk_wal_fsync_duration_seconds_count"),
     // Each member counts all entries.
@@ -54,6 +56,7 @@ export function metricsPage(endpoint: string, access: Access): Promise<string | 
       timeoutMs: connectMsMax,
     }).end();
     const deadline = setTimeout(() => request.destroy(), pageMsMax).unref();
+
     request.on("response", (response) => {
       let page = "";
       response.setEncoding("utf8");

@@ -1,6 +1,6 @@
 // The bytes written to a block device. Linux's count for a process is of no use: it adds a whole
-// folio of the page cache, up to 2 MiB, for each small write, although only the changed blocks are
-// written.
+// folio of the page cache, up to 2 MiB, for each small write, although it writes only changed
+// blocks.
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -16,7 +16,7 @@ export function blockDeviceOf(path: string): string | undefined {
   return existsSync(join(link, "stat")) ? realpathSync(link) : undefined;
 }
 
-/** By all processes, and by the file system's journal. */
+/** The count includes the writes of all processes and of the file system's journal. */
 export function bytesWrittenTo(device: string): number {
   const fields = readFileSync(join(device, "stat"), "latin1").trim().split(/\s+/);
   return sectorBytes * Number(fields[writtenSectorsField]);

@@ -13,7 +13,7 @@ export interface MachineFacts {
   readonly load: number;
   /** Short hash, with a plus when files differ from it; empty outside of a checkout. */
   readonly commit: string;
-  /** Of the benchmark, and when its command started. Files from before 0.4.0 have neither. */
+  /** The benchmark's version, and when its command started. Files before 0.4.0 have neither. */
   readonly version?: string;
   readonly date?: string;
 }
@@ -39,6 +39,7 @@ export const ownVersion = (): string =>
 function commit(): string {
   // An installed package would report the commit of the project around it.
   if (import.meta.dirname.includes("node_modules")) return "";
+
   try {
     const git = (...args: string[]) =>
       execFileSync("git", args, {

@@ -34,6 +34,7 @@ export function sharesOf(report: string): Shares {
     all += Number(samples);
   }
   if (all === 0) throw new Error("perf took no sample: use a larger --total");
+
   return Object.fromEntries(
     [...counts].map(([name, n]) => [name, Math.round((1000 * n) / all) / 10]),
   );
@@ -42,7 +43,9 @@ export function sharesOf(report: string): Shares {
 /** A part without samples was too small to be seen, which does not mean that it took no time. */
 export const sharesText = (shares: Shares): string =>
   Object.entries(shares)
-    .map(([part, percent]) => `${part} ${percent > 0 ? `${percent}%` : "below the resolution"}`)
+    .map(([part, percent]) =>
+      percent > 0 ? `${part} ${percent}%` : `${part} below the resolution`,
+    )
     .join(", ");
 
 /** Samples the processes while `work` runs. */
@@ -51,6 +54,7 @@ export async function profiled<Result>(
   work: () => Promise<Result>,
 ): Promise<Result & { readonly shares: Shares }> {
   if (pids.length === 0) throw new Error("--profile with --endpoints needs --pids");
+
   const folder = mkdtempSync(join(tmpdir(), "quorlet-profile-"));
   const file = join(folder, "samples");
   try {
@@ -64,22 +68,24 @@ export async function profiled<Result>(
   }
 }
 
-/** @returns a function that ends the recording, as soon as that has begun. */
+/** Resolves when the recording has begun, to a function that ends it. */
 async function record(pids: readonly number[], file: string): Promise<() => Promise<unknown>> {
   const sampling = ["--event=cpu-clock", "--freq=999", `--pid=${pids}`];
   const args = ["record", "--no-buildid", "--no-buildid-cache", ...sampling, `--output=${file}`];
-  // perf records while its command runs. The command signals the start, and exits at the end of its
-  // input.
+
+  // perf records while its command runs. That signals the start, and exits when its input ends.
   const perf = spawn("perf", [...args, "--", "sh", "-c", "echo; cat"]);
   let output = "";
   perf.stderr.on("data", (chunk: Buffer) => {
     output += chunk;
   });
+
   const ended = once(perf, "close").then(() => output, String);
   const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
   if (failure !== undefined) {
     throw new Error(`--profile needs Linux's perf, which --explain does not: ${failure.trim()}`);
   }
+
   return () => {
     perf.stdin.end();
     return ended;

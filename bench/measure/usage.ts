@@ -13,9 +13,9 @@ export interface ServerUsage {
 }
 
 export interface MachineUsage {
-  /** All processes together. */
+  /** The CPU time of all processes together. */
   readonly busyMs: number;
-  /** Taken by the hypervisor for others. */
+  /** The time that the hypervisor gave to other machines. */
   readonly stealMs: number;
 }
 
@@ -32,7 +32,7 @@ export interface UsageSample {
   /** CPU time of the processes of `RelatedPids`. */
   readonly supportMs: number;
   readonly waitingMs: number;
-  /** To the members' block device; 0 if it is unknown. */
+  /** The bytes written to the members' block device; 0 if the device is unknown. */
   readonly writtenBytes: number;
 }
 
@@ -74,7 +74,7 @@ export function sampleUsage(
 
 export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + systemMs;
 
-/** All threads of these processes. */
+/** Sums the usage of all threads of these processes. */
 export function usageOf(pids: readonly number[]): ServerUsage {
   const anonymous = pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
   return { ...statOf(pids), anonMiB: anonymous || undefined };
@@ -93,8 +93,8 @@ function statOf(pids: readonly number[]): ServerUsage {
   let rssMiB = 0;
   for (const pid of pids) {
     const stat = readText(`/proc/${pid}/stat`);
-    // The name in parentheses may hold spaces; user and system time are fields 14 and 15, RSS is
-    // 24.
+    // The name in parentheses may hold spaces. User and system time are fields 14 and 15,
+    // and RSS is field 24.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     userMs += Number(fields[11] ?? 0) * msPerTick;
     systemMs += Number(fields[12] ?? 0) * msPerTick;
@@ -103,20 +103,20 @@ function statOf(pids: readonly number[]): ServerUsage {
   return { userMs, systemMs, rssMiB };
 }
 
-/** Of this process, all threads. */
+/** Reads the usage of all threads of this process. */
 function ownUsage(): ServerUsage {
   const { user, system } = process.cpuUsage();
   const rssMiB = process.memoryUsage.rss() / mebibyte;
   return { ...usageOf([process.pid]), userMs: user / 1000, systemMs: system / 1000, rssMiB };
 }
 
-/** Memory of a process excluding mapped files; 0 for none. */
+/** The memory of a process, excluding mapped files; 0 if there is no such process. */
 export const anonMiB = (pid: number): number => anonymousBytes(pid) / 2 ** 20;
 
 function machineUsage(): MachineUsage {
   const [first = ""] = readText("/proc/stat").split("\n");
   const ticks = first.trim().split(/\s+/).slice(1).map(Number);
-  // user, nice, system, idle, iowait, irq, softirq, steal
+  // The columns are user, nice, system, idle, iowait, irq, softirq and steal.
   const busy = [0, 1, 2, 5, 6].reduce((sum, i) => sum + (ticks[i] ?? 0), 0);
   return { busyMs: busy * msPerTick, stealMs: (ticks[7] ?? 0) * msPerTick };
 }
@@ -129,16 +129,10 @@ function readText(path: string): string {
   }
 }
 
-/**
- * Waiting clusters need this much in every run. More, such as for a garbage collection, is a
- * disturbance.
- */
+/** Waiting clusters always need this much. More, as in a garbage collection, is a disturbance. */
 const heartbeatCoresMax = 0.1;
 
-/**
- * The cores that the hypervisor took, and those that worked neither for this process nor for the
- * run.
- */
+/** The cores that the hypervisor took, and those that served neither this process nor the run. */
 export function lostCores({ before, after }: UsageWindow, serverMs = 0) {
   // The sums fall when a process exits.
   const change = (of: (sample: UsageSample) => number) => Math.max(0, of(after) - of(before));
@@ -149,6 +143,7 @@ export function lostCores({ before, after }: UsageWindow, serverMs = 0) {
     change(({ own }) => cpuMsOf(own)) +
     change(({ supportMs }) => supportMs) +
     Math.min(waitingMs, heartbeatCoresMax * wallMs);
+
   return {
     foreignCores: Math.max(0, change(({ machine }) => machine.busyMs) - knownMs) / wallMs,
     stealCores: change(({ machine }) => machine.stealMs) / wallMs,
