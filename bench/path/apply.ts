@@ -1,5 +1,4 @@
-// apply: commands into the state machine of one member and the store behind it, without network or
-// log.
+// bench apply: measures the state machine and the store of one member, without network or log.
 
 import { PerformanceObserver } from "node:perf_hooks";
 import { samplingIntervalUs } from "../explain/profiles.ts";
@@ -20,10 +19,12 @@ export async function runApply(options: ApplyOptions, round: number): Promise<Ap
   const { workload, seed, total, duration, warmupTime } = options;
   const entries = workload ? new WorkloadEntries(workload, seed) : putEntries(options);
   await using path = new ApplyPath(options);
+
   if (entries.initialKeys > 0) await path.run(entries, lengthOf(entries.initialKeys, undefined));
   for (const watched of entries.watched) path.watch(watched);
   if (warmupTime) await path.run(entries, lengthOf(0, warmupTime));
   globalThis.gc?.();
+
   const run = (): Promise<BenchResult> =>
     measure(
       { row: rowOf(options), verb: "apply", round, clients: 0, setup: setupOf(options), options },
@@ -40,6 +41,7 @@ async function withGcTime(run: () => Promise<Measurement>): Promise<Measurement>
     for (const { duration } of list.getEntries()) gcMs += duration;
   });
   observer.observe({ entryTypes: ["gc"] });
+
   const measurement = await run().finally(() => observer.disconnect());
   return { ...measurement, gcMs };
 }

@@ -40,6 +40,7 @@ export class ApplyPath implements AsyncDisposable {
 
   constructor(options: ApplyOptions) {
     this.#options = options;
+
     // Without a store, the state machine is that of a member on disk.
     if (options.store === "none") useNativeCrc();
     this.#directory = options.store === "lmdb" ? tempDir(options.dataDir) : undefined;
@@ -51,6 +52,7 @@ export class ApplyPath implements AsyncDisposable {
       log: silentLog,
       cold: { mode: "auto", memoryBytes: budget.bytes },
     });
+
     this.#parts = openState(
       { ...settings, memory: budget },
       { backend: this.#backend, clock: systemClock, log: silentLog, random: systemRandom },
@@ -60,6 +62,7 @@ export class ApplyPath implements AsyncDisposable {
     memory.addMeter((use) => {
       use.storeBacklogBytes = store.backlogBytes;
     });
+
     this.#hub = new WatchHub({
       store,
       encode: encodeEvent,
@@ -72,7 +75,10 @@ export class ApplyPath implements AsyncDisposable {
 
   /** Opens watchers that receive their encoded events at once. */
   watch({ directory, watchers, prevKv }: WatchedKeys): void {
-    const onCanceled = (): boolean => ++this.#canceledWatchers > 0;
+    const onCanceled = (): boolean => {
+      this.#canceledWatchers++;
+      return true;
+    };
     const sink: WatchSink = {
       onEvents: (_, { parts }) => parts.length > 0,
       onProgress: () => true,
@@ -80,16 +86,18 @@ export class ApplyPath implements AsyncDisposable {
       onDenied: onCanceled,
       onStopped: () => {},
     };
+
     const wants = { prevKv, noPut: false, noDelete: false, fragment: false, progress: false };
     const spec = { ...keysUnder(directory), start: 0, wants, id: 0 };
     for (let i = 0; i < watchers; i++) {
-      if (typeof this.#hub.open(sink).create(spec) === "string") onCanceled();
+      const isRejected = typeof this.#hub.open(sink).create(spec) === "string";
+      if (isRejected) onCanceled();
     }
   }
 
   /**
-   * Resolves when the store has all changes. A latency is that of an entry with its events. The
-   * timeline ends with the last entry.
+   * Resolves when the store has all changes. Each latency covers one entry and the delivery of its
+   * events. The timeline ends with the last entry.
    */
   async run(entries: Entries, { total, durationMs }: RunLength): Promise<Measurement> {
     const { batch, store } = this.#options;
@@ -98,6 +106,7 @@ export class ApplyPath implements AsyncDisposable {
     const timeline = new TimelineRecorder();
     const startMs = now();
     const eventsBefore = this.#hub.eventCount;
+
     let done = 0;
     let lastMs = startMs;
     await this.#takeTurns(() => {
@@ -110,8 +119,10 @@ export class ApplyPath implements AsyncDisposable {
       done += count;
       return done < total && lastMs - startMs < durationMs;
     });
+
     // The writer would wait for more changes before it wrote a small batch.
     if (store !== "none") await flushState(applier, this.#backend.engine);
+
     const failures = {
       [`${verificationFailed}: a command changed no key`]: entries.revision - applier.revision,
       "a watcher was canceled": this.#canceledWatchers,
@@ -137,18 +148,22 @@ export class ApplyPath implements AsyncDisposable {
     const { state, memory } = this.#parts;
     let hasMore = true;
     let loop: EventLoop | undefined;
+
     await new Promise<void>((resolve, reject) => {
       const turn = (): void => {
         if (hasMore && state.mayApply()) {
           hasMore = applyNext();
           requestTurn();
         }
+
         memory.update();
         if (this.#hub.turn()) requestTurn();
         if (this.#options.store === "none") this.#discardRows();
         else writer.turn();
+
         if (!hasMore && writer.isIdle && !this.#hub.isCatchingUp) resolve();
       };
+
       loop = new EventLoop({ turn, flush: new GarbageLimit(memory).check });
       const { requestTurn, requestTurnIn } = loop;
       const writer = new StoreWriter({
@@ -159,9 +174,11 @@ export class ApplyPath implements AsyncDisposable {
         onDone: (error) => (error === undefined ? requestTurn() : reject(error)),
         wakeIn: requestTurnIn,
       });
-      loop.startTicks(settings.timing.tickMs, () =>
-        writer.isOutOfSpace ? reject(new Error("the disk is full")) : requestTurn(),
-      );
+
+      loop.startTicks(settings.timing.tickMs, () => {
+        if (writer.isOutOfSpace) reject(new Error("the disk is full"));
+        else requestTurn();
+      });
       requestTurn();
     }).finally(() => loop?.stop());
   }

@@ -13,7 +13,7 @@ export interface ApplyTask {
   readonly round: number;
 }
 
-/** A fresh thread each time: no round inherits another's heap. */
+/** Starts a new thread each time, so that no round inherits the heap of another. */
 export async function applyInThread(options: ApplyOptions, round: number): Promise<BenchResult> {
   const pool = new Piscina<ApplyTask, ApplyResult>({
     filename: new URL("../../workers/load.js", import.meta.url).href,
@@ -23,6 +23,7 @@ export async function applyInThread(options: ApplyOptions, round: number): Promi
     maxThreads: 1,
     resourceLimits: threadLimits(memoryBudgetOf(1)),
   });
+
   try {
     using _ = showProgress("measuring apply");
     const [result, profile] = await pool.run({ options, round });

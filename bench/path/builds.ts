@@ -15,7 +15,7 @@ import { applyInThread } from "./applyPool.ts";
 import { type Flags, ownCore, resultsOfProcess } from "./otherProcess.ts";
 import { pipelineRow, runPipeline } from "./pipeline.ts";
 
-/** For the estimate of the time: the start of a process, and a run of the default length. */
+/** The time for a process's start and for a default run, used to estimate the total time. */
 const typicalMs = { start: 1_000, run: 3_000 };
 
 export async function applyCommand(options: ApplyOptions, onResult: OnResult): Promise<void> {
@@ -26,12 +26,14 @@ export async function applyCommand(options: ApplyOptions, onResult: OnResult): P
   if (store === "none" && workload?.keys.some(({ watchers, prevKv }) => watchers > 0 && prevKv)) {
     throw new Error(`--store none cannot be used with ${workload.name}: its watchers need prevKv`);
   }
+
   if (peer === undefined && loadVariants === undefined) {
     for (let round = 0; round < options.rounds; round++) {
       onResult(await applyInThread(options, round));
     }
     return;
   }
+
   const flags = { store, batch, wanted, newKeys, workload: options.workloadSource };
   await compare("apply", options, flags, onResult);
 }
@@ -47,6 +49,7 @@ export async function pipelineCommand(options: PipelineOptions, onResult: OnResu
     clients,
     ...(warmupTime === undefined && { warmup }),
   };
+
   // The sides of a list share a row.
   const shared = (run: BenchResult) => ({
     ...run,
@@ -75,13 +78,17 @@ async function compare(
     ...(warmupTime !== undefined && { warmupTime: `${warmupTime}ms` }),
     ...ownFlags,
   };
+
   const programs = [{ ...quorlet, name: options.label ?? quorlet.name }, ...peersOf(options.peer)];
   const variants: readonly Variant[] = ("variants" in options && options.variants) || [{}];
   const sides = variants.flatMap((variant) => programs.map((program) => ({ program, variant })));
+
   const steps = eachLoad(options).map((limits, at) => {
     const load = options.loadVariants?.[at] ?? {};
-    // The name of a side has the settings that its row omits.
-    const { [command === "apply" ? "valSize" : "clients"]: _, ...named } = load;
+    // The name of a side includes only the settings that the name of its row omits.
+    const settingInRow = command === "apply" ? "valSize" : "clients";
+    const { [settingInRow]: _, ...named } = load;
+
     const measure = async (first: number, report: OnResult): Promise<void> => {
       for (const turn of turnsOf(sides, options)) {
         // Two cores of a virtual machine differ in speed, and the state machine needs only one.
@@ -92,9 +99,12 @@ async function compare(
           const results = await resultsOfProcess(program, command, all, core);
           return results.map((result) => ({ ...result, round: first + round, ...label }));
         });
-        for (const result of ofOneTurn((await Promise.all(running)).flat())) report(result);
+
+        const resultsBySide = await Promise.all(running);
+        for (const result of ofOneTurn(resultsBySide.flat())) report(result);
       }
     };
+
     const runMs = typicalMs.start + (warmupTime ?? 0) + (duration ?? typicalMs.run);
     return {
       title: variantText(load) || command,
@@ -102,6 +112,7 @@ async function compare(
       run: () => measureUntilDecided(limits, onResult, measure),
     };
   });
+
   await runPoints(steps.length * variants.length, steps);
 }
 

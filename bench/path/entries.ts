@@ -14,7 +14,7 @@ export interface Entries {
   /** The first operations write this many keys, and are not measured. */
   readonly initialKeys: number;
   readonly watched: readonly WatchedKeys[];
-  /** Of a store that has applied all entries so far. */
+  /** The revision of a store that has applied all entries so far. */
   readonly revision: number;
   /** The data of an entry with this number of operations. It is valid until the next call. */
   next(operations: number): Uint8Array;
@@ -27,7 +27,7 @@ export interface WatchedKeys extends Pick<KeySetSpec, "watchers" | "prevKv"> {
 
 export const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 } as const;
 
-/** Where a batch holds its sequence; see state/apply/command.ts. */
+/** The byte offset of the sequence number in a batch; see state/apply/command.ts. */
 const sequenceAt = 15;
 
 /** More new keys than a run of any duration can write. */
@@ -36,10 +36,12 @@ const newKeysMax = 2 ** 40;
 export function putEntries(options: ApplyOptions): Entries {
   const { keySize, keySpace, newKeys, total, seed, duration, warmupTime } = options;
   const isTimed = duration !== undefined || warmupTime !== undefined;
-  const distinctKeys = newKeys ? (isTimed ? newKeysMax : total) : keySpace;
+  const newKeyCount = isTimed ? newKeysMax : total;
+  const distinctKeys = newKeys ? newKeyCount : keySpace;
   const eachOnce = scattered(distinctKeys, seed);
   const atRandom = new KeyPicker({ keySpace, random: new Prng(seed) });
   const put = Buffer.from(encodePutRequest(writer, templatePut(options)));
+
   let last: { readonly puts: number; readonly template: Template } | undefined;
   let done = 0;
   return {
@@ -54,6 +56,7 @@ export function putEntries(options: ApplyOptions): Entries {
         while (builder.count < puts) builder.add(CommandKind.put, put);
         last = { puts, template: new Template(builder.finish(origin), keySize) };
       }
+
       done += puts;
       return last.template.fill(done <= distinctKeys ? eachOnce : atRandom);
     },
@@ -62,9 +65,10 @@ export function putEntries(options: ApplyOptions): Entries {
 
 /** Visits each number below `count` once, in an order that looks random. */
 function scattered(count: number, seed: number): Pick<KeyPicker, "next"> {
-  // A step without a common divisor visits all of them.
+  // The step must have no divisor in common with `count`, or it would miss some numbers.
   let step = Math.floor(count * 0.618) + seed;
   while (divisor(step, count) !== 1) step++;
+
   let key = 0;
   return {
     next: () => {
@@ -74,7 +78,7 @@ function scattered(count: number, seed: number): Pick<KeyPicker, "next"> {
   };
 }
 
-/** Makes an entry the next of its origin, in place: the same one may be applied again. */
+/** Overwrites the sequence number of an entry, so that the same entry can be applied again. */
 export function stamp(entry: Uint8Array, sequence: number): void {
   Buffer.from(entry.buffer, entry.byteOffset).writeUIntLE(sequence, sequenceAt, 6);
 }

@@ -15,6 +15,7 @@ export async function runLayers(options: LayerOptions, onResult: OnResult): Prom
   // The puts of all clients share one entry.
   const alone = { batch: clients, wanted: true };
   const cluster = { clients, members };
+
   // The warm-up is in multiples of --duration, and grows with the code that must be compiled.
   const layers = [
     ["state machine", "apply", { ...alone, store: "none" }, 0.25],
@@ -23,6 +24,7 @@ export async function runLayers(options: LayerOptions, onResult: OnResult): Prom
     ["replicated over WebSockets", "pipeline", { ...cluster, transport: "ws" }, 2.5],
     ["through gRPC", "put", { ...cluster, transport: "ws", targetLeader: true }, 4],
   ] as const;
+
   const row = `put ${valSize} B × ${clients}`;
   await runSteps(
     layers.map(([name, command, flags, warmUp]) => ({

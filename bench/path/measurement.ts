@@ -38,6 +38,7 @@ export async function measure(
   const before = sampleUsage([], related);
   const { done, elapsedMs, errors, latencies, timeline, ...counters } = await run();
   const after = sampleUsage([], related);
+
   const own = usageBetween(before.own, after.own);
   const result = {
     ...identity,

@@ -11,13 +11,16 @@ import type { BenchResult } from "../result.ts";
 
 const outputBytesMax = 256 << 20;
 
-/** By the names of their options. Durations need their unit. */
+/** The values of flags, keyed by option name. A duration must include its unit. */
 export type Flags = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /** The processor on which this process runs; undefined if no program can be bound to it. */
 export function ownCore(): string | undefined {
   if (spawnSync("taskset", ["--version"]).status !== 0) return undefined;
-  return readFileSync("/proc/self/stat", "latin1").split(") ").at(-1)?.split(" ")[36];
+
+  const stat = readFileSync("/proc/self/stat", "latin1");
+  const fieldsAfterName = stat.split(") ").at(-1)?.split(" ");
+  return fieldsAfterName?.[36];
 }
 
 export async function resultsOfProcess(
@@ -31,10 +34,12 @@ export async function resultsOfProcess(
     return value === true ? flagOf(name) : `${flagOf(name)}=${value}`;
   });
   const prefix = core ? ["-c", core, process.execPath] : [];
+
   using _ = showProgress(`measuring ${command} on ${program.name}`);
   // The other side can fail while this one is running.
   const exit = new AbortController();
   using _exit = onInterruptedExit(() => exit.abort());
+
   return await new Promise((resolve, reject) => {
     execFile(
       core ? "taskset" : process.execPath,

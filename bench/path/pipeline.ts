@@ -21,6 +21,7 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
   const { memory, dataDir, transport, clients, total, duration, warmup, warmupTime } = options;
   const folder = memory ? undefined : tempDir(dataDir);
   const members = await startMembers(options, folder);
+
   try {
     const leader = await electLeader(members, options);
     const load = async (length: RunLength): Promise<Measurement> => {
@@ -29,6 +30,7 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
       return (await leader.received("done")).measurement;
     };
     if ((warmupTime ?? warmup) > 0) await load(lengthOf(warmup, warmupTime));
+
     const form = transport === "ws" ? "pipeline over WebSockets" : "pipeline over MessagePorts";
     const setup = startedSetup(`Quorlet ${ownVersion()}`, options, form);
     for (let round = 0; round < options.rounds; round++) {
@@ -47,8 +49,11 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
   }
 }
 
-export const pipelineRow = ({ members, memory, clients }: RowSettings): string =>
-  `pipeline${members ? ` ${members} members` : ""}${memory ? " in memory" : ""} × ${clients}`;
+export function pipelineRow({ members, memory, clients }: RowSettings): string {
+  const size = members ? ` ${members} members` : "";
+  const storage = memory ? " in memory" : "";
+  return `pipeline${size}${storage} × ${clients}`;
+}
 
 interface RowSettings {
   readonly members?: number;
@@ -70,6 +75,7 @@ class MemberOfPipeline {
       name: `m${data.id}`,
       resourceLimits: threadLimits(data.memory),
     });
+
     this.#worker.on("message", (message: FromPipelineThread) => this.#onMessage(message));
     this.#worker.on("error", (error) =>
       this.#onMessage({ kind: "failed", reason: `${error.stack}` }),
@@ -85,7 +91,7 @@ class MemberOfPipeline {
     this.#worker.postMessage(message, ports);
   }
 
-  /** @throws when the member fails before. */
+  /** Waits for a message of this kind, and skips others. @throws if the member fails first. */
   async received<Kind extends FromPipelineThread["kind"]>(
     kind: Kind,
   ): Promise<FromPipelineThread & { readonly kind: Kind }> {
@@ -94,6 +100,7 @@ class MemberOfPipeline {
       if (message?.kind === kind) return message as FromPipelineThread & { readonly kind: Kind };
       if (message?.kind === "failed") throw new Error(message.reason);
       if (message !== undefined) continue;
+
       if (this.#ended) throw new Error(`member ${this.id} ended`);
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -103,6 +110,7 @@ class MemberOfPipeline {
 
   async stop(): Promise<void> {
     if (this.#ended) return;
+
     this.post({ kind: "stop" });
     await this.received("stopped").catch(() => undefined);
     while (!this.#ended) {
@@ -138,6 +146,7 @@ async function electLeader(
 ): Promise<MemberOfPipeline> {
   if (transport !== "ws") joinAll(members);
   await Promise.all(members.map((member) => member.received("connected")));
+
   const [leader] = members;
   if (leader === undefined) throw new Error("no member");
   leader.post({ kind: "campaign" });
@@ -145,7 +154,7 @@ async function electLeader(
   return leader;
 }
 
-/** A port between each two. */
+/** Creates a message channel between every two members. */
 function joinAll(members: readonly MemberOfPipeline[]): void {
   for (const [i, one] of members.entries()) {
     for (const two of members.slice(i + 1)) {

@@ -37,7 +37,7 @@ import type { Measurement, RunLength } from "./measurement.ts";
 export interface PipelineThreadData {
   readonly id: bigint;
   readonly ids: readonly bigint[];
-  /** undefined: in memory. */
+  /** The data directory, or undefined for a member in memory. */
   readonly folder: string | undefined;
   /** The peer port of each member, for WebSockets on the loopback interface. */
   readonly ports: readonly number[] | undefined;
@@ -77,8 +77,9 @@ class PipelineThread {
     const memory = new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
     const self = MemberId(id);
     const membership = { voters: ids.map(MemberId), outgoing: [], learners: [] };
+
     const disk = folder === undefined ? undefined : new FsLogDisk(join(folder, "log"));
-    // As a member with peers in other processes does.
+    // A real member also does this when its peers are in other processes.
     if (ports !== undefined && ids.length > 1) disk?.runInBackground(silentLog);
     this.#post = post;
     this.#log = disk ? openLog(disk, self, membership) : new MemoryLog({ membership });
@@ -88,8 +89,10 @@ class PipelineThread {
       owner: { clusterId, memberId: self },
       log: silentLog,
     });
+
     this.#peers = new PeerNetwork(silentLog, undefined, () => memory.limits.storeBacklogBytes);
     if (ports !== undefined) this.#openSockets(data, ports).catch(this.#fail);
+
     const turn = (): void => this.#member.turn();
     this.#loop = new EventLoop({ turn, flush: new GarbageLimit(memory).check });
     this.#member = bootMember(
@@ -111,19 +114,18 @@ class PipelineThread {
         },
       },
     );
+
     const unconnected = new Set(ids.filter((other) => other !== id));
     if (unconnected.size === 0) post({ kind: "connected" });
     this.#peers.link.onFrame = (from, bytes) => this.#member.handle({ kind: "frame", from, bytes });
     this.#peers.onEvent = (event) => {
       this.#member.handle(event);
-      if (
-        event.kind === "peerConnected" &&
-        unconnected.delete(event.peer) &&
-        unconnected.size === 0
-      ) {
-        post({ kind: "connected" });
-      }
+      if (event.kind !== "peerConnected") return;
+
+      const isNewPeer = unconnected.delete(event.peer);
+      if (isNewPeer && unconnected.size === 0) post({ kind: "connected" });
     };
+
     this.#loop.startTicks(settings.timing.tickMs, () => {
       this.#peers.tick();
       if (this.#hasBegun) this.#member.handle({ kind: "tick" });
@@ -159,6 +161,7 @@ class PipelineThread {
       acceptsRelayed: () => true,
       members: () => "",
     });
+
     const port = ports[ids.indexOf(id)] ?? 0;
     await this.#peers.listen({ listen: [{ host, port, isTls: false }], urls: [] });
     this.#peers.follow(
@@ -207,7 +210,7 @@ function openLog(
   });
 }
 
-/** Closed loop: each proposes again when it has its outcome. */
+/** A closed loop of callers: each proposes again as soon as it has its outcome. */
 class Callers {
   readonly #member: Member;
   readonly #load: PipelineLoad;
@@ -249,7 +252,7 @@ class Callers {
       },
       onRejected: () => {
         this.#rejected++;
-        // Later: an error may come within the call.
+        // A proposal can be rejected synchronously, so calling again at once would recurse.
         setImmediate(() => this.#call(caller));
       },
     };
@@ -260,9 +263,11 @@ class Callers {
     const { total, durationMs } = this.#load;
     caller.startedMs = performance.now();
     if (this.#started >= total || caller.startedMs - this.#startedMs >= durationMs) {
-      if (--this.#active === 0) this.#end();
+      this.#active--;
+      if (this.#active === 0) this.#end();
       return;
     }
+
     this.#started++;
     this.#member.service.propose(CommandKind.put, this.#template.fill(this.#keys), caller);
   }

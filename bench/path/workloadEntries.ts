@@ -1,6 +1,5 @@
 // The entries that a workload's writes put into the log. No client waits for a response, so the
-// revision that a conditional transaction expects is counted here, and the benchmark checks the
-// count.
+// revision that a conditional transaction expects is counted here. The benchmark checks the count.
 
 import { unreachable } from "../../src/base/assert.ts";
 import type { LeaseId } from "../../src/base/brand.ts";
@@ -48,9 +47,11 @@ export class WorkloadEntries implements Entries {
     this.#sets = new Map(
       keys.map((spec) => [spec.name, new KeySet(spec, directoryOf(spec.name), random, parts)]),
     );
+
     this.initialKeys = keys.reduce((sum, { count }) => sum + count, 0);
     this.watched = keys.map((spec) => ({ ...spec, directory: directoryOf(spec.name) }));
     this.#missingKeys = keysOf(this.#sets.values());
+
     const writes = operations.filter(({ type }) => !readOnlyTypes.includes(type));
     this.#choose = weightedChoice(writes, random);
   }
@@ -104,26 +105,32 @@ export class WorkloadEntries implements Entries {
 
   #put(set: KeySet, n: number, lease?: LeaseId): number {
     this.#builder.add(CommandKind.put, encodePutRequest(writer, set.putRequest(n, lease)));
-    set.observe(n, ++this.revision);
+    this.#recordChange(set, n);
     return n;
   }
 
   #swap(set: KeySet, n: number, lease?: LeaseId): number {
     this.#builder.add(CommandKind.txn, encodeSwap(set.putRequest(n, lease), set.revisionOf(n)));
-    set.observe(n, ++this.revision);
+    this.#recordChange(set, n);
     return n;
   }
 
   #delete(set: KeySet, n: number): void {
     const request = { key: set.key(n), rangeEnd: emptyBytes, prevKv: false };
     this.#builder.add(CommandKind.deleteRange, encodeDeleteRangeRequest(writer, request));
-    set.observe(n, ++this.revision);
+    this.#recordChange(set, n);
+  }
+
+  #recordChange(set: KeySet, n: number): void {
+    this.revision++;
+    set.observe(n, this.revision);
   }
 
   #leaseForKey(): LeaseId {
-    if (this.#sharedLease === undefined || ++this.#sharedLease.keys > leaseReuse.keysMax) {
-      this.#sharedLease = { id: this.#grant(), keys: 1 };
+    if (this.#sharedLease === undefined || this.#sharedLease.keys >= leaseReuse.keysMax) {
+      this.#sharedLease = { id: this.#grant(), keys: 0 };
     }
+    this.#sharedLease.keys++;
     return this.#sharedLease.id;
   }
 
