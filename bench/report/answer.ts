@@ -12,13 +12,11 @@ import { type Table, textTable, wrap } from "./table.ts";
 export interface Answer {
   readonly tables: readonly Table[];
   readonly sentences: readonly string[];
-  /** The most important first. */
+  /** The most important warning comes first. */
   readonly warnings: readonly string[];
 }
 
-/**
- * A terminal of 25 lines also shows the plan, the written files and an existing cluster's notices.
- */
+/** A terminal's 25 lines must also hold the plan, the file names and a cluster's notices. */
 const linesMax = 18;
 const warningLinesMin = 2;
 

@@ -154,6 +154,7 @@ function pairTable(row: RowComparison, runs: Side): Table {
     ["CPU µs/op", "cpuUs", "cpu"],
     ["memory MiB", "memoryMiB", "memory"],
   ] as const;
+
   return {
     title: `${row.row}, ${counted(pairs, "run")} each`,
     head: ["", first.name, second.name, pairs > 1 ? "ratio (95% interval)" : "ratio", ""],

@@ -28,13 +28,20 @@ import { digits } from "./table.ts";
 const timelinePointsMax = 200;
 const ticksMax = 7;
 
-/** The curves, or else the comparison. Empty if there is neither. */
+/** The indexes of two colours in the palette of the charts. */
+const blue = 0;
+const orange = 1;
+
+/** Draws the curves, or else the comparison. The list is empty if there is neither. */
 export function summaryCharts(results: Side): readonly Chart[] {
   if (results.every(({ figures }) => figures)) return [];
+
   const steps = results.filter(({ step, stopped }) => step !== undefined && !stopped);
   if (steps.length > 0) return [capacityChart(sidesOf(steps))];
+
   const curve = curveOf(results);
   if (curve) return curveCharts(curve);
+
   const loads = results.filter(({ section }) => section === undefined || section === "layers");
   const isOneRow = onlyPairOf(results) !== undefined && rowsOf(results).length === 1;
   return needsOverview(loads) || isOneRow ? overviewCharts(loads) : ratioCharts(results);
@@ -121,11 +128,12 @@ function overviewCharts(results: Side): readonly Chart[] {
   const points = pointsOf(results);
   const hasRows = rowsOf(results).length > 1;
   const doubt = points.some(({ isDoubtful }) => isDoubtful) ? " (grey: warning)" : "";
+
   return figures.map(([title, figure]) => {
     const bars = points.map((point) => {
       const [, value, low = value, high = value] = markOf(0, point, figure);
       const label = hasRows ? `${point.name}: ${point.row}` : point.name;
-      const colour = point.isDoubtful ? undefined : 0;
+      const colour = point.isDoubtful ? undefined : blue;
       const text = digits(value || undefined) + (point.hasFailed ? " (failed)" : "");
       return { label, value, text, range: [low, high] as const, colour };
     });
@@ -142,28 +150,29 @@ function ratioCharts(results: Side): readonly Chart[] {
   return groups.flatMap(([heading, section, figure]) => {
     const pair = onlyPairOf(results.filter((one) => one.section === section));
     if (pair === undefined) return [];
+
     const bars = comparisons(...pair).flatMap((row) => {
       const { estimate: value, interval: range } = row[figure] ?? {};
       if (value === undefined) return [];
+
       const caveat = caveatOf(row, figure);
-      const colour = caveat ? undefined : Number(figure === "perSec" ? value < 1 : value > 1);
+      const isWorse = figure === "perSec" ? value < 1 : value > 1;
+      const colour = isWorse ? orange : blue;
       return {
         label: row.row + (caveat && ` (${caveat})`),
         value,
         text: `${digits(value)}×`,
         range,
-        colour,
+        colour: caveat ? undefined : colour,
       };
     });
+
     const title = `${heading} of ${namesOf(pair).join(" relative to ")} (blue: better, orange: worse)`;
     return barChart(title, bars, 1);
   });
 }
 
-/**
- * The charts over time show one round of each side: its first that failed, or else that with the
- * median rate.
- */
+/** The charts over time show each side's first failed round, or else that with the median rate. */
 export function detailCharts(sides: readonly Side[]): readonly Chart[] {
   const typical = sides.map((runs) => {
     const median = runs.toSorted((a, b) => a.perSec - b.perSec)[runs.length >> 1];
@@ -197,6 +206,7 @@ function latencyChart(sides: readonly Side[]): Chart {
     });
     return { side, points: points.filter(([x]) => x <= nines) };
   });
+
   const x = { position: (value: number) => value / nines, ticks: [...labels.entries()] };
   return lineChart({ title: "Latency by percentile", legend: buildLegend(sides), series, x });
 }
@@ -209,7 +219,7 @@ function rateChart(sides: readonly Side[], legend: readonly LegendEntry[]): Char
   return lineChart({ title, legend, series, ...axis, y });
 }
 
-/** Empty for results of releases before 0.4.0. */
+/** Results of releases before 0.4.0 lack the data for this chart. */
 function latencyOverTimeChart(
   sides: readonly Side[],
   legend: readonly LegendEntry[],
@@ -233,6 +243,7 @@ function latencyOverTimeChart(
     }),
   );
   if (series.length === 0) return [];
+
   const title = "Latency over time (strong: p99, faint: p50)";
   return [lineChart({ title, legend, series, ...timeAxis(sides) })];
 }
@@ -245,6 +256,7 @@ function timeAxis(sides: readonly Side[]): { x: Axis; bands: readonly Mark[] } {
       return [...stallsOf(run), ...periodsOf(everyMs, errors, Boolean)];
     })
     .map(({ fromMs, toMs }): Mark => [fromMs / 1000, toMs / 1000]);
+
   // The last responses arrive just after a round duration, and must not add a tick.
   const ends = runs.map(({ elapsedSec }) => 0.98 * elapsedSec);
   return { x: linearAxis(ends, " s"), bands };
@@ -261,6 +273,7 @@ function capacityChart(sides: readonly Side[]): Chart {
   const x = linearAxis(valuesOf(series, "x"), "/s");
   const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
   series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
+
   const title = `Latency against throughput (strong: p99, faint: p50, horizontal line: ${targetMs} ms target)`;
   return lineChart({ title, legend: buildLegend(sides), series, x, hasMarkers: true });
 }

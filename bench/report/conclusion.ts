@@ -1,10 +1,9 @@
-// The verdict with which a comparison ends: where the first side won, where it lost, and what is in
-// doubt.
+// The verdict of a comparison: where the first side won, where it lost, and what is in doubt.
 import type { Ratio } from "../ratio.ts";
 import { digits, wrap } from "./table.ts";
 
 export interface Measure {
-  /** For example "throughput". */
+  /** A name such as "throughput". */
   readonly name: string;
   readonly better: "higher" | "lower";
   readonly ratios: readonly CaseRatio[];
@@ -19,7 +18,7 @@ export interface CaseRatio {
   readonly name: string;
   /** The first side divided by the second. */
   readonly ratio: number;
-  /** Without it, a difference must be at least 5%. */
+  /** Without an interval, a difference must be at least 5% to count. */
   readonly interval?: Ratio["interval"];
   readonly isNoise?: boolean;
   /** The report marks it as doubtful, so it is neither a win nor a loss. */
@@ -90,7 +89,9 @@ function outcomeOf({ better }: Measure, one: CaseRatio): Outcome {
   const { ratio, interval, isNoise, isInconclusive } = one;
   if (isNoise || (!interval && Math.max(ratio, 1 / ratio) < factorMin)) return "equal";
   if (isInconclusive) return "open";
-  return ratio > 1 === (better === "higher") ? "win" : "loss";
+
+  const direction = ratio > 1 ? "higher" : "lower";
+  return direction === better ? "win" : "loss";
 }
 
 /** @returns the cases with one outcome, the lowest ratio first. */

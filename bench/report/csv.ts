@@ -11,11 +11,16 @@ export function csvOf(results: Side): string {
   // Each rate of a capacity search is a point.
   const points = groupsOf(results, ({ step }) => step?.rate).flatMap(pointsOf);
   const names = [...new Set(results.flatMap(({ figures = {} }) => Object.keys(figures)))];
+
   const records = points.map(({ name, row, runs, values, ...medians }) => {
     const rates = spreadOf(runs.map(({ perSec }) => perSec));
     const peer = compared.find(
       (one) => one.row === row && one.first.name === name && !runs[0]?.step,
     );
+    const warnings = runs.flatMap((run) =>
+      run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings,
+    );
+
     return {
       cluster: serverOf(runs),
       variant: runs[0]?.varied?.text,
@@ -33,14 +38,11 @@ export function csvOf(results: Side): string {
       ratio: peer?.perSec?.estimate,
       ratioLow: peer?.perSec?.interval?.[0],
       ratioHigh: peer?.perSec?.interval?.[1],
-      warnings: [
-        ...new Set(
-          runs.flatMap((run) => (run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings)),
-        ),
-      ].join("; "),
+      warnings: [...new Set(warnings)].join("; "),
       ...Object.fromEntries(names.map((name) => [name, medians.figures[name]])),
     };
   });
+
   const lines = [
     Object.keys(records[0] ?? {}).map((name) => (names.includes(name) ? cellOf(name) : name)),
     ...records.map((one) => Object.values(one).map(cellOf)),
@@ -57,6 +59,7 @@ export function csvOf(results: Side): string {
 function cellOf(value: string | number | undefined): string {
   if (typeof value === "number") return `${Number(value.toFixed(4))}`;
   if (!value) return "";
+
   const isText = /^\p{L}|^\d+ \p{L}{4}/u.test(value);
   return `"${isText ? "" : "'"}${value.replaceAll('"', '""')}"`;
 }

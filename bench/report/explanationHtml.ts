@@ -33,16 +33,18 @@ const stageColours: Readonly<Record<Stage, string>> = {
   unexplained: "#8b949e",
 };
 
-/** Empty without --explain. */
+/** Returns no section if the runs were made without --explain. */
 export function explanationSections(results: readonly BenchResult[]): readonly string[] {
   const runs = typicalRuns(results);
   if (runs.length === 0) return [];
+
   const changes = [...new Set(runs.map(({ row }) => row))].flatMap((row) =>
     changeTables(results.filter((result) => result.row === row)),
   );
   const read = (url: URL): string => readFileSync(url, "utf8");
   const library = () =>
     `<style>${read(new URL("flameGraph.css", flameGraphScript))}</style><script>${read(flameGraphScript)}</script>`;
+
   return [
     `<style>${style}</style>`,
     changes.length > 0 ? `<section><h2>What changed</h2>${sideBySide(changes)}</section>` : "",
@@ -51,8 +53,10 @@ export function explanationSections(results: readonly BenchResult[]): readonly s
   ];
 }
 
-const sideBySide = (tables: readonly Table[]): string =>
-  `<div class="charts explained">${tables.map((table) => `<div>${htmlTable(table)}</div>`).join("")}</div>`;
+function sideBySide(tables: readonly Table[]): string {
+  const columns = tables.map((table) => `<div>${htmlTable(table)}</div>`);
+  return `<div class="charts explained">${columns.join("")}</div>`;
+}
 
 function runSection(run: ExplainedResult): string {
   const { limit, notes, stages, cpu } = run.explanation;
@@ -61,9 +65,14 @@ function runSection(run: ExplainedResult): string {
     stageBar(run, "Slowest 1%", stages.slowest),
     legend(run, [stages.median, stages.slowest]),
   ];
+  const limitHtml = limit
+    ? `<div class="limit"><b>${escapeHtml(limit.sentence)}</b> ${escapeHtml(limit.advice)}</div>`
+    : "";
+  const notesHtml = notes.map((note) => `<p>${escapeHtml(note)}</p>`).join("");
+
   return `<section><h2>Where the time goes: ${escapeHtml(runTitle(run))}</h2>
-${limit ? `<div class="limit"><b>${escapeHtml(limit.sentence)}</b> ${escapeHtml(limit.advice)}</div>` : ""}
-${notes.map((note) => `<p>${escapeHtml(note)}</p>`).join("")}
+${limitHtml}
+${notesHtml}
 ${bars?.join("\n") ?? ""}
 ${sideBySide([...latencyTables(run), ...memberTables(run)])}
 ${sideBySide(cpuTables(run))}
@@ -93,12 +102,13 @@ function legend(run: BenchResult, bands: readonly Band[]): string {
 }
 
 function flameGraph({ flameGraph: root, files, waits }: CpuBreakdown): string {
+  const fileList = files.map((file) => `<code>${escapeHtml(file)}</code>`).join(", ");
   return `<h3>Flame graph</h3>
 <p>The width is ${waits ? "CPU time without waiting" : "time, which may include waiting"}, and callers are above the functions they call. Select a function to zoom in.</p>
 <div class="flame"><input type="search" placeholder="Highlight a function or file" aria-label="Highlight a function or file">
 <p class="details"></p><div class="graph"></div>
 <script type="application/json">${JSON.stringify(root).replaceAll("<", "\\u003c")}</script></div>
-<p>For Chrome DevTools or speedscope: ${files.map((file) => `<code>${escapeHtml(file)}</code>`).join(", ")}</p>`;
+<p>For Chrome DevTools or speedscope: ${fileList}</p>`;
 }
 
 const style = `

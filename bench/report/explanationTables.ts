@@ -21,8 +21,8 @@ const isExplained = (result: BenchResult): result is ExplainedResult =>
   result.explanation !== undefined;
 
 /**
- * For each row and side, the run with the median throughput. Of a capacity search, the lowest rate
- * that failed.
+ * Selects the run with the median throughput for each row and side. In a capacity search, it
+ * selects the lowest rate that failed.
  */
 export function typicalRuns(results: readonly BenchResult[]): readonly ExplainedResult[] {
   return rowsOf(results)
@@ -31,13 +31,14 @@ export function typicalRuns(results: readonly BenchResult[]): readonly Explained
       const rateOf = ({ step, perSec }: BenchResult): number => step?.rate ?? perSec;
       const runs = side.filter(isExplained).sort((a, b) => rateOf(a) - rateOf(b));
       if (runs[0]?.step === undefined) return runs[Math.floor(runs.length / 2)] ?? [];
+
       const lastMet = runs.findLastIndex(({ step }) => step?.outcome === "met");
       return runs[lastMet + 1] ?? runs[lastMet] ?? [];
     });
 }
 
 export const runTitle = ({ name, row, step }: BenchResult): string =>
-  `${name}: ${row}${step ? ` at ${step.rate}/s` : ""}`;
+  step ? `${name}: ${row} at ${step.rate}/s` : `${name}: ${row}`;
 
 /** In a comparison, the changes in CPU time replace each side's own tables of it. */
 export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
@@ -46,15 +47,13 @@ export function explanationTables(results: readonly BenchResult[]): readonly Tab
     const changes = changeTables(ofRow);
     const tables = runs
       .filter((run) => ofRow.includes(run))
-      .flatMap((run) =>
-        [
-          ...latencyTables(run),
-          ...memberTables(run),
-          ...(changes.length > 0 ? [] : cpuTables(run)),
-        ].map((table) =>
-          results.length > 1 ? { ...table, title: `${table.title} (${runTitle(run)})` } : table,
-        ),
-      );
+      .flatMap((run) => {
+        const ofRun = [...latencyTables(run), ...memberTables(run)];
+        if (changes.length === 0) ofRun.push(...cpuTables(run));
+
+        if (results.length === 1) return ofRun;
+        return ofRun.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
+      });
     return [...tables, ...changes];
   });
 }
@@ -63,11 +62,12 @@ export function explanationTables(results: readonly BenchResult[]): readonly Tab
 export function explanationLines({ explanation }: BenchResult): readonly string[] {
   const { limit, notes = [], cpu } = explanation ?? {};
   const [file] = cpu?.files ?? [];
-  return [
-    ...(limit ? [`${limit.sentence} ${limit.advice}`] : []),
-    ...notes,
-    ...(file === undefined ? [] : [`The .cpuprofile files are in ${dirname(file)}`]),
-  ];
+
+  const lines: string[] = [];
+  if (limit) lines.push(`${limit.sentence} ${limit.advice}`);
+  lines.push(...notes);
+  if (file !== undefined) lines.push(`The .cpuprofile files are in ${dirname(file)}`);
+  return lines;
 }
 
 const hasNoSyncs = ({ setup, explanation }: BenchResult): boolean =>
@@ -79,6 +79,7 @@ export const stageLabel = (stage: Stage, run: BenchResult): string =>
 export function latencyTables(run: ExplainedResult): readonly Table[] {
   const { stages } = run.explanation;
   if (stages === undefined) return [];
+
   const { median, slowest, sampled } = stages;
   const row = (name: string, of: (band: Band) => number | undefined): readonly string[] => [
     name,
@@ -90,6 +91,7 @@ export function latencyTables(run: ExplainedResult): readonly Table[] {
   const activities = (["collection", "compilation", "store commit"] as const)
     .filter((kind) => median.activitiesMs[kind] || slowest.activitiesMs[kind])
     .map((kind) => row(`during ${kind}s`, (band) => band.activitiesMs[kind]));
+
   return [
     {
       title: "Latency by stage",
@@ -110,9 +112,11 @@ function coincidenceText({ mainActivity }: Band): string {
   if (mainActivity === undefined) {
     return "No collection, compilation or store commit was seen during the slowest.";
   }
+
   const { kind, member, durationMs, startMs } = mainActivity;
   const when = `${(Math.max(0, startMs) / 1000).toFixed(1)} s into the run`;
-  return `The slowest coincided most with a ${kind} of ${digits(durationMs)} ms${member ? ` on ${member}` : ""}, ${when}.`;
+  const where = member ? ` on ${member}` : "";
+  return `The slowest coincided most with a ${kind} of ${digits(durationMs)} ms${where}, ${when}.`;
 }
 
 const memberColumns: readonly (readonly [
@@ -131,6 +135,7 @@ const memberColumns: readonly (readonly [
 export function memberTables({ explanation: { members } }: ExplainedResult): readonly Table[] {
   const columns = memberColumns.filter(([, cell]) => members.some((one) => cell(one) !== "-"));
   if (columns.length === 0) return [];
+
   return [
     {
       title: "Members",
@@ -146,9 +151,13 @@ export function memberTables({ explanation: { members } }: ExplainedResult): rea
 
 export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): readonly Table[] {
   if (cpu === undefined) return [];
+
   const figures = (us: number) => [digits(us), percentText(us / cpu.totalUs)];
   const restUs = cpu.modules.slice(rowsMax).reduce((sum, [, us]) => sum + us, 0);
-  const measure = cpu.waits ? "CPU" : "CPU and waiting";
+  const moduleRows = cpu.modules.slice(0, rowsMax).map(([name, us]) => [name, ...figures(us)]);
+  if (restUs > 0) moduleRows.push(["other modules", ...figures(restUs)]);
+  moduleRows.push(["total", ...figures(cpu.totalUs)]);
+
   const waits: Table = {
     title: "Waiting per operation by function",
     head: ["", "", "µs"],
@@ -158,17 +167,15 @@ export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): re
       .map(([name, file, us]) => [name, file, digits(us)]),
     note: "The thread was blocked or had no core. The kernel counts the CPU time of each thread; its division between functions that also wait is an estimate.",
   };
+
+  const measure = cpu.waits ? "CPU" : "CPU and waiting";
   const outsideUs = (server?.cpuUs ?? 0) - cpu.totalUs;
   const outside = `Other threads used ${digits(outsideUs)} µs more, for compilation, collection, storage and the profiler.`;
-  return [
+  const tables: Table[] = [
     {
       title: `${measure} per operation by module, in the members' threads`,
       head: ["", "µs", "share"],
-      rows: [
-        ...cpu.modules.slice(0, rowsMax).map(([name, us]) => [name, ...figures(us)]),
-        ...(restUs > 0 ? [["other modules", ...figures(restUs)]] : []),
-        ["total", ...figures(cpu.totalUs)],
-      ],
+      rows: moduleRows,
       note: outsideUs > 0 ? outside : "",
     },
     {
@@ -178,11 +185,12 @@ export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): re
       rows: cpu.functions.slice(0, rowsMax).map(([name, file, us]) => [name, file, ...figures(us)]),
       note: '"a > b" is the time in b, a function of Node.js or native code, when a calls it.',
     },
-    ...(waits.rows.length > 0 ? [waits] : []),
   ];
+  if (waits.rows.length > 0) tables.push(waits);
+  return tables;
 }
 
-/** @param results of one row. */
+/** The results must all belong to one row. */
 export const changeTables = (results: readonly BenchResult[]): readonly Table[] =>
   pairsOf(results.filter(({ step }) => step === undefined)).flatMap(changesOfPair);
 
@@ -191,6 +199,7 @@ function changesOfPair([first, second]: Pair): readonly Table[] {
     side.flatMap(({ explanation }) => explanation?.cpu ?? []),
   );
   if (ours.length === 0 || theirs.length === 0) return [];
+
   const head = ["", first[0]?.name ?? "", second[0]?.name ?? "", "change"];
   const cellsOf = (changes: readonly CpuChange[]) =>
     changes
@@ -203,6 +212,7 @@ function changesOfPair([first, second]: Pair): readonly Table[] {
       ]);
   const title = (what: string) =>
     `${what} that changed most, in µs per operation (${first[0]?.row})`;
+
   return [
     { title: title("Modules"), head, rows: cellsOf(moduleChanges(ours, theirs)) },
     {

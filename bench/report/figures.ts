@@ -14,8 +14,11 @@ const namesOf = (runs: Side) => unique(runs.flatMap(({ figures = {} }) => Object
 
 const valuesIn = (runs: Side, name: string) => runs.flatMap(({ figures }) => figures?.[name] ?? []);
 
-const numberText = (value: number): string =>
-  Number.isInteger(value) ? `${value}` : `${value < 0 ? "-" : ""}${digits(Math.abs(value))}`;
+function numberText(value: number): string {
+  if (Number.isInteger(value)) return `${value}`;
+  const sign = value < 0 ? "-" : "";
+  return sign + digits(Math.abs(value));
+}
 
 /** The first figures of a run. Its table has all of them. */
 export const figuresText = ({ figures = {} }: BenchResult): string =>
@@ -28,6 +31,7 @@ export const figuresText = ({ figures = {} }: BenchResult): string =>
 export function experimentTables(results: Side): readonly Table[] {
   const hasAll = (runs: Side, others: Side) =>
     namesOf(others).every((name) => valuesIn(runs, name).length > 0);
+
   const groups: BenchResult[][] = [];
   for (const runs of rowsOf(results.filter(({ figures }) => figures))) {
     const group = groups.find((one) => hasAll(one, runs) || hasAll(runs, one));
@@ -37,6 +41,7 @@ export function experimentTables(results: Side): readonly Table[] {
       groups.push([...runs]);
     }
   }
+
   // With a line for each case, the names of the clusters would not fit.
   return groups.flatMap((runs) =>
     casesOf(runs).length <= caseColumnsMax
@@ -51,17 +56,20 @@ function tableOf(runs: Side, isTall: boolean): Table {
   const cases = casesOf(runs);
   const names = namesOf(runs);
   const sides = unique(runs.map(({ name }) => name));
-  const labelOf = ([run]: Side): string => `${sides.length > 1 ? `${run?.name}: ` : ""}${run?.row}`;
+  const labelOf = ([run]: Side): string =>
+    sides.length > 1 ? `${run?.name}: ${run?.row}` : `${run?.row}`;
   const cell = (one: Side, name: string): string => {
     const spread = spreadOf(valuesIn(one, name));
     if (spread === undefined) return "-";
     const [median, min, max] = [spread.median, spread.min, spread.max].map(numberText);
     return isTall && min !== max ? `${median}\n(${min} to ${max})` : `${median}`;
   };
+
   const rounds = cases.reduce((most, { length }) => Math.max(most, length), 0);
+  const columns = isTall ? cases.map(labelOf) : names;
   return {
     title: sides.join(" and ") + (rounds > 1 ? `, medians of ${rounds} runs` : ""),
-    head: ["", ...(isTall ? cases.map(labelOf) : names)],
+    head: ["", ...columns],
     rows: isTall
       ? names.map((name) => [name, ...cases.map((one) => cell(one, name))])
       : cases.map((one) => [labelOf(one), ...names.map((name) => cell(one, name))]),
@@ -94,7 +102,7 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
       const ofRow = (side: Side): Side => side.filter((run) => runs.includes(run));
       const own = valuesIn(ofRow(first), cost);
       const other = valuesIn(ofRow(second), cost);
-      // Memory can also shrink.
+      // A cost can be negative, as when memory shrinks, and then has no ratio.
       const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
       return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];
     }),

@@ -41,6 +41,7 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   const names = isLayers ? "Layers" : servers.join(servers.length > 2 ? "; " : " compared with ");
   const { tables, sentences } = answerOf(results, limits);
   const load = curveOf(results)?.load ?? (rows.length === 1 ? rows[0] : undefined);
+
   return htmlPage({
     title: load ? `${names}: ${load}` : names,
     machine: results[0]?.machine,
@@ -79,6 +80,7 @@ function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string
     ...(workload?.operations ?? []).map(({ name, p99Ms }) => p99Ms && `${name} p99 ≤ ${p99Ms} ms`),
   ].filter(Boolean);
   if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return "";
+
   const missed = violations(results, limits);
   const value = missed.length > 0 ? "missed" : "met";
   const lines = missed.length > 0 ? missed : [...given, ...inconclusivePasses(results, limits)];
@@ -88,6 +90,12 @@ function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string
 
 export function htmlPage(page: Page): string {
   const { title, machine, commands, conclusions, failures, lead = [], body } = page;
+  const verdicts = conclusions.map((text) => `<p class="verdict">${escapeHtml(text)}</p>`);
+  const alerts = failures.map(
+    (table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`,
+  );
+  const commandLines = commands.map((command) => `<p><code>${escapeHtml(command)}</code></p>`);
+
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -96,25 +104,27 @@ export function htmlPage(page: Page): string {
 <style>${style}</style>
 <main>
 <h1>${escapeHtml(title)}</h1>
-${conclusions.map((text) => `<p class="verdict">${escapeHtml(text)}</p>`).join("")}
-${failures.map((table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`).join("")}
+${verdicts.join("")}
+${alerts.join("")}
 ${lead.join("\n")}
 <p class="lines">${machine ? escapeHtml(machineLine(machine)) : ""}</p>
-${commands.map((command) => `<p><code>${escapeHtml(command)}</code></p>`).join("\n")}
+${commandLines.join("\n")}
 ${body.join("\n")}
 </main>
 </html>
 `;
 }
 
-/** @param names of the sides, whose order selects the colours. */
+/** @param names lists all sides of the report. Their order selects the colours. */
 function rowSection(runs: readonly BenchResult[], names: readonly string[]): string {
   const sides = sidesOf(runs.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name)));
+
   // The summary has the medians of a comparison, and every run otherwise.
   const hasMedians = sides.length > 1 && runs.length > 2;
-  const tables = [...(hasMedians ? [runsTable(runs)] : []), ...runs.map(operationsTable)]
-    .filter(({ rows }) => rows.length > 0)
-    .map(htmlTable);
+  const candidates = runs.map(operationsTable);
+  if (hasMedians) candidates.unshift(runsTable(runs));
+  const tables = candidates.filter(({ rows }) => rows.length > 0).map(htmlTable);
+
   const details = `<details${runs.length === 1 ? " open" : ""}><summary>Details of each run</summary>
 ${tables.join("\n")}</details>`;
   return `<section><h2>${escapeHtml(runs[0]?.row ?? "")}</h2><p>${escapeHtml(loadText(runs))}</p>
@@ -124,10 +134,12 @@ ${tables.length > 0 ? details : ""}</section>`;
 
 function loadText([run]: readonly BenchResult[]): string {
   if (run === undefined || run.conns === 0) return "";
+
   const { rate, givenRange, workload, keySize, valSize, keySpace }: Partial<BenchOptions> =
     run.options;
   const usesKeySpace = /put|range|mixed|stm/.test(run.verb) && !givenRange && !run.figures;
   const keys = `${keySpace} keys of ${keySize} bytes, values of ${valSize} bytes`;
+
   return [
     `${counted(run.clients, "client")} on ${counted(Math.min(run.conns, run.clients), "connection")}`,
     rate ? `${rate} operations per second` : "no rate limit",

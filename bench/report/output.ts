@@ -33,7 +33,7 @@ import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } fro
 import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
 
 interface Invocation {
-  /** Of the command, and of the files that --out writes. */
+  /** The name of the command, and of the files that --out writes. */
   readonly name: string;
   readonly commandLine: string;
   /** Where the results were measured. Default: this machine. */
@@ -43,12 +43,12 @@ interface Invocation {
 interface Report {
   readonly records: readonly object[];
   readonly tables: readonly Table[];
-  /** One for each peer. */
+  /** There is one conclusion for each peer. */
   readonly conclusions: readonly string[];
   readonly html: string;
   readonly charts?: readonly Chart[];
   readonly csv?: string;
-  /** Replaces the conclusions. */
+  /** An answer is printed instead of the conclusions. */
   readonly answer?: Answer;
 }
 
@@ -66,10 +66,12 @@ export class Output {
     this.isAnswerOnly = showsAnswerOnly(options);
     this.#invocation = invocation;
     this.#options = options;
+
     if (report !== undefined) checkWritable("--report", report);
     if (out !== undefined) {
       for (const type of outputTypes) checkWritable("--out", join(out, `${name}.${type}`));
     }
+
     if (!json && !this.isAnswerOnly) console.log(machineLine(machine));
   }
 
@@ -105,6 +107,7 @@ export class Output {
       ...(charts.length > 0 && { svg: standaloneSvg(charts) }),
       ...(csv && { csv }),
     };
+
     for (const [type, text] of Object.entries(files)) {
       writeOutput(join(out, `${name}.${type}`), text);
     }
@@ -116,6 +119,7 @@ export class Output {
 export function checkWritable(flag: string, file: string): void {
   try {
     if (!existsSync(dirname(file))) mkdirSync(dirname(file), { recursive: true });
+
     if (existsSync(file)) {
       if (statSync(file).isDirectory()) throw new Error("it is a directory");
       if (flag !== "--out" && file.endsWith(".jsonl")) {
@@ -144,6 +148,7 @@ export function failIfViolated(
   if (limits.json) {
     for (const text of inconclusivePasses(results, limits)) console.error(`PASS: ${text}`);
   }
+
   // Requests that fail during the event of an experiment are one of its results.
   const checked = results.map((run) => (run.figures ? { ...run, errors: {} } : run));
   for (const violation of new Set(violations(checked, limits))) {
@@ -176,6 +181,7 @@ export async function reportResults(
   const finish = (isPartial: boolean): void => {
     if (isFinished || results.length === 0) return;
     isFinished = true;
+
     const records = isPartial ? markPartial(results, options) : results;
     const explained = explanationTables(records);
     const tables = [...explained, ...summaryTables(records)];
@@ -188,6 +194,7 @@ export async function reportResults(
       charts: summaryCharts(records),
       csv: csvOf(records),
     };
+
     // The details of a single run are already on the screen.
     const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
     output.finish(report, isShown ? [...explained, ...setupTables(records)] : tables);
@@ -212,6 +219,7 @@ export async function reportResults(
     // Completed runs are kept even if a later one fails.
     finish(true);
   }
+
   if (results.length === 0 && options.only !== undefined) {
     throw new Error(`--only must match a row; received "${options.only}"`);
   }

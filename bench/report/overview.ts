@@ -1,5 +1,4 @@
-// The medians of any number of sides, for the layers of a put and for clusters with different
-// settings.
+// The medians of any number of sides, such as the layers of a put or the values of a list.
 import { type Point, pointsOf } from "../curve.ts";
 import { spreadOf } from "../ratio.ts";
 import { memoryFigureOf } from "../result.ts";
@@ -22,7 +21,7 @@ export function spreadText({ runs }: Point): string {
   return runs.length > 1 && median > 0 ? percentText((max - min) / median) : "-";
 }
 
-/** One for each row. */
+/** Builds one table for each row. */
 export function overviewTables(results: Side): readonly Table[] {
   const memory = memoryFigureOf(results) === "anonMiB" ? "anon. MiB" : "RSS MiB";
   return groupsOf(pointsOf(results), ({ row }) => row).map((sides) => {
@@ -38,16 +37,25 @@ export function overviewTables(results: Side): readonly Table[] {
         "The first two layers have one member, and their latency is that of an entry with the puts of all clients.",
       sides.some((side) => side.isDoubtful && !side.hasFailed) && "! marks a warning.",
     ];
-    return {
-      title: `${isLayers ? "Layers of " : ""}${sides[0]?.row}`,
-      head: ["", "ops/s", "spread", "p50 ms", "p99 ms", "CPU µs/op", ...(isLayers ? [] : [memory])],
-      rows: sides.map((side) => [
+
+    const head = ["", "ops/s", "spread", "p50 ms", "p99 ms", "CPU µs/op"];
+    if (!isLayers) head.push(memory);
+
+    const rows = sides.map((side) => {
+      const cells = [
         side.name + doubtOf(side),
         integerText(side.perSec),
         spreadText(side),
         ...[side.p50, side.p99, side.cpuUs].map(digits),
-        ...(isLayers ? [] : [integerText(side.memoryMiB)]),
-      ]),
+      ];
+      if (!isLayers) cells.push(integerText(side.memoryMiB));
+      return cells;
+    });
+
+    return {
+      title: `${isLayers ? "Layers of " : ""}${sides[0]?.row}`,
+      head,
+      rows,
       note: notes.filter(Boolean).join(" "),
     };
   });

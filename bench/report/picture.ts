@@ -11,10 +11,15 @@ svg { --ink: #1b1f24; } text { fill: #57606a; font: 12px system-ui, sans-serif; 
 
 export function standaloneSvg(charts: readonly Chart[]): string {
   const size = `${chartWidth * charts.length} ${maxOf(charts.map(({ height }) => height))}`;
+  const groups = charts.map(
+    ({ body }, at) =>
+      `<g transform="translate(${chartWidth * at})">${body.replaceAll("\n", "")}</g>`,
+  );
+
   return `<svg viewBox="0 0 ${size}" role="img" xmlns="http://www.w3.org/2000/svg">
 <style>${style}</style>
 <rect width="100%" height="100%" fill="#fff"/>
-${charts.map(({ body }, at) => `<g transform="translate(${chartWidth * at})">${body.replaceAll("\n", "")}</g>`).join("\n")}
+${groups.join("\n")}
 </svg>
 `;
 }

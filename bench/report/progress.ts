@@ -6,10 +6,7 @@ import { wrap } from "./table.ts";
 /** A terminal has a live line. Other output gets a new line, and only during a long activity. */
 const intervalMs = { terminal: 500, other: 15_000 };
 const clearLine = "\r\x1b[K";
-/**
- * The weight of the plan against the measured pace, so that one short step does not decide an
- * estimate.
- */
+/** The plan's weight against the measured pace, so that one short step cannot skew an estimate. */
 const planWeightMs = 20_000;
 
 /** What precedes the activity in the terminal's live line, of which the process has only one. */
@@ -26,7 +23,9 @@ export interface Step {
 export async function runPoints(count: number, steps: readonly Step[]): Promise<void> {
   const totalMs = steps.reduce((sum, { plannedMs }) => sum + plannedMs, 0);
   if (count > 1) console.error(`Measuring ${count} points, in about ${roughText(totalMs)}.`);
-  await (steps.length > 1 ? runSteps(steps) : steps[0]?.run());
+
+  if (steps.length > 1) await runSteps(steps);
+  else await steps[0]?.run();
 }
 
 /** Announces each step with the remaining time of all, corrected by the pace so far. */
@@ -37,6 +36,7 @@ export async function runSteps(
   const startMs = nowMs();
   const totalMs = steps.reduce((sum, { plannedMs }) => sum + plannedMs, 0);
   let doneMs = 0;
+
   for (const [at, { title, plannedMs, run }] of steps.entries()) {
     interrupted.throwIfAborted();
     const pace = (nowMs() - startMs + planWeightMs) / (doneMs + planWeightMs);
@@ -44,6 +44,7 @@ export async function runSteps(
     const step = `Step ${at + 1} of ${steps.length}, about ${left} left`;
     if (!process.stderr.isTTY) console.error(wrap(`${step}: ${title}`).join("\n"));
     else liveLine.step = step;
+
     await run();
     liveLine.step = "";
     doneMs += plannedMs;
@@ -63,6 +64,7 @@ export function showProgress(activity: string, load?: Load): Disposable {
   const everyMs = stderr.isTTY ? intervalMs.terminal : intervalMs.other;
   const startedMs = performance.now();
   let before = 0;
+
   const timer = setInterval(() => {
     const done = load?.completed() ?? 0;
     const elapsedMs = performance.now() - startedMs;
@@ -72,12 +74,17 @@ export function showProgress(activity: string, load?: Load): Disposable {
       remainingMsOf({ done, total }, elapsedMs) ?? Infinity,
     );
     const left = leftMs > 0 && leftMs < Infinity ? `, ${roughText(leftMs)} left` : "";
-    const rate = load ? `${`${Math.round(((done - before) * 1000) / everyMs)}`.padStart(7)}/s` : "";
+    const status = liveLine.step || `${Math.round(elapsedMs / 1000)} s${left}`;
+
+    const perSec = Math.round(((done - before) * 1000) / everyMs);
+    const rate = load ? `${String(perSec).padStart(7)}/s` : "";
     before = done;
-    const line = `${liveLine.step || `${Math.round(elapsedMs / 1000)} s${left}`} ${rate}  ${activity}`;
+
+    const line = `${status} ${rate}  ${activity}`;
     const shown = line.slice(0, (stderr.columns || 80) - 1);
     stderr.write(stderr.isTTY ? clearLine + shown : `${shown}\n`);
   }, everyMs);
+
   const stop = (): void => {
     clearInterval(timer);
     interrupted.removeEventListener("abort", stop);

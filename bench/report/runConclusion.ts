@@ -1,5 +1,4 @@
-// The verdicts on the runs or the capacity searches of clusters, one for each pair that is
-// compared.
+// The verdicts on the runs or the capacity searches of clusters, one for each compared pair.
 import { failedCount } from "../failures.ts";
 import { comparisons, type RowComparison } from "../pairs.ts";
 import {
@@ -39,10 +38,10 @@ export function conclusionOfRuns(results: Side): readonly string[] {
     section ?? (verb === "start" ? verb : undefined);
   const pairsIn = (kind?: string) => pairsOf(results.filter((result) => kindOf(result) === kind));
   const groups = [undefined, "cost", "start"].map(pairsIn).filter(({ length }) => length > 0);
-  const merged =
-    groups.every(({ length }) => length === 1) && groups.length > 0
-      ? [[0, 1].map((at) => groups.flatMap(([pair]) => pair?.[at] ?? []))]
-      : groups.flat();
+
+  const hasOnePairEach = groups.length > 0 && groups.every(({ length }) => length === 1);
+  const mergeSide = (at: 0 | 1): Side => groups.flatMap(([pair]) => pair?.[at] ?? []);
+  const merged = hasOnePairEach ? [[mergeSide(0), mergeSide(1)]] : groups.flat();
   return [...merged, ...pairsIn("capacity")].map(([first = [], second = []]) =>
     conclusionOfPair(first, second),
   );
@@ -54,6 +53,7 @@ export function conclusionOfPair(first: Side, second: Side, main?: RatioName): s
   const { doubts, ...outcome } = first[0]?.step
     ? compareCapacities(first, second)
     : compareRuns(first, second, main);
+
   const busy = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
   return conclusionOf({
@@ -140,14 +140,14 @@ function compareCapacities(first: Side, second: Side): Outcome {
       [...first, ...second].some(wasDisturbed) ||
       differencesOfPair([first, second]).length > 0,
   };
+
   return {
     measures: [{ name: "capacity", better: "higher", ratios: own + other > 0 ? [ratio] : [] }],
     failures: [],
-    doubts: [first, second].map((steps) =>
-      capacityOf(steps) === 0
-        ? `${steps[0]?.name} met the target at no rate`
-        : capacityLimit(steps).isLowerBound &&
-          `the capacity of ${steps[0]?.name} is only a lower bound`,
-    ),
+    doubts: [first, second].map((steps) => {
+      const name = steps[0]?.name;
+      if (capacityOf(steps) === 0) return `${name} met the target at no rate`;
+      return capacityLimit(steps).isLowerBound && `the capacity of ${name} is only a lower bound`;
+    }),
   };
 }

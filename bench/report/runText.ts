@@ -37,6 +37,7 @@ function failureLines(result: BenchResult): readonly string[] {
 function timeAxis({ timeline: { everyMs, counts, errors = [] }, elapsedSec }: BenchResult) {
   const width = Math.ceil(counts.length / timeAxisColumnsMax);
   if (everyMs === 0 || counts.length < 10) return [];
+
   const length = Math.ceil(counts.length / width);
   const bars = (values: readonly number[]): string => {
     const sums = Array.from({ length }, (_, i) =>
@@ -45,23 +46,30 @@ function timeAxis({ timeline: { everyMs, counts, errors = [] }, elapsedSec }: Be
     const top = maxOf([1, ...sums]);
     return sums.map((sum) => " ▁▂▃▄▅▆▇█"[Math.ceil((8 * sum) / top)]).join("");
   };
-  return [
-    `  completed |${bars(counts)}|`,
-    ...(errors.length > 0 ? [`  failed    |${bars(errors)}|`] : []),
-    `            0${`${elapsedSec.toFixed(1)} s`.padStart(length + 1)}`,
-  ];
+
+  const lines = [`  completed |${bars(counts)}|`];
+  if (errors.length > 0) lines.push(`  failed    |${bars(errors)}|`);
+  const endLabel = `${elapsedSec.toFixed(1)} s`;
+  lines.push(`            0${endLabel.padStart(length + 1)}`);
+  return lines;
+}
+
+function formatMainFigures(result: BenchResult): string {
+  const { figures, section, perSec, latencyMs, server } = result;
+  if (figures) return figuresText(result);
+  if (section === "cost") {
+    return `CPU ${cpuText(result)}, ${integerText(server?.anonMiB ?? server?.rssMiB)} MiB`;
+  }
+  return `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
 }
 
 /** One line, for commands that end with a summary. */
 export function briefLines(result: BenchResult): readonly string[] {
-  const { name, row, step, section, perSec, latencyMs, server } = result;
-  const figures = result.figures
-    ? figuresText(result)
-    : section === "cost"
-      ? `CPU ${cpuText(result)}, ${integerText(server?.anonMiB ?? server?.rssMiB)} MiB`
-      : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
+  const { name, row, step } = result;
+  const figures = formatMainFigures(result);
   const busy = wasDisturbed(result) ? "; the machine was busy" : "";
   const outcome = step ? ` (${step.outcome}${busy})` : "";
+
   const failures = failureLines(result);
   const lines =
     failures.length === 0
@@ -71,46 +79,51 @@ export function briefLines(result: BenchResult): readonly string[] {
 }
 
 export function detailLines(result: BenchResult): readonly string[] {
-  const { name, row, done, elapsedSec, perSec, latencyMs, shares } = result;
+  const { name, row, done, elapsedSec, perSec, shares } = result;
   const conns = Math.min(result.conns, result.clients);
-  const { p50, p90, p99, p999, max } = latencyMs;
-  const { head, rows } = operationsTable(result);
   const clients = hasSizedClients(result) ? ` with ${counted(result.clients, "client")}` : "";
   const connections = conns > 0 ? ` on ${counted(conns, "connection")}` : "";
-  const heading = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
-  if (elapsedSec === 0) return heading;
+  const lines = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
+  if (elapsedSec === 0) return lines;
+
+  if (verdictOf(result)) lines.push(...timeAxis(result));
 
   const finalWait = hasFinalWait(result) ? ", which includes the final wait" : "";
-  return [
-    ...heading,
-    ...(verdictOf(result) ? timeAxis(result) : []),
-    ...indented([
-      `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s${finalWait})`,
-      done === 0
-        ? ""
-        : `latency${result.verb === "apply" ? " per entry" : ""} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
-      costLine(result),
-      memoryLine(result),
-      writtenLine(result),
-      counterLine(result),
-      shares ? `server CPU profile: ${sharesText(shares)}` : "",
-      ...warmUpLines(result),
-    ]),
-    ...(rows.length > 0 ? ["", ...columns([head, ...rows]), ""] : []),
-    ...indented(otherWarnings(result).map((text) => `do not trust: ${text}`)),
-    ...indented(explanationLines(result)),
+  const figures = [
+    `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s${finalWait})`,
+    latencyLine(result),
+    costLine(result),
+    memoryLine(result),
+    writtenLine(result),
+    counterLine(result),
+    shares ? `server CPU profile: ${sharesText(shares)}` : "",
+    ...warmUpLines(result),
   ];
+  lines.push(...indented(figures));
+
+  const { head, rows } = operationsTable(result);
+  if (rows.length > 0) lines.push("", ...columns([head, ...rows]), "");
+
+  const warnings = otherWarnings(result).map((text) => `do not trust: ${text}`);
+  return [...lines, ...indented(warnings), ...indented(explanationLines(result))];
+}
+
+function latencyLine({ verb, done, latencyMs }: BenchResult): string {
+  if (done === 0) return "";
+
+  const { p50, p90, p99, p999, max } = latencyMs;
+  const subject = verb === "apply" ? "latency per entry" : "latency";
+  return `${subject} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`;
 }
 
 function warmUpLines({ warmUp, round }: BenchResult): readonly string[] {
   if (warmUp === undefined || round > 0) return [];
+
   const first = warmUp.intervals.slice(0, firstIntervals);
   const rates = first.map(({ perSec }) => integerText(perSec)).join(", ");
   const cpu = first.flatMap(({ cpuUs }) => (cpuUs ? digits(cpuUs) : [])).join(", ");
-  return [
-    `warm-up: ${warmUpText(warmUp)}`,
-    `its first seconds: ${rates} operations/s${cpu && `; ${cpu} µs each`}`,
-  ];
+  const cost = cpu && `; ${cpu} µs each`;
+  return [`warm-up: ${warmUpText(warmUp)}`, `its first seconds: ${rates} operations/s${cost}`];
 }
 
 function costLine({ server, load, verb }: BenchResult): string {
@@ -125,6 +138,7 @@ function costLine({ server, load, verb }: BenchResult): string {
 
 function memoryLine({ server }: BenchResult): string {
   if (server === undefined) return "";
+
   const { rssMiB, anonMiB } = server;
   if (anonMiB === undefined) {
     return `memory: ${integerText(rssMiB)} MiB resident, including the mapped store`;

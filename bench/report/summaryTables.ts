@@ -31,15 +31,16 @@ export function summaryTables(results: readonly BenchResult[]): readonly Table[]
 
 const withRows = (tables: readonly Table[]) => tables.filter(({ rows }) => rows.length > 0);
 
-/**
- * A capacity search overloads the cluster deliberately, so most failures of its steps are normal.
- */
+/** A capacity search overloads the cluster on purpose, so most failures of its steps are normal. */
 const reportedRuns = (results: readonly BenchResult[]): readonly BenchResult[] =>
   results.filter(({ step, stopped }) => !step || step.outcome === "met" || stopped);
 
 function runName({ name, row, round, step }: BenchResult, all: readonly BenchResult[]): string {
+  const title = `${name}: ${row}`;
+  if (step) return `${title} at ${step.rate}/s`;
+
   const hasRounds = all.some((one) => one.row === row && one.round > 0);
-  return `${name}: ${row}${step ? ` at ${step.rate}/s` : hasRounds ? `, run ${round + 1}` : ""}`;
+  return hasRounds ? `${title}, run ${round + 1}` : title;
 }
 
 export function failureTables(results: readonly BenchResult[]): readonly Table[] {
@@ -48,17 +49,18 @@ export function failureTables(results: readonly BenchResult[]): readonly Table[]
     const text = [failuresOf(result).join("; "), ...errorLines(result)].join("\n");
     return verdict ? [[runName(result, results), `${verdict}: ${text}`]] : [];
   });
+
   const partial = results.filter(({ isPartial }) => isPartial).map(({ name }) => name);
-  for (const name of new Set(
-    partial.map((one) => (partial.length < results.length ? one : "all")),
-  )) {
+  const names = partial.map((name) => (partial.length < results.length ? name : "all"));
+  for (const name of new Set(names)) {
     rows.push([name, "PARTIAL: the command ended before it had completed every run"]);
   }
+
   const title = "Failed or incomplete: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "failure"], isText: true, rows }]);
 }
 
-/** A run that never began has only the reason that `failuresOf` gives. */
+/** A run that never began has no error lines, because its failure already gives the reason. */
 export const errorLines = ({ errors, elapsedSec }: BenchResult): readonly string[] =>
   elapsedSec === 0 ? [] : Object.entries(errors).map(([reason, count]) => `${count} × ${reason}`);
 
@@ -77,6 +79,7 @@ function clustersOf(side: readonly BenchResult[]): readonly (readonly [string, S
   const setups = [...new Map(known)];
   const { name = "", mergedFrom } = side[0] ?? {};
   if (setups.length === 0) return [[name, { version: "not recorded", topology: "", settings: "" }]];
+
   const load = mergedFrom ? `\nload from ${mergedFrom} generators` : "";
   return setups.map(([text, setup]) => {
     const runs = side.filter((run) => run.setup && setupText(run.setup) === text);
@@ -120,8 +123,9 @@ export const clustersTable = (clusters: readonly (readonly [name: string, Setup]
 export function figureTables(results: readonly BenchResult[]): readonly Table[] {
   const section = (name: BenchResult["section"]) => results.filter((one) => one.section === name);
   const loads = [...section(undefined), ...section("layers")];
+  const loadTables = needsOverview(loads) ? overviewTables(loads) : pairTables(loads);
   return withRows([
-    ...(needsOverview(loads) ? overviewTables(loads) : pairTables(loads)),
+    ...loadTables,
     ...costTables(section("cost")),
     ...sidesOf(section("capacity")).map(capacityTable),
     warmUpTable(results),
@@ -135,6 +139,7 @@ function pairTables(results: readonly BenchResult[]): readonly Table[] {
     [first, second].some((side) => side.includes(run)) &&
     compared.some(({ row }) => row === run.row);
   const single = runsTable(results.filter((run) => !isCompared(run)));
+
   return [
     ...comparisonTables(compared, memoryFigureOf([...first, ...second]), latencyName(results)),
     { ...single, ...(sidesOf(results).length > 1 && { title: "Runs without a counterpart" }) },
@@ -153,6 +158,7 @@ function warmUpTable(results: readonly BenchResult[]): Table {
       results.flatMap(({ name, row, warmUp }) => (warmUp ? [[`${name}: ${row}`, warmUp]] : [])),
     ),
   ];
+
   return {
     title: "First and last seconds of the warm-up, which the other figures exclude",
     head: ["load × clients", "second", "ops/s", "p50 ms", "p99 ms", "CPU µs/op"],
@@ -240,22 +246,26 @@ function comparisonTables(
       ]),
     };
   };
+
   const noise =
     pairs === 1
       ? "One run each, so the noise is unknown. Use --rounds for more."
       : `Medians of ${pairs} runs each, with the ratio's 95% confidence interval in parentheses.`;
   const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
   const throughput = (side: RowMedians) => integerText(side.perSec);
-  return [
+
+  const tables: Table[] = [
     { ...table("Throughput, operations per second", "perSec", throughput), note },
     table(
       `${latency}, p50 / p99 in ms`,
       "p99",
       ({ p50, p99 }) => `${digits(p50)} / ${digits(p99)}`,
     ),
-    ...(rows.some(({ cpu }) => cpu)
-      ? [table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs))]
-      : []),
+  ];
+  if (rows.some(({ cpu }) => cpu)) {
+    tables.push(table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs)));
+  }
+  tables.push(
     table(
       `${memory === "anonMiB" ? "Anonymous" : "Resident"} memory after the run, MiB`,
       "memory",
@@ -268,7 +278,8 @@ function comparisonTables(
       ({ writtenBytes }) => integerText(writtenBytes),
       rows.filter(({ written }) => written),
     ),
-  ];
+  );
+  return tables;
 }
 
 export function runsTable(results: readonly BenchResult[]): Table {
@@ -323,24 +334,25 @@ const writtenText = ({ server, perSec }: BenchResult): string =>
 export function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
   const memory = memoryFigureOf(results);
-  const rowsOf = (...columns: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
+  const buildRows = (...columns: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
     [...new Set(results.map(({ row }) => row))].map((row) => {
       const sides = names.map((name) =>
         results.find((one) => one.row === row && one.name === name),
       );
       return [row, ...columns.flatMap((text) => sides.map((one) => (one ? text(one) : "-")))];
     });
+
   return [
     {
       title: "Cost with separate processes, TLS and authentication",
       head: ["state", ...["CPU", "MiB"].flatMap((unit) => names.map((name) => `${name} ${unit}`))],
-      rows: rowsOf(cpuText, ({ server }) => integerText(server?.[memory])),
+      rows: buildRows(cpuText, ({ server }) => integerText(server?.[memory])),
       note: `Totals of all members. 100% is one core. Memory is ${memory === "anonMiB" ? "anonymous, without the mapped store and program" : "the resident set size"}.`,
     },
     {
       title: "Bytes written to the disk, by all processes",
       head: ["state", ...names],
-      rows: rowsOf(writtenText).filter(([, ...cells]) => cells.some((cell) => cell !== "-")),
+      rows: buildRows(writtenText).filter(([, ...cells]) => cells.some((cell) => cell !== "-")),
     },
   ];
 }
@@ -356,6 +368,7 @@ export function capacityLimit(results: readonly BenchResult[]): {
   if (results.some(({ isPartial }) => isPartial)) {
     return { isLowerBound: true, note: "The search is incomplete." };
   }
+
   const capacity = capacityOf(results);
   const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step;
   if (limit === undefined) {
@@ -370,6 +383,7 @@ export function capacityLimit(results: readonly BenchResult[]): {
   if (limit.outcome === "stream limit") {
     return { isLowerBound: true, note: "The connections had no free stream. Increase --conns." };
   }
+
   // Rates are integers.
   if (capacity > 0 && limit.rate > Math.max(capacity + 1, capacity * capacityResolution)) {
     return { isLowerBound: true, note: `The capacity is below ${limit.rate}. Increase --steps.` };

@@ -30,7 +30,7 @@ export interface Series {
 
 export interface LegendEntry {
   readonly name: string;
-  /** It selects the colour. */
+  /** The server selects the colour. */
   readonly server: string;
   /** The other settings, which select the line style. */
   readonly detail: string;
@@ -41,7 +41,7 @@ interface LineChart {
   readonly legend: readonly LegendEntry[];
   readonly series: readonly Series[];
   readonly x: Axis;
-  /** Default: a logarithmic axis of milliseconds. */
+  /** The default is a logarithmic axis of milliseconds. */
   readonly y?: Axis;
   readonly hasMarkers?: boolean;
   /** Shaded ranges of x. */
@@ -59,10 +59,10 @@ interface Bar {
 
 export const chartWidth = 360;
 const lineHeight = 16;
-/** That fit into the width. */
+/** The number of characters that fit into the width of a chart. */
 const charactersMax = 48;
 
-/** Each is legible on a light and on a dark background. */
+/** Each colour is legible on a light and on a dark background. */
 const failureColour = "#ef4444";
 const neutralColour = "#8b949e";
 const colours = [
@@ -227,18 +227,18 @@ export const valuesOf = (series: readonly Series[], axis: "x" | "y"): readonly n
     ),
   );
 
-export const shortNumber = (value: number): string =>
-  value >= 1e6 && value % 1e4 === 0
-    ? `${value / 1e6}M`
-    : value >= 1000 && value % 100 === 0
-      ? `${value / 1000}k`
-      : `${value}`;
+export function shortNumber(value: number): string {
+  if (value >= 1e6 && value % 1e4 === 0) return `${value / 1e6}M`;
+  if (value >= 1000 && value % 100 === 0) return `${value / 1000}k`;
+  return `${value}`;
+}
 
 export function linearAxis(numbers: readonly number[], unit = ""): Axis {
   const max = maxOf([0.1, ...numbers]);
   const magnitude = 10 ** Math.floor(Math.log10(max / 6));
   const step = magnitude * ([1, 2, 5].find((factor) => 6 * factor * magnitude >= max) ?? 10);
   const count = Math.ceil(max / step);
+
   const values = Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(3)));
   const ticks = values.map((value) => [value, shortNumber(value) + unit] as const);
   return { position: (value) => value / (count * step), ticks };
@@ -250,21 +250,27 @@ function latencyAxis(series: readonly Series[]): Axis {
   const logs = (values.length > 0 ? values : [1]).map(log);
   const low = Math.floor(minOf(logs));
   const decades = Math.max(1, Math.ceil(maxOf(logs)) - low);
+
   const powers = Array.from({ length: decades + 1 }, (_, i) => Number(`1e${low + i}`));
   const ticks = powers.map((ms) => [ms, ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`] as const);
   return { position: (ms) => (log(ms) - low) / decades, ticks };
 }
 
 /** Keeps the end of a long name, which has the settings of its side. */
-const shortened = (name: string): string =>
-  [...name].length > charactersMax
-    ? `${[...name].slice(0, 10).join("")}…${[...name].slice(11 - charactersMax).join("")}`
-    : name;
+function shortened(name: string): string {
+  const characters = [...name];
+  if (characters.length <= charactersMax) return name;
+
+  const start = characters.slice(0, 10).join("");
+  const end = characters.slice(11 - charactersMax).join("");
+  return `${start}…${end}`;
+}
 
 const titleLines = (title: string): readonly string[] =>
   wrap(title, charactersMax).map(
     (line, at) =>
       `<text class="title" x="8" y="${lineHeight * (at + 1)}">${escapeHtml(line)}</text>`,
   );
+
 const text = (label: string, x: number, y: number, anchor = "start"): string =>
   `<text x="${x}" y="${y}" text-anchor="${anchor}">${escapeHtml(label)}</text>`;

@@ -60,33 +60,31 @@ export function columns(rows: readonly (readonly string[])[], textColumns = 1): 
   const bodyWidths = head.map((heading, at) =>
     maxOf([...heading.split(" "), ...body.map((row) => row[at] ?? "")].map(widthOf)),
   );
+
   while (widths.reduce((sum, width) => sum + width + 2, 0) > columnsMax) {
     const spare = widths.map((width, at) => width - (bodyWidths[at] ?? 0));
     const at = maxOf(spare) > 0 ? spare.indexOf(maxOf(spare)) : widths.indexOf(maxOf(widths));
     widths[at] = (widths[at] ?? 0) - 1;
   }
+
   return rows.flatMap((row) => {
     const cells = widths.map((width, at) => ({
       width,
       lines: (row[at] ?? "").split("\n").flatMap((line) => wrap(line, width)),
     }));
     const length = maxOf(cells.map(({ lines }) => lines.length));
-    return Array.from({ length }, (_, i) =>
-      cells
-        .map(
-          ({ width, lines }, at) =>
-            `  ${(lines[i] ?? "")[at < textColumns ? "padEnd" : "padStart"](width)}`,
-        )
-        .join("")
-        .trimEnd(),
-    );
+
+    return Array.from({ length }, (_, i) => {
+      const padded = cells.map(({ width, lines }, at) => {
+        const text = lines[i] ?? "";
+        return at < textColumns ? text.padEnd(width) : text.padStart(width);
+      });
+      return `  ${padded.join("  ")}`.trimEnd();
+    });
   });
 }
 
-/**
- * Breaks text at spaces and commas, and removes control characters, which a server's error may
- * contain.
- */
+/** Breaks text at spaces and commas. Removes control characters, which servers' errors can have. */
 export function wrap(text: string, width = columnsMax): readonly string[] {
   const line = new RegExp(`\\S.{0,${width - 1}}(?= |$|(?<=,))|\\S{1,${width}}`, "gu");
   return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];
@@ -102,7 +100,8 @@ export function markdownTable(table: Table): string {
   const { title, head, rows, note } = table;
   const rule = head.map((_, at) => (at < textColumnsOf(table) ? "---" : "---:"));
   const lines = [head, rule, ...rows].map((row) => `| ${row.map(escapeMarkdown).join(" | ")} |`);
-  return `### ${escapeMarkdown(title)}\n\n${lines.join("\n")}\n${note ? `\n${escapeMarkdown(note)}\n` : ""}`;
+  const footer = note ? `\n${escapeMarkdown(note)}\n` : "";
+  return `### ${escapeMarkdown(title)}\n\n${lines.join("\n")}\n${footer}`;
 }
 
 export const htmlTable = (table: Table): string => styledHtmlTable(table, () => "");
@@ -112,10 +111,16 @@ export function styledHtmlTable(
   { title, head, rows, isText, textColumns = 1, note = "" }: Table,
   styleOf: (row: number, column: number) => string,
 ): string {
-  const look = (at: number, style: string): string =>
-    (at > 0 && at < textColumns ? ' class="text"' : "") + (style && ` style="${style}"`);
-  const line = (tag: string, cells: readonly string[], row?: number) =>
-    `<tr>${cells.map((cell, at) => `<${tag}${look(at, row === undefined ? "" : styleOf(row, at))}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
+  const line = (tag: string, cells: readonly string[], row?: number): string => {
+    const elements = cells.map((cell, at) => {
+      const style = row === undefined ? "" : styleOf(row, at);
+      const classAttribute = at > 0 && at < textColumns ? ' class="text"' : "";
+      const styleAttribute = style && ` style="${style}"`;
+      return `<${tag}${classAttribute}${styleAttribute}>${escapeHtml(cell)}</${tag}>`;
+    });
+    return `<tr>${elements.join("")}</tr>`;
+  };
+
   return `<h3>${escapeHtml(title)}</h3><div class="table${isText ? " text" : ""}"><table><thead>${line("th", head)}</thead>
 <tbody>${rows.map((cells, row) => line("td", cells, row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
 }
@@ -123,15 +128,19 @@ export function styledHtmlTable(
 export const escapeHtml = (text: string): string =>
   text.replace(/[&<>"]/g, (char) => `&#${char.charCodeAt(0)};`);
 
-/** About three significant digits. */
+/** Formats a number with about three significant digits. */
 export function digits(value: number | undefined): string {
-  return value === undefined ? "-" : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
+  if (value === undefined) return "-";
+  if (value >= 100) return value.toFixed(0);
+  return value.toFixed(value >= 10 ? 1 : 2);
 }
 
 export function ratioText(ratio: Pick<Ratio, "estimate" | "interval"> | undefined): string {
   if (ratio === undefined) return "unknown";
+
   const { estimate, interval } = ratio;
-  return `${digits(estimate)}×${interval ? ` (${interval.map(digits).join("-")})` : ""}`;
+  const range = interval ? ` (${interval.map(digits).join("-")})` : "";
+  return `${digits(estimate)}×${range}`;
 }
 
 export const percentText = (share: number | undefined): string =>
