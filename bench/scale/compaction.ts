@@ -1,5 +1,4 @@
-// scale-compaction, scale-emptied: puts during a large compaction, and the memory that remains
-// after one.
+// scale-compaction, scale-emptied: puts during a large compaction, and the memory left after one.
 import { setTimeout as delay } from "node:timers/promises";
 import { loadFigures, timed } from "../experiment/experiment.ts";
 import { revisionAfterPut } from "../interference/preparation.ts";
@@ -19,16 +18,19 @@ export const compaction: Measure = async ({ experiment, target, callers }, optio
       "scale-compaction removes the history of all keys; add --compact to allow that on an existing cluster",
     );
   }
+
   await target.admit?.({ footprint: footprintOfPuts(count, 0, prefix), isOpenEnded: true });
   const conns = callers.length;
   await experiment.send(target, { total: count, sequential: true, conns, clients: 256 * conns });
   const before = await experiment.steady(target, { clients }, ms);
   experiment.report("before the compaction", before, loadFigures(before));
+
   const revision = await revisionAfterPut(callers[0], prefix);
   const { run } = await experiment.during(target, { clients }, () =>
     callMethod(callers[0], paths.compact, { revision, physical: true }),
   );
   const after = await experiment.steady(target, { clients }, ms);
+
   const change = (200 * run.perSec) / (before.perSec + after.perSec) - 100;
   const figures = { ...loadFigures(run), "change of throughput, %": change };
   const costs = { "duration, s": run.elapsedSec };
@@ -39,12 +41,14 @@ export const compaction: Measure = async ({ experiment, target, callers }, optio
 export const emptied: Measure = async ({ experiment, target, callers }, { count, ms }) => {
   const { prefix, mayCompact } = target.scope;
   await target.admit?.({ footprint: footprintOfPuts(count, count, prefix), isOpenEnded: false });
+
   const step = async (row: string, work: () => Promise<unknown>): Promise<void> => {
     const run = await timed(target, 1, work);
     const { rssMiB, anonMiB } = run.server ?? {};
     const costs = { "resident memory, MiB": rssMiB, "anonymous memory, MiB": anonMiB };
     experiment.report(row, run, { "duration, s": run.elapsedSec }, costs);
   };
+
   await step("empty", () => delay(0));
   await step(`with ${count} keys`, () => fillKeys(callers, { keys: count, prefix }));
   await step(`deleted${mayCompact ? " and compacted" : ", without --compact"}`, async () => {

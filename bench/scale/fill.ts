@@ -7,9 +7,9 @@ import type { Caller } from "../load/caller.ts";
 import { putOf, putsPerTxn } from "../load/manyKeys.ts";
 import { callOnce, onCallers, paths, writer } from "../load/requests.ts";
 
-/** A prime, so that every key has its turn. */
+/** The stride is a prime, so that every key has its turn. */
 const shuffleStride = 86_028_121;
-/** On one connection: more than a slow machine does in seconds would time out. */
+/** These limits are per connection. More transactions would time out on a slow machine. */
 const openTxnsMax = 32;
 const openLargeTxnsMax = 2;
 
@@ -29,6 +29,7 @@ export async function fillKeys(callers: readonly Caller[], fill: Fill): Promise<
     kind: "put",
     request: { ...putOf((i * stride) % keys, prefix, lease), ...(value && { value }) },
   });
+
   const width = value === undefined ? openTxnsMax : openLargeTxnsMax;
   await onCallers(callers, Math.ceil(keys / putsPerTxn), width, (caller, txn) => {
     const first = txn * putsPerTxn;

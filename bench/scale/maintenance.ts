@@ -29,6 +29,7 @@ export async function measureMaintenance(
   const { keys, settle } = options;
   await using target = await startTarget(program, { members: 3, transport: "ws" });
   const { cluster } = target;
+
   /** Reports the size and memory of the member at `endpoint`, which also receives the puts. */
   const step = async (row: string, endpoint: string, work: () => Promise<unknown>) => {
     const { run, outcome } = await experiment.during(
@@ -36,6 +37,7 @@ export async function measureMaintenance(
       periodicPuts(endpoint, putEveryMs),
       (time) => time(work),
     );
+
     const at = cluster.endpoints.indexOf(endpoint);
     const costs = {
       "duration, s": outcome.seconds,
@@ -46,19 +48,23 @@ export async function measureMaintenance(
     experiment.report(row, run, {}, costs);
     await delay(settle);
   };
+
   await step("write the keys", target.endpoints[0] ?? "", () => fill(target, options));
   const [leader = "", follower = ""] = await leaderFirst(target.endpoints, {});
   const at = cluster.endpoints.indexOf(follower);
+
   await step("restart a follower", leader, async () => {
     await cluster.kill9(at);
     cluster.spawn(at);
     await untilServing(follower, keys);
   });
+
   await fill(target, { ...options, keys: Math.ceil(keys / 4) });
   const revision = (await call(leader, "Maintenance/Status")).part("header")?.number("revision");
   await step("compact", leader, () => call(leader, "KV/Compact", { revision, physical: true }));
   await step("defragment", follower, () => call(follower, "Maintenance/Defragment"));
   await step("save a snapshot", leader, () => readSnapshot(leader));
+
   await step("replace a member", leader, async () => {
     await replace(cluster, at, leader);
     await untilServing(follower, keys);
@@ -71,6 +77,7 @@ async function replace(cluster: ProcessCluster, at: number, leader: string): Pro
   await cluster.kill9(at);
   rmSync(cluster.dataDir(at), { recursive: true });
   await retry(() => call(leader, "Cluster/MemberRemove", { ID }), changeRetries);
+
   const peerURLs = [member.peerUrl];
   await retry(() => call(leader, "Cluster/MemberAdd", { peerURLs }), changeRetries);
   member.isJoining = true;
@@ -94,13 +101,14 @@ async function readSnapshot(endpoint: string): Promise<void> {
       },
       onEnd: (reason) => reject(new Error(`the snapshot ended early: ${reason}`)),
     };
+
     const path = "/etcdserverpb.Maintenance/Snapshot";
     connection.stream(path, events, { hasOneRequest: true }).send(emptyBytes);
     connection.flush();
   });
 }
 
-/** Allocated blocks, since the files may be sparse. */
+/** Counts the allocated blocks, since the files may be sparse. */
 function diskMiB(directory: string): number {
   const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
   const blocksOf = (name: string): number =>

@@ -17,16 +17,19 @@ export const longRanges: Measure = async ({ experiment, target, callers }, { cou
   const { prefix } = target.scope;
   await target.admit?.({ footprint: footprintOfPuts(count, count, prefix), isOpenEnded: true });
   await fillKeys(callers, { keys: count, prefix });
+
   const message = Buffer.from(encodeRangeRequest(writer, allKeys(prefix)));
   const read = () => responseBytesOf(callers[0], { path: paths.range, message });
   // The first range compiles the code that the others run.
   const megabytes = (await read()) / 1e6;
+
   const measure = async (row: string, event: () => Promise<unknown>, reads = 0): Promise<void> => {
     const { run, outcome, slowestMs, delays } = await experiment.during(
       target,
       twoWriters,
       (time) => time(event),
     );
+
     const costs = {
       "slowest put at the same member, ms": slowestMs[0],
       "slowest put at another member, ms": slowestMs[1],
@@ -35,6 +38,7 @@ export const longRanges: Measure = async ({ experiment, target, callers }, { cou
     const size = reads > 0 && { "response, MB": megabytes };
     experiment.report(row, run, { ...size, ...delays }, costs);
   };
+
   await measure("without ranges", () => delay(quietMs));
   await measure(`${ranges} ranges of ${count} keys`, () => inParallel(ranges, 1, read), ranges);
 };

@@ -54,12 +54,14 @@ async function measureRestarts(experiment: Experiment, program: Program, options
   const { keys, members, rounds, orderly, settle, threads } = options;
   await using target = await startTarget(program, { members, transport: threads ? "port" : "ws" });
   await fill(target, options);
+
   for (let round = 0; round < rounds; round++) {
     await delay(settle);
     const before = usageOf(target.cluster.pids);
     const { ready, readyMs } = await restart(target, keys, orderly ? "SIGTERM" : "SIGKILL");
     await delay(settle);
     const idle = usageOf(target.cluster.pids);
+
     const costs = {
       "restart time, s": ready.ms / 1000,
       "CPU time, s": (ready.userMs + ready.systemMs) / 1000,
@@ -79,9 +81,7 @@ async function measureRestarts(experiment: Experiment, program: Program, options
   }
 }
 
-/**
- * Rows of the suite: one member starts after a crash and after a stop. Rates are keys per second.
- */
+/** The suite's rows for a member's start after a crash and a stop. Rates are keys per second. */
 export async function* startResults(options: {
   readonly keys: number;
   readonly peer: string | undefined;
@@ -92,6 +92,7 @@ export async function* startResults(options: {
     const settings = { members: 1, transport: "ws", ...(dataDir && { dataDir }) } as const;
     await using target = await startTarget(program, settings);
     await fill(target, { keys });
+
     for (const signal of ["SIGKILL", "SIGTERM"] as const) {
       await delay(settleMs);
       const { ready } = await restart(target, keys, signal);
@@ -103,7 +104,9 @@ export async function* startResults(options: {
 
 /** @returns the usage until all members are ready, and the time that each one took. */
 async function restart({ cluster }: StartedTarget, keys: number, signal: NodeJS.Signals) {
-  await (signal === "SIGKILL" ? cluster.kill9() : cluster.stop());
+  if (signal === "SIGKILL") await cluster.kill9();
+  else await cluster.stop();
+
   const startMs = performance.now();
   for (const at of cluster.all) cluster.spawn(at);
   const readyMs = await Promise.all(

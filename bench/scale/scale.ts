@@ -37,7 +37,8 @@ export function addScale(add: AddExperiment): void {
         ...only(clusterFlags(), "members memory data-dir"),
       ],
       run: async (experiment, options) => {
-        for (let round = 0; round < (sharesCluster ? 1 : options.rounds); round++) {
+        const clusters = sharesCluster ? 1 : options.rounds;
+        for (let round = 0; round < clusters; round++) {
           await using target = await openTarget(options);
           using callers = await connectTo(target, options.conns);
           await measure({ experiment, target, callers }, options);
@@ -46,6 +47,7 @@ export function addScale(add: AddExperiment): void {
     });
     actsOn(command, flags, only(command.options, "clients warmup ms"));
   };
+
   addCommand("leases", "memory per lease", 100_000, "warmup", leaseMemory);
   addCommand("expiry", "mass lease expiry", 50_000, "clients", leaseExpiry);
   addCommand("watchers", "the cost of idle watchers", 100_000, "clients warmup ms", idleWatchers);

@@ -8,7 +8,7 @@ interface ScaleRun {
   readonly callers: Connections;
 }
 
-/** It first announces its writes with `target.admit`. */
+/** A measurement must first announce its writes with `target.admit`. */
 export type Measure = (run: ScaleRun, options: ExperimentOptions) => Promise<void>;
 
 /** The resident memory of all members that `count` items have added. */

@@ -21,13 +21,16 @@ export const idleWatchers: Measure = async ({ experiment, target, callers }, opt
       length,
       (i) => ({ key: Buffer.from(`${target.scope.prefix}idle/${from + i}`) }),
     );
+
   await watchKeys(callers.slice(1), 0, warmup);
   // Afterwards, the puts' keys exist and their code is compiled.
   await experiment.steady(target, { clients, sequential: true }, 3 * ms);
   const beforeMiB = await restingMiB(target);
+
   for (let round = 0; round < rounds; round++) {
     const alone = await experiment.steady(target, { clients }, ms);
     experiment.report("puts without watchers", alone, loadFigures(alone));
+
     using idle = await connectTo(target, callers.length - 1);
     const created = await timed(target, count, () => watchKeys(idle, warmup, count));
     // Later rounds reuse the memory of the first.
@@ -38,6 +41,7 @@ export const idleWatchers: Measure = async ({ experiment, target, callers }, opt
       { "created per second": created.perSec },
       memory,
     );
+
     const beside = await experiment.steady(target, { clients }, ms);
     experiment.report(`puts with ${count} watchers`, beside, loadFigures(beside));
   }
@@ -45,7 +49,7 @@ export const idleWatchers: Measure = async ({ experiment, target, callers }, opt
 
 /**
  * Creates watchers on one stream for each of `callers`.
- * @returns the number of their events so far.
+ * @returns a function that gives the number of their events so far.
  */
 export async function watch(
   callers: readonly Caller[],
@@ -54,6 +58,7 @@ export async function watch(
 ): Promise<() => number> {
   const counts = { created: 0, events: 0 };
   let failure: string | undefined;
+
   const onMessage = (message: Uint8Array): void => {
     const { created, canceled, cancelReason, events } = wellFormed(decodeWatchResponse(message));
     if (canceled) failure ??= cancelReason;
@@ -67,9 +72,11 @@ export async function watch(
     if (failure !== undefined) throw new Error(`the watch ended: ${failure}`);
     return counts[name];
   };
+
   const streams = callers.map((caller) => caller.stream(paths.watch, { onMessage, onEnd }));
   for (let i = 0; i < count; i++) streams[i % streams.length]?.send(encodeWatch(requestOf(i)));
   for (const caller of callers) caller.flush();
+
   await until("the watchers", () => countOf("created") === count, 1);
   return () => countOf("events");
 }
