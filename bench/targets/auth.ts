@@ -15,6 +15,7 @@ export async function enableAuth(endpoint: string, access: Access): Promise<Cred
   const user = "bench";
   const password = crypto.randomUUID();
   const perm = { permType: readWrite, key: "\0", range_end: "\0" };
+
   const steps = [
     ["UserAdd", { name: "root", password }],
     ["UserGrantRole", { user: "root", role: "root" }],
@@ -35,6 +36,7 @@ export async function logIn(
   credentials: Credentials | undefined,
 ): Promise<Access> {
   if (credentials === undefined) return access;
+
   using connection = await GrpcConnection.open(endpoint, access);
   const { user: name, password } = credentials;
   try {

@@ -8,7 +8,7 @@ import type { Program } from "../harness/programs.ts";
 const output = (command: string, args: readonly string[], cwd = "."): string =>
   execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
 
-/** Undefined if git fails. */
+/** Returns the output of git, or undefined if it fails. */
 function attempt(args: readonly string[]): string | undefined {
   try {
     return output("git", args);
@@ -27,8 +27,10 @@ export function buildCommit(revision: string): Program {
       `--peer commit must run in a clone of Quorlet, and ${process.cwd()} is not in one; use --peer build=DIR for a build elsewhere`,
     );
   }
+
   const name = attempt(["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
   if (!name) throw new Error(`--peer commit must name a commit of ${root}; received "${revision}"`);
+
   const folder = join(root, ".build", "commits", name);
   const mark = join(folder, "built");
   if (!existsSync(mark)) {
@@ -37,14 +39,22 @@ export function buildCommit(revision: string): Program {
     mkdirSync(folder, { recursive: true });
     output("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
     output("tar", ["-xf", "tree.tar"], folder);
-    // Another version of a dependency also changes its checksum, unlike one of Quorlet itself.
-    if (output("git", ["diff", '-I^ *"version": ', name, "--", "package-lock.json"], root) === "") {
+
+    // Version lines can be ignored: a changed dependency also has another checksum, unlike Quorlet.
+    const lockChanges = output(
+      "git",
+      ["diff", '-I^ *"version": ', name, "--", "package-lock.json"],
+      root,
+    );
+    if (lockChanges === "") {
       symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
     } else {
       output("npm", ["ci", "--silent"], folder);
     }
+
     output("npm", ["run", "build"], folder);
     writeFileSync(mark, "");
   }
+
   return { kind: "quorlet", name, path: join(folder, ".build", "bundle", "main.js") };
 }

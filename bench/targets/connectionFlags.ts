@@ -18,21 +18,30 @@ const outputFlags = ["write-out", "hex", "debug"];
 const cliFlags = Object.entries({ ...globalFlags, ...credentialsFlag }).filter(
   ([name]) => !outputFlags.includes(name),
 );
+
 /** Options that ask for a new cluster. They take priority over ETCDCTL_ENDPOINTS. */
 const startOptions = [
-  ..."peer peerOnly members memory durable dataDir embedded transport processes tls auth users".split(
-    " ",
-  ),
+  "peer",
+  "peerOnly",
+  "members",
+  "memory",
+  "durable",
+  "dataDir",
+  "embedded",
+  "transport",
+  "processes",
+  "tls",
+  "auth",
+  "users",
   ...conditionFlags().map((flag) => flag.attributeName()),
 ];
 
 export function existingClusterFlags(): readonly Option[] {
   return inGroup("Existing cluster (accepts the CLI's connection flags and ETCDCTL_* variables):", [
-    ...cliFlags.map(([name, { kind, help }]) =>
-      new Option(`--${name} ${kind === "bool" ? "[bool]" : `<${kind}>`}`, help).hideHelp(
-        !listed.includes(name),
-      ),
-    ),
+    ...cliFlags.map(([name, { kind, help }]) => {
+      const placeholder = kind === "bool" ? "[bool]" : `<${kind}>`;
+      return new Option(`--${name} ${placeholder}`, help).hideHelp(!listed.includes(name));
+    }),
     new Option("--key-prefix <text>", "start of the run's unique key prefix").default(
       "/quorlet-bench/",
     ),
@@ -46,11 +55,13 @@ export async function resolveConnection(command: Command): Promise<void> {
   command.setOptionValue("connection", { access: {} } satisfies ConnectionSettings);
   const memberDir = takeMemberDirectory(command);
   if (command.getOptionValue("keyPrefix") === undefined) return;
+
   const typed = new Map<string, string>();
   for (const [name, flag] of cliFlags) {
     const key = new Option(`--${name}`).attributeName();
     const value: unknown = command.getOptionValue(key);
     if (value === undefined) continue;
+
     const problem = valueErrorOf(flag, `${value}`);
     if (problem !== undefined) {
       throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
@@ -62,6 +73,7 @@ export async function resolveConnection(command: Command): Promise<void> {
   if (memberDir !== undefined && typed.has("credentials")) {
     throw new Error("--data-dir cannot be used with --credentials");
   }
+
   const given = withCredentials(typed);
   command.setOptionValue("endpoints", []);
   const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];
@@ -74,6 +86,7 @@ export async function resolveConnection(command: Command): Promise<void> {
     if (unused !== undefined) throw new Error(`--${unused} requires --endpoints`);
     return;
   }
+
   const globals = globalsOf(given, process.env, { isStrict: false });
   const settings = await settingsOf(globals, {
     tool: "quorlet",
@@ -82,6 +95,7 @@ export async function resolveConnection(command: Command): Promise<void> {
   });
   const { endpoints, isSecure, tls, token, credentials, proxy } = settings;
   if (endpoints.length === 0) throw new Error("--endpoints must name at least one member");
+
   const { cacert, cert, key } = globals;
   const hasFiles = memberDir === undefined && tls.cert !== undefined;
   const strict = { "insecure-skip-tls-verify": false, "insecure-transport": false };
@@ -95,6 +109,7 @@ export async function resolveConnection(command: Command): Promise<void> {
     ...(isSet("dial-timeout") && { dialTimeoutMs: settings.dialTimeoutMs }),
     ...(isSet("command-timeout") && { timeoutMs: settings.commandTimeoutMs }),
   };
+
   if (typed.has("credentials") && !typed.has("endpoints")) {
     command.setOptionValue("endpoints", await findReachable(endpoints, access));
   } else if (hasEndpoints) {
@@ -115,12 +130,14 @@ function takeMemberDirectory(command: Command): string | undefined {
     (key) => key !== "dataDir" && command.getOptionValueSource(key) === "cli",
   );
   if (dataDir === undefined || !canConnect || startsCluster) return undefined;
+
   if (!existsSync(join(dataDir, pkiName))) {
     if (!isInUse(dataDir) && !existsSync(join(dataDir, nestedName, "snap"))) return undefined;
     throw new Error(
       `--data-dir ${dataDir} belongs to a member, but has no keys from init or join: connect with --endpoints instead. To measure a new cluster on that disk, add --members 3.`,
     );
   }
+
   command.setOptionValue("dataDir", undefined);
   return dataDir;
 }
@@ -132,6 +149,7 @@ export function redactedCommand(args: readonly string[]): string {
     const previous = secret.exec(args[i - 1] ?? "");
     if (previous && previous[2] === undefined) return "***";
     if (args[i - 1] === "--http-proxy") return withoutLogin(arg);
+
     const text = arg.replace(/(?<=^--http-proxy=).*/s, withoutLogin);
     return text.includes("=") ? text.replace(secret, "$1=***") : text;
   });

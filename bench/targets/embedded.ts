@@ -12,6 +12,7 @@ export async function embeddedTarget(options: TargetOptions): Promise<Target> {
   const { members, memory, dataDir, label } = options;
   const folder = memory ? undefined : tempDir(dataDir);
   const cluster = await Cluster.start({ members, ...(folder ? { dataDir: folder } : {}) });
+
   return {
     name: label ?? "quorlet embedded",
     setup: startedSetup(`Quorlet ${ownVersion()}`, options, "embedded"),

@@ -35,6 +35,7 @@ export async function existingTarget(
     logIn(endpoint, { timeoutMs: requestTimeoutMs, ...access }, credentials);
   const connect = async (endpoint: string) =>
     GrpcConnection.open(endpoint, await logInAt(endpoint));
+
   for (const endpoint of endpoints) {
     using connection = await connect(endpoint);
     await range(connection, keysUnder(scope.prefix)).catch(({ message }: Error) => {
@@ -42,9 +43,11 @@ export async function existingTarget(
       throw new Error(`${endpoint}: cannot read the prefix ${scope.prefix}: ${message}${hint}`);
     });
   }
+
   const monitors = await Promise.all(endpoints.map(connect));
   const [monitor = unreachable("there is an endpoint")] = monitors;
   const setup = await existingSetup(monitor, endpoints, await logInAt(endpoints[0] ?? ""));
+
   const guard = new LoadGuard(
     {
       endpoints,
@@ -61,22 +64,24 @@ export async function existingTarget(
   );
   const metered = { ...scope, meter: newWriteMeter(guard.allowance) };
   for (const note of await guard.start()) console.error(wrap(note).join("\n"));
+
   let announced = "";
   const admit = async (writes: PlannedWrites): Promise<void> => {
     const { footprint, isOpenEnded, warmUpBytes, isAnnounced } = writes;
     const { rejection, available } = await guard.admit(footprint);
     if (rejection !== undefined) throw new Error(`${name}: the run ${rejection}`);
+
     const bytes = footprint.storeBytes;
     const amount = `about ${sizeText(bytes)}`;
-    const planned = isOpenEnded
-      ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
-      : amount;
+    const initialAmount = bytes > 0 ? `${amount}, and then ` : "";
+    const planned = isOpenEnded ? `${initialAmount}as much as its speed allows` : amount;
     if (planned !== announced && !isAnnounced) {
       console.error(wrap(`The run writes ${planned}; ${available}.`).join("\n"));
     }
     if (warmUpBytes) console.error(`Its warm-up writes up to ${sizeText(warmUpBytes)} more.`);
     announced = planned;
   };
+
   const cleanUp = async (): Promise<void> => {
     guard[Symbol.dispose]();
     for (const connection of monitors) connection.close();
@@ -84,14 +89,14 @@ export async function existingTarget(
     // The requests of external clients are not counted.
     if (interrupted.aborted) await delay(500);
     await untilDrained(scope);
+
     let failure: unknown;
     for (const endpoint of endpoints) {
       try {
         using connection = await connect(endpoint);
         const keys = await removeScope(connection, scope);
-        return console.error(
-          `Removed the benchmark's leases and ${keys} keys under ${scope.prefix}`,
-        );
+        console.error(`Removed the benchmark's leases and ${keys} keys under ${scope.prefix}`);
+        return;
       } catch (error) {
         failure = errorMessage(error);
       }
@@ -100,10 +105,14 @@ export async function existingTarget(
       `Cleanup of ${name} failed: ${failure}\nRemove the keys with: quorlet del --prefix ${shellWord(scope.prefix)} --endpoints ${shellWord(endpoints.join())}`,
     );
   };
+
   let cleanup: Promise<void> | undefined;
-  const dispose = (): Promise<void> =>
-    (cleanup ??= cleanUp().finally(() => exitTasks.delete(dispose)));
+  const dispose = (): Promise<void> => {
+    cleanup ??= cleanUp().finally(() => exitTasks.delete(dispose));
+    return cleanup;
+  };
   exitTasks.add(dispose);
+
   console.error(`Using the key prefix ${scope.prefix} on ${endpoints.join()}`);
   return {
     ...cluster,
@@ -113,9 +122,10 @@ export async function existingTarget(
     free: () => guard.free(),
     access: async () => {
       // The first member may be restarting.
-      const { token, credentials } = await endpoints
-        .slice(1)
-        .reduce((login, next) => login.catch(() => logInAt(next)), logInAt(endpoints[0] ?? ""));
+      let login = logInAt(endpoints[0] ?? "");
+      for (const next of endpoints.slice(1)) login = login.catch(() => logInAt(next));
+
+      const { token, credentials } = await login;
       return { ...access, tls: await currentTls(access), scope: metered, token, credentials };
     },
     [Symbol.asyncDispose]: dispose,
@@ -134,9 +144,11 @@ async function removeScope(connection: GrpcConnection, scope: Scope): Promise<nu
     });
     const last = kvs.at(-1);
     if (last === undefined) break;
+
     const batch = { key: all.key, range_end: more ? last.key : all.rangeEnd };
     deleted += (await callMethod(connection, paths.delete, batch)).number("deleted");
   }
+
   await inParallel(Atomics.load(scope.counters, ScopeCounter.leases), 100, (i) =>
     revokeIfPresent(connection, LeaseId(scope.firstLease + BigInt(i))),
   );

@@ -29,16 +29,16 @@ export async function openTarget(options: TargetOptions): Promise<Target> {
     return await existingTarget({ name, endpoints, pids, scope: scopeOf(options) }, connection);
   }
   if (embedded) return await embeddedTarget(options);
-  return await start(
-    { ...quorlet, name: label ?? (transport === "ws" ? "quorlet ws" : "quorlet") },
-    options,
-  );
+
+  const name = label ?? (transport === "ws" ? "quorlet ws" : "quorlet");
+  return await start({ ...quorlet, name }, options);
 }
 
 /** For each variant, the target followed by the one to compare it with, if any. */
 export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
   const { variants, label = quorlet.name } = options;
   if (variants === undefined) return targetAndPeer(options);
+
   return variants.flatMap((variant) =>
     targetAndPeer({ ...options, ...variant, label }).map((open) => async () => {
       const target = await open();
@@ -49,10 +49,12 @@ export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
 
 function targetAndPeer(options: TargetOptions): readonly OpenTarget[] {
   rejectConflicts(options);
+
   const { peer, against = [], againstPids = [], againstLabel = "", connection } = options;
   const first = () => openTarget(options);
   if (peer !== undefined) return [first, peerOf(peer, options)];
   if (against.length === 0) return [first];
+
   const other = { name: againstLabel, endpoints: against, pids: againstPids };
   return [first, () => existingTarget({ ...other, scope: scopeOf(options) }, connection)];
 }
@@ -81,6 +83,7 @@ export function programOf(peer: string): Program | undefined {
   if (kind === "etcd") return requireEtcd(path);
   if (kind === "commit") return buildCommit(path ?? "HEAD");
   if (kind !== "build") return undefined;
+
   const directory = resolve(path ?? "");
   const entry = resolve(directory, ".build/bundle/main.js");
   if (!existsSync(entry)) {
@@ -92,6 +95,7 @@ export function programOf(peer: string): Program | undefined {
 function peerOf(peer: string, options: TargetOptions): OpenTarget {
   const program = programOf(peer);
   if (program !== undefined) return () => start(program, options);
+
   const [, kind, path] = peerSyntax.exec(peer) ?? [];
   switch (kind) {
     case "zookeeper":
@@ -134,6 +138,7 @@ function rejectConflicts(options: TargetOptions): void {
     [`--client ${client}`]: true,
     [`--transport ${transport}`]: true,
   };
+
   const needProcesses = ["--tls", ...Object.keys(conditions)];
   const settings = [...needProcesses, "--auth"];
   const users = ["--auth", "--user", "--peer users"];
@@ -168,6 +173,7 @@ function rejectConflicts(options: TargetOptions): void {
     ],
     ["--client ws", users, "use the built-in generator"],
   ];
+
   for (const [flag, conflicts, reason] of rules) {
     const other = given[flag] && conflicts.find((name) => given[name]);
     if (other) throw new Error(`${other} cannot be used with ${flag}: ${reason}`);

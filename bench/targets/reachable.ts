@@ -1,5 +1,4 @@
-// A credentials directory lists every voter, including those behind NAT that this host cannot
-// reach.
+// A credentials directory lists every voter, even those behind NAT that this host cannot reach.
 import { errorMessage } from "../../src/base/builtins.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { wrap } from "../report/table.ts";

@@ -5,11 +5,11 @@ import { metricsPage } from "../measure/counters.ts";
 import type { ClusterOptions } from "../options.ts";
 
 export interface Setup {
-  /** For example "Quorlet 0.3.0" or "etcd 3.5.30". */
+  /** The server and its version, such as "Quorlet 0.3.0" or "etcd 3.5.30". */
   readonly version: string;
   readonly topology: string;
   readonly settings: string;
-  /** Of an existing cluster. */
+  /** The ID is recorded only for an existing cluster. */
   readonly clusterId?: string;
   /** An existing cluster reports this from Quorlet 0.7.0 on. */
   readonly isInMemory?: true;
@@ -21,7 +21,7 @@ export const counted = (count: number, noun: string): string =>
 export const setupText = ({ version, topology, settings }: Setup): string =>
   `${version}; ${topology}; ${settings}`;
 
-/** A user without permissions may not learn the cluster's ID, so that is no criterion. */
+/** This cannot rely on `clusterId`, which a user without permissions may be unable to read. */
 export const isExistingCluster = ({ topology }: Setup): boolean => topology.startsWith("existing");
 
 export function startedSetup(
@@ -38,18 +38,20 @@ export function startedSetup(
     "pipeline over MessagePorts": "as threads with MessagePorts, without client connections",
     "pipeline over WebSockets": "as threads with WebSockets, without client connections",
   }[form];
+
   const settings = [
     memory ? "in memory" : "on disk with fsync",
     ...securityOf(tls, auth ? "authentication" : undefined),
-    ...(rtt ? [`${rtt} ms between members`] : []),
-    ...(syncDelay ? [`${syncDelay} ms added to each sync`] : []),
-    ...(cpuLimit ? [`${counted(cpuLimit, "core")} per member`] : []),
-    ...(options.memoryLimit ? [`${options.memoryLimit} MiB per member`] : []),
-    ...(uncached ? ["stores not in the page cache"] : []),
-    ...(readIops ? [`${readIops} disk reads per second`] : []),
-    ...(readMbps ? [`disk reads of ${readMbps} MB per second`] : []),
-    ...(options.writeMbps ? [`disk writes of ${options.writeMbps} MB per second`] : []),
   ];
+  if (rtt) settings.push(`${rtt} ms between members`);
+  if (syncDelay) settings.push(`${syncDelay} ms added to each sync`);
+  if (cpuLimit) settings.push(`${counted(cpuLimit, "core")} per member`);
+  if (options.memoryLimit) settings.push(`${options.memoryLimit} MiB per member`);
+  if (uncached) settings.push("stores not in the page cache");
+  if (readIops) settings.push(`${readIops} disk reads per second`);
+  if (readMbps) settings.push(`disk reads of ${readMbps} MB per second`);
+  if (options.writeMbps) settings.push(`disk writes of ${options.writeMbps} MB per second`);
+
   return {
     version,
     topology: `${counted(members, "member")} ${topology}`,
@@ -67,12 +69,14 @@ export async function existingSetup(
   const [status, list] = await Promise.all(
     [paths.status, paths.members].map((path) => callMethod(connection, path).catch(() => {})),
   );
+
   const members = list ? counted(list.parts("members").length, "member") : "unknown members";
   const [first = ""] = endpoints;
   const usesTls = addressOf(first, access).url.protocol === "https:";
   const fallback = status ? `etcd API ${status.text("version")}` : "unknown";
   const clusterId = (status ?? list)?.part("header")?.id("cluster_id").toString(16);
   const page = (await metricsPage(first, access)) ?? "";
+
   return {
     version: versionIn(page) ?? fallback,
     topology: `existing cluster of ${members}, ${counted(endpoints.length, "endpoint")}`,
@@ -101,6 +105,7 @@ async function authenticationOf(
 ): Promise<string | undefined> {
   if (token) return "authentication";
   if (tls?.cert === undefined) return undefined;
+
   const hasUsers = await callMethod(connection, "/etcdserverpb.Auth/AuthStatus").then(
     (status) => status.flag("enabled"),
     ({ message }: Error) => message.includes("permission denied"),

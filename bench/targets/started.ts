@@ -32,13 +32,17 @@ export async function startTarget(
 ): Promise<StartedTarget> {
   const { members, transport, memory, dataDir, tls, serverFlags = [] } = options;
   const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
+  const allFlags = [...flags, ...serverFlags, ...quotaFlags(program)];
+  if (memory) allFlags.push("--memory");
   const isProfiled = options.explain === true && program.kind === "quorlet";
+
   const hardware = new Hardware(program, options);
   let cluster: ProcessCluster | undefined;
   const close = async (): Promise<void> => {
     await cluster?.[Symbol.asyncDispose]();
     await hardware[Symbol.asyncDispose]();
   };
+
   try {
     const startMs = performance.now();
     cluster = await ProcessCluster.start({
@@ -46,18 +50,20 @@ export async function startTarget(
       members,
       parentDir: dataDir,
       threads: transport !== "ws",
-      flags: [...flags, ...serverFlags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
+      flags: allFlags,
       ...(tls && { scheme: "https", peerScheme: "https" }),
       ...(isProfiled && { agent: profilerAgent }),
       ...hardware.clusterOptions,
     });
     const { name, endpoint, pids, folder } = cluster;
     const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
+
     const endpoints = await leaderFirst(cluster.endpoints, access);
     const isEtcd = program.kind === "etcd";
     const version = (isEtcd ? undefined : await versionAt(endpoint, access)) ?? program.name;
     const credentials = options.auth ? await enableAuth(endpoint, access) : undefined;
     await hardware.onReady(cluster);
+
     return {
       name,
       cluster,
@@ -81,10 +87,7 @@ export async function startTarget(
   }
 }
 
-/**
- * Connections are assigned in this order, so the election does not decide how many reach the
- * leader.
- */
+/** Connections are assigned in this order, so the leader's share is the same after any election. */
 export async function leaderFirst(
   endpoints: readonly string[],
   access: Access,
@@ -104,6 +107,7 @@ function tlsSettings(): { flags: readonly string[]; access: Access } {
   const keyFile = join(folder, "key.pem");
   writeFileSync(certFile, cert);
   writeFileSync(keyFile, key);
+
   return {
     flags: [
       `--cert-file=${certFile}`,

@@ -17,36 +17,37 @@ import { withConnection } from "./advertised.ts";
 import type { Setup } from "./setup.ts";
 
 export interface Target extends AsyncDisposable, Label {
-  /** Its values of the flags that have several. */
+  /** This target's values of the flags that were given as lists. */
   readonly variant?: Variant;
   readonly endpoints: readonly string[];
   readonly setup: Setup;
   readonly scope: Scope;
+
   /** Server processes; empty if unknown. */
   readonly pids: readonly number[];
   /** The block device of the data, if the benchmark started the members; see measure/disk.ts. */
   readonly device?: string | undefined;
-  /**
-   * True if the servers are threads of this process. The generator's CPU time is then subtracted.
-   */
+  /** Whether the servers are threads of this process, whose CPU time includes the generator's. */
   readonly sharesProcess?: boolean;
   /** Time and usage until all members were ready, if the benchmark started them. */
   readonly startup?: ServerUsage & { readonly ms: number };
   /** The command that loads a target without etcd's API; see load/goClient.ts. */
   readonly generator?: readonly string[];
-  /** For an existing cluster: announces the writes, and throws if they exceed its limits. */
+
+  /** Announces the writes to an existing cluster, and throws if they exceed its limits. */
   admit?(writes: PlannedWrites): Promise<void>;
-  /** For an existing cluster: how much the benchmark may still write. */
+  /** Returns how much the benchmark may still write to an existing cluster. */
   free?(): Promise<Footprint>;
-  /** With --uncached: keeps the stores out of the page cache until disposal. */
+  /** Keeps the stores out of the page cache until disposal. Only --uncached provides it. */
   evict?(): Promise<AsyncDisposable & { readonly pid: number }>;
-  /** With --cpu-limit: removes the limit until disposal. */
+  /** Removes the limit of --cpu-limit until disposal. */
   liftCpuLimit?(): Disposable;
+
   /** Logs in if the cluster has users. Each run calls it, because tokens expire. */
   access(): Promise<Access>;
-  /** The same for a user with the role root, if the load runs as another one. */
+  /** Logs in as a user with the role root, if the load runs as another user. */
   adminAccess?(): Promise<Access>;
-  /** With --explain, for Quorlet members that the benchmark started. */
+  /** With --explain, the Quorlet members that the benchmark started have a profiler. */
   readonly profiler?: Profiler;
   /** Connects through message ports, if the cluster runs in this process. */
   embedded?(): Caller;
@@ -61,17 +62,17 @@ export async function connectTo(target: Target, count: number): Promise<Connecti
   const open = (i: number) => GrpcConnection.open(endpoints[i % endpoints.length] ?? "", access);
   const others = Array.from({ length: count - 1 }, (_, i) => open(i + 1));
   const all = await Promise.all([open(0), ...others]);
+
   const close = (): void => {
     for (const connection of all) connection.close();
   };
   return Object.assign(all, { [Symbol.dispose]: close });
 }
 
-/**
- * The same cluster through its leader alone, at its advertised URL if no endpoint is the leader.
- */
+/** Restricts the target to its leader, at the advertised URL if no endpoint is the leader. */
 export async function leaderOnly(target: Target): Promise<Target> {
   if (target.generator) throw new Error(`${target.name} does not support --target-leader`);
+
   const access = await target.access();
   let advertised: readonly string[] | undefined;
   for (const endpoint of target.endpoints) {
@@ -81,10 +82,12 @@ export async function leaderOnly(target: Target): Promise<Target> {
     if (leader === status.part("header")?.id("member_id")) {
       return { ...target, endpoints: [endpoint] };
     }
+
     const members = (await callMethod(connection, paths.members)).parts("members");
     advertised ??= members.find((one) => one.id("ID") === leader)?.texts("clientURLs");
   }
   if (advertised === undefined) throw new Error(`${target.name} has no leader`);
+
   const urls = advertised;
   const url = await withConnection(target.endpoints, access, (cluster) => leaderUrl(cluster, urls));
   return { ...target, endpoints: [url] };
@@ -104,6 +107,7 @@ async function leaderUrl(cluster: ClusterConnection, urls: readonly string[]): P
       member.close();
     }
   }
+
   const advice = "--target-leader cannot reach the leader; add its address to --endpoints";
   throw new Error([advice, ...reasons].join("\n"));
 }

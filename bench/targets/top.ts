@@ -11,6 +11,7 @@ export async function withTop(target: Target): Promise<Target> {
     args: [quorlet.path, "top", "--write-out=json", `--endpoints=${target.endpoints}`],
   });
   await top.line({ pattern: /"clients":/, timeoutMs: firstReportMsMax });
+
   return {
     ...target,
     [Symbol.asyncDispose]: async () => {

@@ -8,7 +8,7 @@ import { newScope } from "../load/scope.ts";
 import { startedSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
-/** As Debian's `libzookeeper-java` installs them. */
+/** These are the names under which Debian's `libzookeeper-java` installs the libraries. */
 const jars = [
   "zookeeper",
   "zookeeper-jute",
@@ -28,6 +28,7 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
       `no ${missing}: --peer zookeeper needs a checkout, a JDK and libzookeeper-java`,
     );
   }
+
   const classPath = ["-cp", files.join(delimiter)];
   const ports = await freePorts(3 * members);
   const numbers = [...Array(members).keys()];
@@ -46,12 +47,15 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
       "admin.enableServer=false",
       ...numbers.map((n) => `server.${n + 1}=127.0.0.1:${ports[3 * n + 1]}:${ports[3 * n + 2]}`),
     ];
+
     mkdirSync(dataDir);
     writeFileSync(join(dataDir, "myid"), `${i + 1}`);
     writeFileSync(join(dataDir, "zoo.cfg"), settings.join("\n"));
+
     const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
     return new Child({ command: "java", args: [...classPath, main, join(dataDir, "zoo.cfg")] });
   });
+
   const close = async (): Promise<void> => {
     await Promise.all(servers.map((server) => server.stop()));
   };
