@@ -27,6 +27,8 @@ export function startCaddy(port: number, peerPorts: readonly number[]): Child {
   const certFile = write("proxy.crt", cert);
   process.env.NODE_EXTRA_CA_CERTS = certFile;
 
+  const keyFile = write("proxy.key", key);
+  const routes = peerPorts.map((peer) => `reverse_proxy /${peer} 127.0.0.1:${peer}`);
   const config = `{
     admin off
     auto_https off
@@ -36,9 +38,10 @@ export function startCaddy(port: number, peerPorts: readonly number[]): Child {
   }
   https://127.0.0.1:${port} {
     bind 127.0.0.1
-    tls "${certFile}" "${write("proxy.key", key)}"
-    ${peerPorts.map((peer) => `reverse_proxy /${peer} 127.0.0.1:${peer}`).join("\n")}
+    tls "${certFile}" "${keyFile}"
+    ${routes.join("\n")}
   }`;
+
   return new Child({
     command: "caddy",
     args: ["run", "--config", write("Caddyfile", config)],

@@ -43,11 +43,13 @@ export class SecuredCluster implements AsyncDisposable {
     for (const [i, peerPort] of peerPorts.entries()) {
       const [clientPort] = await freePorts(1);
       const tunnel = tunnelUrl(proxyPort, peerPort);
+      const name = `m${i}`;
+      const command = token === undefined ? ["init"] : ["join", token];
       const child = this.#spawn([
-        ...(token === undefined ? ["init"] : ["join", token]),
+        ...command,
         hasTunnels ? `--tunnel=${tunnel}` : "--advertise=127.0.0.1",
-        `--name=m${i}`,
-        `--data-dir=${join(folder, `m${i}`)}`,
+        `--name=${name}`,
+        `--data-dir=${join(folder, name)}`,
         `--client-port=${clientPort}`,
         `--peer-port=${peerPort}`,
       ]);
