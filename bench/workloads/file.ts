@@ -25,6 +25,7 @@ const numberMax = 1_000_000_000;
 export function loadWorkload(nameOrFile: string): Workload {
   const text = builtInWorkloads.get(nameOrFile) ?? readText(nameOrFile);
   if (!isYcsbProperties(text)) return parseWorkload(text, nameOrFile);
+
   const { workload, ignored } = parseYcsbProperties(text, nameOrFile);
   if (ignored.length > 0) {
     console.error(
@@ -47,6 +48,7 @@ function readText(file: string): string {
       `${file}: a workload must be at most ${fileBytesMax} bytes; received ${stats.size}`,
     );
   }
+
   return decodeText(
     namingFile("read", file, () => readFileSync(file)),
     "latin1",
@@ -60,6 +62,7 @@ export function parseWorkload(text: string, file: string): Workload {
   const reject = (problem: string, offset = 0): never => {
     throw new Error(`${file}:${lines.linePos(offset).line}: ${problem}`);
   };
+
   if (error?.code === "MULTIPLE_DOCS") {
     reject('a workload must be one YAML document; remove this "---"', error.pos[0]);
   }
@@ -72,6 +75,7 @@ export function parseWorkload(text: string, file: string): Workload {
       }
     },
   });
+
   const root = new Field({ file, document, lines }, [], document.toJS());
   root.allow(["description", "keys", "operations", "compactEvery"]);
   const keys = root.get("keys").entries().map(keySetOf);
@@ -83,6 +87,7 @@ export function parseWorkload(text: string, file: string): Workload {
   if (operations.every(({ weight }) => weight === 0)) {
     root.get("operations").reject("must include a weight above 0");
   }
+
   return {
     name: basename(file).replace(/\.ya?ml$/, ""),
     description: `${root.get("description", "").value}`,
@@ -97,6 +102,7 @@ function keySetOf(field: Field): KeySetSpec {
   const size = field.get("valueSize", 256);
   const isRange = Array.isArray(size.value) && size.value.length === 2;
   const min = (isRange ? size.get("0") : size).integer(valueBytesMin, valueBytesMax);
+
   return {
     name: field.name,
     count: field.get("count", 10_000).integer(1, keysMax),
@@ -109,12 +115,13 @@ function keySetOf(field: Field): KeySetSpec {
 
 function operationOf(field: Field, keySets: readonly string[]): OperationSpec {
   const common = ["type", "keys", "weight", "p99"];
-  // Reports a misspelled "type", or an operation that is not a mapping, as such.
+  // This reports a misspelled "type", or an operation that is not a mapping, as what it is.
   if (field.get("type").value === undefined) {
     field.allow([...new Set([...common, ...Object.values(operationFields).flat()])]);
   }
   const type = field.get("type").oneOf(Object.keys(operationFields) as OperationType[]);
   field.allow([...common, ...operationFields[type]]);
+
   return {
     name: field.name,
     type,
@@ -201,6 +208,7 @@ class Field {
       if (isNode(pair?.key)) offset = pair.key.range?.[0] ?? offset;
       node = pair?.value;
     }
+
     const line = lines.linePos(offset).line || 1;
     throw new Error(`${file}:${line}: ${this.#path.join(".") || "the workload"} ${problem}`);
   }

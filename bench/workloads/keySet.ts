@@ -1,5 +1,4 @@
-// One generator's share of a key set, with the acknowledged state that responses are checked
-// against.
+// One generator's share of a key set, and the acknowledged state for checking its responses.
 
 import { randomBytes } from "node:crypto";
 import type { LeaseId } from "../../src/base/brand.ts";
@@ -41,7 +40,7 @@ const loadBytesInFlight = 4 << 20;
 
 interface Parts {
   readonly task: Pick<LoadTask, "scope" | "generators">;
-  /** Without it, the set has no watchers. */
+  /** Without a recorder, the set has no watchers. */
   readonly recorder?: Recorder;
 }
 
@@ -56,13 +55,14 @@ export class KeySet {
   count: number;
   /** The latest revision that this set has seen. */
   revision = 0;
+
   readonly #spec: KeySetSpec;
   readonly #meter: WriteMeter | undefined;
   readonly #initialCount: number;
   readonly #random: Prng;
   readonly #latest = latest();
   readonly #value: Buffer;
-  /** Of the last acknowledged write to each permanent key. */
+  /** The revision of the last acknowledged write to each permanent key. */
   readonly #revisions: number[];
   /** Later inserts use these keys, because reads select only keys below the first gap. */
   readonly #failedInserts: number[] = [];
@@ -74,6 +74,7 @@ export class KeySet {
     this.#meter = task.scope.meter;
     this.#random = random;
     this.directory = directory;
+
     this.count = Math.ceil(spec.count / task.generators);
     this.#nextPermanentKey = this.count;
     this.#initialCount = this.count;
@@ -81,6 +82,7 @@ export class KeySet {
     // The first selection takes time in proportion to the keys, so it precedes the measurement.
     if (spec.distribution === "latest") this.#latest(0, this.count);
     this.#value = randomBytes(spec.valueSize[1]);
+
     if (recorder === undefined || spec.watchers === 0) return;
     const row = `watch: ${spec.name}`;
     const record = (ms: number): void => recorder.recordAs(row, ms);
@@ -91,27 +93,31 @@ export class KeySet {
   async prepare(caller: Caller, watchCallers: readonly Caller[]): Promise<void> {
     const all = keysUnder(this.directory);
     const added = { ...all, key: this.key(this.count), prevKv: false };
-    for (let from: Uint8Array | undefined = added.key; this.#meter && from; ) {
+    let pageStart: Uint8Array | undefined = added.key;
+    while (this.#meter && pageStart) {
       const { kvs, more } = await range(caller, {
         ...all,
-        key: from,
+        key: pageStart,
         keysOnly: true,
         limit: loadPageKeys,
       });
       for (const { key } of kvs) chargeDeletion(this.#meter, key, 0);
-      from = more ? kvs.at(-1)?.key : undefined;
+      pageStart = more ? kvs.at(-1)?.key : undefined;
     }
     await callOnce(caller, paths.delete, encodeDeleteRangeRequest(writer, added));
+
     for (let from = 0; from < this.count; from += loadPageKeys) {
       const page = { key: this.key(from), rangeEnd: this.key(from + loadPageKeys), keysOnly: true };
       for (const { key, modRevision } of (await range(caller, page)).kvs) {
         this.observe(Number(asBuffer(key).subarray(-keyDigits).toString()), modRevision);
       }
     }
+
     const width = Math.min(200, Math.ceil(loadBytesInFlight / this.#value.length));
     await inParallel(this.count, width, async (n) => {
       if (this.revisionOf(n) === 0) this.observe(n, await this.#write(caller, n));
     });
+
     this.revision = (await range(caller, { key: this.key(0) })).header.revision;
     await this.watchers?.open(watchCallers, { ...all, prevKv: this.#spec.prevKv });
   }
@@ -127,7 +133,12 @@ export class KeySet {
   }
 
   async insert(caller: Caller): Promise<void> {
-    const n = this.#failedInserts.pop() ?? this.#nextPermanentKey++;
+    let n = this.#failedInserts.pop();
+    if (n === undefined) {
+      n = this.#nextPermanentKey;
+      this.#nextPermanentKey++;
+    }
+
     await this.put(caller, n).catch((error: Error) => {
       this.#failedInserts.push(n);
       throw error;
@@ -146,7 +157,7 @@ export class KeySet {
     return this.#revisions[n] ?? 0;
   }
 
-  /** Its value is valid until the next call. */
+  /** The request's value is valid only until the next call. */
   putRequest(n: number, lease?: LeaseId): PutRequest {
     const [min, max] = this.#spec.valueSize;
     this.#value.writeUInt32BE(n >>> 0);
@@ -193,7 +204,7 @@ export class KeySet {
 
   async #write(caller: Caller, n: number, lease?: LeaseId): Promise<number> {
     const request = encodePutRequest(writer, this.putRequest(n, lease));
-    return wellFormed(decodePutResponse(await callOnce(caller, paths.put, request))).header
-      .revision;
+    const reply = await callOnce(caller, paths.put, request);
+    return wellFormed(decodePutResponse(reply)).header.revision;
   }
 }

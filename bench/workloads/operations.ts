@@ -39,9 +39,9 @@ export const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
 
 /** A simulated client, which runs one operation at a time. */
 export interface WorkloadClient {
-  /** Of the current operation. */
+  /** The caller for the current operation. */
   caller: Caller;
-  /** Granted only if the workload has `keep-alive` or `lock`. */
+  /** The client's lease, which is granted only if the workload has `keep-alive` or `lock`. */
   session: LeaseId;
   keepAlive?: KeepAlive | undefined;
 }
@@ -56,15 +56,17 @@ interface Context {
 export type Operation = (client: WorkloadClient) => Promise<void>;
 
 export const operations: Readonly<Record<OperationType, (context: Context) => Operation>> = {
-  get: (context) => (client) => read(client.caller, context, context.set.pick(), 1),
-  put:
-    ({ set }) =>
-    (client) =>
-      set.put(client.caller, set.pick()),
-  insert:
-    ({ set }) =>
-    (client) =>
-      set.insert(client.caller),
+  get(context) {
+    return ({ caller }) => read(caller, context, context.set.pick(), 1);
+  },
+
+  put({ set }) {
+    return ({ caller }) => set.put(caller, set.pick());
+  },
+
+  insert({ set }) {
+    return ({ caller }) => set.insert(caller);
+  },
 
   scan(context) {
     const { set, spec, random } = context;
@@ -77,16 +79,20 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
       const known = set.count;
       let page = await range(caller, all);
       const { count, header } = page;
+
       let received = 0;
       for (;;) {
         for (const kv of page.kvs) {
-          if (received++ < known) set.check(received - 1, kv);
+          if (received < known) set.check(received, kv);
+          received++;
         }
+
         const last = page.kvs.at(-1);
         if (!page.more || last === undefined || received > count) break;
         const key = Buffer.concat([last.key, Buffer.of(0)]);
         page = await range(caller, { ...all, key, revision: header.revision });
       }
+
       verify(received === count && received >= known, "a list is incomplete");
     };
   },
@@ -158,9 +164,10 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
 
 async function writeWithLock({ caller, session }: WorkloadClient, set: KeySet): Promise<void> {
   const n = set.pick();
-  // Outside the set's directory, so that lists and watchers do not see the lock keys.
+  // The lock is outside the set's directory, so that lists and watchers do not see its keys.
   const name = `${set.directory.slice(0, -1)}-locks/${n}`;
   const acquired = await callMethod(caller, paths.lock, { name, lease: session });
+
   try {
     verify(!set.locked.has(n), "two clients hold the same lock");
     set.locked.add(n);
@@ -199,6 +206,7 @@ async function read(
   const acknowledged = set.revisionOf(n);
   const scan = spec.type === "scan" && { rangeEnd: set.key(end) };
   const { kvs, header } = await range(caller, { key: set.key(n), serializable, ...scan });
+
   for (let i = n; i < end; i++) {
     // A serializable read may come from a member that has not yet applied the key.
     if (serializable && header.revision < set.revisionOf(i)) return;
@@ -213,6 +221,7 @@ async function swap(caller: Caller, set: KeySet, n: number, lease?: LeaseId): Pr
   const expected = set.revisionOf(n);
   const reply = await callOnce(caller, paths.txn, encodeSwap(set.putRequest(n, lease), expected));
   const { succeeded, header, responses } = wellFormed(decodeTxnResponse(reply));
+
   if (succeeded) {
     const latest = set.revisionOf(n);
     verify(
@@ -239,15 +248,18 @@ export const encodeSwap = (put: PutRequest, modRevision: number): Uint8Array =>
 function sharedLeases(scope: Scope, ttlMs: number): (caller: Caller) => Promise<LeaseId> {
   const reuseMs = Math.min(leaseReuse.msMax, ttlMs / 20);
   let current: { lease: Promise<LeaseId>; untilMs: number; keys: number } | undefined;
+
   return (caller) => {
     const nowMs = performance.now();
-    if (!current || nowMs > current.untilMs || ++current.keys > leaseReuse.keysMax) {
+    if (!current || nowMs > current.untilMs || current.keys >= leaseReuse.keysMax) {
       const lease = grantLease(caller, scope, Math.ceil((ttlMs + reuseMs) / 1000));
-      current = { lease, untilMs: nowMs + reuseMs, keys: 1 };
+      current = { lease, untilMs: nowMs + reuseMs, keys: 0 };
       lease.catch(() => {
         if (current?.lease === lease) current = undefined;
       });
     }
+
+    current.keys++;
     return current.lease;
   };
 }

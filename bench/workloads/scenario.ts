@@ -31,12 +31,15 @@ export class WorkloadScenario implements Scenario {
     const random = new Prng(seed);
     this.#workload = workload;
     this.#parts = parts;
-    // Separate from the keys, whose order depends on timing: every server gets the same operations.
+
+    // The order in which keys are drawn depends on timing. Operations have their own random
+    // numbers, so that every server gets the same ones.
     const order = new Prng(random.bits32());
     for (const spec of workload.keys) {
       const directory = `${scope.prefix}${workload.name}/${spec.name}/${generator}/`;
       this.#sets.set(spec.name, new KeySet(spec, directory, random, parts));
     }
+
     const mix = workload.operations.map((spec) => {
       const set = this.#sets.get(spec.keys) ?? unreachable("the key set was validated");
       return { ...spec, run: operations[spec.type]({ spec, set, scope, random }) };
@@ -47,6 +50,7 @@ export class WorkloadScenario implements Scenario {
   async prepare(callers: readonly Caller[]): Promise<void> {
     const first = callers[0] ?? unreachable("there is a client");
     for (const set of this.#sets.values()) await set.prepare(first, callers);
+
     const needsSession = this.#workload.operations.some(
       ({ type }) => type === "lock" || type === "keep-alive",
     );
@@ -64,6 +68,7 @@ export class WorkloadScenario implements Scenario {
     const { name, run } = this.#choose();
     const state = this.#clients[client] ?? unreachable("the client was prepared");
     state.caller = caller;
+
     run(state).then(
       () => {
         this.#parts.recorder.recordAs(name, performance.now() - dueMs);
@@ -88,10 +93,14 @@ export class WorkloadScenario implements Scenario {
     const { task, recorder } = this.#parts;
     const { compactEvery } = this.#workload;
     if (compactEvery === 0 || !task.scope.mayCompact || task.generator > 0) return;
-    if (++this.#checkpoint.operationsSince * task.generators < compactEvery) return;
+
+    this.#checkpoint.operationsSince++;
+    if (this.#checkpoint.operationsSince * task.generators < compactEvery) return;
+
     const { revision, atMs } = this.#checkpoint;
     const nowMs = performance.now();
     if (nowMs - atMs < historyMsMin) return;
+
     this.#setCheckpoint();
     const request = encodeCompactionRequest(writer, { revision, physical: false });
     this.#compaction = callOnce(caller, paths.compact, request).then(

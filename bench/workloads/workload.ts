@@ -29,7 +29,7 @@ export const operationFields = {
 
 export type OperationType = keyof typeof operationFields;
 
-/** They add nothing to the log. */
+/** These operations add nothing to the log. */
 export const readOnlyTypes: readonly OperationType[] = ["get", "scan", "list", "keep-alive"];
 
 export interface KeySetSpec {
@@ -58,7 +58,7 @@ export interface Workload {
   readonly description: string;
   readonly keys: readonly KeySetSpec[];
   readonly operations: readonly OperationSpec[];
-  /** Operations between compactions; 0: never. */
+  /** The number of operations between compactions, or 0 for no compaction. */
   readonly compactEvery: number;
 }
 
@@ -72,6 +72,7 @@ export function weightedChoice<Item extends { readonly weight: number }>(
     totalWeight += item.weight;
     return { item, upTo: totalWeight };
   });
+
   return () => {
     const point = (random.bits32() / 2 ** 32) * totalWeight;
     return mix.find(({ upTo }) => point < upTo)?.item ?? unreachable("a weight");

@@ -40,12 +40,14 @@ export function parseYcsbProperties(
   oneOf("fieldlengthdistribution", ["constant"]);
   oneOf("scanlengthdistribution", ["uniform"]);
   oneOf("minscanlength", ["1"]);
+
   const count = integer("recordcount", undefined, keysMax);
   const fields = integer("fieldcount", 10, valueBytesMax);
   const fieldBytes = integer("fieldlength", 100, Math.floor(valueBytesMax / fields));
   const bytes = Math.max(valueBytesMin, fields * fieldBytes);
   const distribution = oneOf("requestdistribution", distributions);
   const limit = integer("maxscanlength", 1_000, keysMax);
+
   const common = {
     keys: "records",
     serializable: false,
@@ -60,6 +62,7 @@ export function parseYcsbProperties(
     return weight > 0 ? [{ name, type, weight, ...common }] : [];
   });
   if (operations.length === 0) throw new Error(`${file}: one proportion must be above 0`);
+
   const valueSize = [bytes, bytes] as const;
   const keys = [{ name: "records", count, valueSize, distribution, watchers: 0, prevKv: false }];
   return {

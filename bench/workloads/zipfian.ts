@@ -19,7 +19,10 @@ export function latest(): Distribution {
   let summed = 0;
   let zeta = 0;
   return (uniform, count) => {
-    while (summed < count) zeta += (++summed) ** -theta;
+    while (summed < count) {
+      summed++;
+      zeta += summed ** -theta;
+    }
     return count - 1 - rankOf(uniform, count, zeta);
   };
 }
