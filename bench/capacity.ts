@@ -33,11 +33,13 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
         round: 0,
         options: { ...options, warmupTime: 0, ...changes },
       });
+
     // A closed loop warms up the servers and gives a first estimate.
     const estimate = await run({ duration: warmupTime || duration });
     interrupted.throwIfAborted();
     const [error] = Object.keys(estimate.errors);
     if (error !== undefined) throw new Error(`${target.name}: error while warming up: ${error}`);
+
     await searchRate(estimate.perSec / 4, steps, async (rate) => {
       const clients = sizeClients(rate, p99, options.clients);
       const result = await run({ rate, clients });
@@ -63,7 +65,11 @@ export async function searchRate(
   for (let step = 0; step < steps && failed > passed * capacityResolution; step++) {
     const rate = Math.max(rateMin, Math.round(Number(next.toPrecision(3))));
     if (rate === passed || rate === failed) return;
-    if ((await passes(rate)) || (failed === Infinity && (await passes(rate)))) passed = rate;
+
+    let hasPassed = await passes(rate);
+    if (!hasPassed && failed === Infinity) hasPassed = await passes(rate);
+
+    if (hasPassed) passed = rate;
     else failed = rate;
     next = failed === Infinity ? 2 * passed : (passed + failed) / 2;
   }
@@ -78,6 +84,7 @@ export function outcomeOf(
   if (result.stopped !== undefined) {
     return result.stopped === interruptedReason ? "interrupted" : "errors";
   }
+
   const hasErrors = Object.keys(errors).length > 0;
   // A rare operation may not occur at a low rate, which is no reason to lower the rate further.
   const workload = limits.workload && {
@@ -88,9 +95,11 @@ export function outcomeOf(
   };
   const isSlow = latencyViolations(result, { ...limits, ...(workload && { workload }) }).length > 0;
   if (hasErrors && (!isSlow || result.done === 0)) return "errors";
+
   // A backlog stays within a generous latency target until a short run ends.
   const keptUp = perSec >= achievedShareMin * rate;
   if (!isSlow && keptUp) return "met";
+
   if (load.reachedStreamLimit) return "stream limit";
   if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2) {
     return "generator limit";

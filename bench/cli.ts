@@ -90,6 +90,7 @@ const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For 
 
 const mainGroup = "Main commands:";
 const mainRequests: readonly LoadKind[] = ["put", "range", "watch"];
+
 type RequestKind = keyof typeof requestCommands;
 const keyFlags = "key-size val-size key-space sequential seed";
 const readFlags = `${keyFlags} serializable consistency prefix limit`;
@@ -106,22 +107,23 @@ const requestEffects: Readonly<Record<RequestKind, string>> = {
   "watch-latency": watchFlags,
   "lease-keepalive": "",
 };
+
 const pipelineEffects =
   "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max time-limit json verbose report out label";
+
 const bareApplyNotice =
   "Omits the store and responses; see `quorlet bench apply --store lmdb --wanted`.";
-/**
- * A warm server can complete the default total in less than a second, which is too short to trust.
- */
+/** A warm server can complete the default total in under a second, which is too short to trust. */
 const warmRunMs = 3_000;
 
 /** @param args the arguments after `bench`. */
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
-  // Applies to threads started later, as in `quorlet dev`.
+  // As in `quorlet dev`, the tuning applies to the threads that start later.
   tuneThreads();
   keepFreedMemory();
   // `check` handles signals itself, and must not exit before it has deleted its keys.
   using _ = args[0] === "check" ? undefined : handleInterrupts();
+
   try {
     const program = benchCommand(redactedCommand(args));
     const [first = "--help"] = args;
@@ -149,6 +151,7 @@ function printMainCommands(program: Command): void {
   const visibleCommands = () => program.commands.filter(isMain);
   const others = program.commands.flatMap((command) => (isMain(command) ? [] : command.name()));
   const lines = wrap(others.join(", "), columnsMax - 2);
+
   program
     .configureHelp({ ...program.configureHelp(), visibleCommands })
     .addHelpText("after", ["\nSpecialized commands:", ...lines].join("\n  "))
@@ -161,6 +164,7 @@ export function benchCommand(commandLine: string): Command {
     .helpCommand(false)
     .option("--help-all", "also describe the specialized commands")
     .configureHelp({ subcommandTerm: (command) => command.name() });
+
   const add = <Options extends ApplyOptions | PipelineOptions>(
     name: string,
     description: string,
@@ -169,11 +173,13 @@ export function benchCommand(commandLine: string): Command {
   ): Command => {
     const command = program.command(name).description(description);
     for (const flag of flags) command.addOption(flag);
+
     return command.action(() => {
       takeLists(command);
       adjustToComparison(command);
       planAddedRounds(command);
       if (command.getOptionValue("explain")) prepareForProfiling();
+
       const options = command.opts<Options>();
       return reportResults({ name, commandLine }, options, async (onResult) => {
         await checkMachine(command);
@@ -181,6 +187,7 @@ export function benchCommand(commandLine: string): Command {
       });
     });
   };
+
   const runLoad =
     (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
       const isDefault = (name: string): boolean => command.getOptionValueSource(name) !== "cli";
@@ -190,6 +197,7 @@ export function benchCommand(commandLine: string): Command {
         .map((load) => withWarmUp(fitDefaults(kind, load, isDefault), command));
       await measurePoints(kind, options, loads, onResult);
     };
+
   const workload = workloadFlag("").default(loadWorkload("ycsb-a"), "ycsb-a");
   const onlyRows = new Option("--only <text>", "run only the rows whose name contains this text");
 
@@ -200,6 +208,7 @@ export function benchCommand(commandLine: string): Command {
     layerFlags(),
     (options: LayerOptions, onResult) => runLayers(options, onResult),
   );
+
   const apply = add(
     "apply",
     "measure the state machine and the store, without network or log",
@@ -219,6 +228,7 @@ export function benchCommand(commandLine: string): Command {
     ["key-space", "with --new-keys", ({ newKeys }) => newKeys],
     ["data-dir", "without --store lmdb", ({ store }) => store !== "lmdb"],
   ]);
+
   add(
     "headline",
     "measure a standard set of loads in about five minutes",
@@ -236,12 +246,14 @@ export function benchCommand(commandLine: string): Command {
     ],
     (options: SuiteOptions, onResult) => runHeadline(withDefaults(options), onResult),
   );
+
   add(
     "run",
     "run a workload and report latency per operation",
     [workload, ...describeDefaults(withLists(timedFlags({ duration: "30s" })))],
     runLoad("run"),
   );
+
   add(
     "capacity",
     "find the highest throughput that meets a latency target",
@@ -261,6 +273,7 @@ export function benchCommand(commandLine: string): Command {
     (options: CapacityOptions, onResult, command) =>
       runCapacity(withWarmUp(withDefaults(options), command), onResult),
   );
+
   addFailover(program, commandLine);
   addConditions(program, commandLine);
   addCompare(program);
@@ -307,7 +320,8 @@ export function benchCommand(commandLine: string): Command {
       "except on the rows of first calls and cost",
     ),
   );
-  for (const addCommands of [
+
+  const experiments = [
     addInterference,
     addCatchUp,
     addBackup,
@@ -315,9 +329,9 @@ export function benchCommand(commandLine: string): Command {
     addScale,
     addKeys,
     addRestart,
-  ]) {
-    addCommands(experimentsOf(program, commandLine));
-  }
+  ];
+  for (const addCommands of experiments) addCommands(experimentsOf(program, commandLine));
+
   const pipeline = add(
     "pipeline",
     "measure replication and storage without client connections",
@@ -333,6 +347,7 @@ export function benchCommand(commandLine: string): Command {
       ({ peer }) => peer && !isBuild(peer),
     ],
   ]);
+
   program
     .command("check")
     .description("same as `quorlet check`")
@@ -340,6 +355,7 @@ export function benchCommand(commandLine: string): Command {
     .allowUnknownOption()
     .argument("[args...]")
     .action((args: string[]) => runInProcess({ tool: "quorlet", args: ["check", ...args] }));
+
   program.hook("preAction", (_, command) => resolveConnection(command));
   program.commands.forEach(addSharedRules);
   return program;
@@ -360,10 +376,11 @@ const layerFlags = (): readonly Option[] =>
     ...only(outputFlags(), "json verbose report out"),
   ].map((flag) => flag.helpGroup("Options:"));
 
-/** It has always accepted most flags of `put`. */
+/** For compatibility, `pipeline` accepts most flags of `put`. */
 function pipelineFlags(): readonly Option[] {
   const omitted = ["tls", "auth", "start-at", ...conditionFlags().map((flag) => flag.name())];
   const flags = allFlags("put").filter((flag) => !omitted.includes(flag.name()));
+
   for (const flag of only(flags, "transport")) {
     flag.description = "connect the members' threads by MessagePorts (port) or WebSockets (ws)";
   }
@@ -372,7 +389,7 @@ function pipelineFlags(): readonly Option[] {
   return withLists(flags);
 }
 
-/** The members of an existing cluster may be what keeps this machine busy. */
+/** Warns if the machine is busy, unless the members of an existing cluster may be the cause. */
 async function checkMachine(command: Command): Promise<void> {
   const options = command.opts<BenchOptions>();
   const isLong =
@@ -380,7 +397,11 @@ async function checkMachine(command: Command): Promise<void> {
     options.variants ||
     options.loadVariants ||
     ["headline", "suite", "capacity", "run", "layers"].includes(command.name());
-  if (!isLong || usesExisting(options) || !(await warnIfBusy())) return;
+  if (!isLong || usesExisting(options)) return;
+
+  const isBusy = await warnIfBusy();
+  if (!isBusy) return;
+
   // A repeated run would be disturbed as well.
   if (command.getOptionValueSource("repeatsMax") === "default") {
     command.setOptionValue("repeatsMax", 0);
@@ -393,23 +414,23 @@ function adjustToComparison(command: Command): void {
   const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
   const isComparison = peer || against || variants || loadVariants || command.name() === "layers";
   if (!isComparison && isDefault("rounds")) command.setOptionValue("rounds", 1);
+
   if (loadVariants && command.getOptionValue("startAt")) {
     throw new Error("--start-at cannot be used with a list of values: each value has its own runs");
   }
+
   // These servers run each member as a process.
   if (/^(etcd|zookeeper)/.test(peer ?? "") && !endpoints?.length && isDefault("transport")) {
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
   }
 }
 
-/**
- * Keeps the time limit only if it applies. Further rounds would add to the writes to an existing
- * cluster.
- */
+/** Keeps the time limit only if it applies. More rounds would write more to existing clusters. */
 function planAddedRounds(command: Command): void {
   const options = command.opts<BenchOptions>();
   const { lossMax, peer, timeLimit } = options;
   if (timeLimit === undefined) return;
+
   const hasRounds = command.getOptionValueSource("rounds") === "cli";
   if (lossMax && peer && !hasRounds && !usesExisting(options)) {
     const hasProcessPerRun = ["apply", "pipeline"].includes(command.name());
@@ -442,10 +463,12 @@ function fitToListOfRates(
 function withWarmUp<Options extends BenchOptions>(options: Options, command: Command): Options {
   const isGiven = (name: string): boolean => command.getOptionValueSource(name) === "cli";
   if (isGiven("warmup") || isGiven("warmupTime")) return options;
+
   const { client, clients, peer, total, rate, duration } = options;
   const autoWarmup = isGiven("total") ? { givenTotal: total } : {};
   // These generators start anew for each run, and need the counted warm-up for themselves.
   if (client === "go" || peer?.startsWith("zookeeper")) return { ...options, autoWarmup };
+
   const isTimed =
     !isGiven("total") && duration === undefined && rate === 0 && !usesExisting(options);
   const totalMin = Math.min(total, operationsPerClientMin * clients);
@@ -472,9 +495,11 @@ function describeDefaults(flags: readonly Option[]): readonly Option[] {
 }
 
 function allFlags(kind: LoadKind): readonly Option[] {
+  const flags = [...loadFlags(kind)];
+  if (kind !== "run") flags.push(...requestFlags());
+
   return [
-    ...loadFlags(kind),
-    ...(kind === "run" ? [] : requestFlags()),
+    ...flags,
     ...thresholdFlags(),
     ...existingClusterFlags(),
     ...clusterFlags(),
@@ -508,14 +533,14 @@ function withDefaults<Options extends BenchOptions>(options: Options): Options {
 function addWorkloads(program: Command): void {
   const names = [...builtInWorkloads.keys()];
   const line = (name: string) => `${name.padEnd(13)}${loadWorkload(name).description}\n`;
+
   program
     .command("workloads")
     .description("list the built-in workloads, or print one as YAML")
     .addArgument(new Argument("[name]", "workload to print").choices(names))
-    .action(
-      (name = "") =>
-        void process.stdout.write(builtInWorkloads.get(name) ?? names.map(line).join("")),
-    );
+    .action((name = "") => {
+      process.stdout.write(builtInWorkloads.get(name) ?? names.map(line).join(""));
+    });
 }
 
 function jsonOf({ first: after, second: before, ...row }: RowComparison): string {
@@ -534,15 +559,18 @@ function addCompare(program: Command): void {
       const { report, json, p99, minRate, lossMax } = options;
       const results = sidesOfFiles(first, second, (text) => console.error(wrap(text).join("\n")));
       if (report !== undefined) checkWritable("--report", report);
+
       const details = [...explanationTables(results), ...summaryTables(results)].flatMap(textTable);
       const answer = answerLines(answerOf(results, options));
       const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
       const text = showsAnswerOnly(options) ? answer : [...details, "", ...answer];
+
       if (json && mixesRateDefinitions(results)) console.error(wrap(mixedRatesWarning).join("\n"));
       console.log((json ? rows.map(jsonOf) : text).join("\n"));
       if (report !== undefined) writeOutput(report, htmlReport(results, options));
       if (p99 || minRate || lossMax) failIfViolated(results, options);
     });
+
   for (const flag of resultFlags("loss-max")) compare.addOption(flag);
 }
 
@@ -557,6 +585,7 @@ function addResultCommands(program: Command, commandLine: string): void {
       return reportResults(invocation, options, async (onResult) => onResult(merged));
     });
   for (const flag of resultFlags("out")) merge.addOption(flag);
+
   program
     .command("draw <files...>")
     .description("create an HTML report or a chart from result files")

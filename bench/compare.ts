@@ -19,12 +19,12 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   );
 
   const isLayers = files.flat(2).every(({ section }) => section === "layers");
-  const [a = [], b = []] = files.map((sides) =>
+  const [sidesBefore = [], sidesAfter = []] = files.map((sides) =>
     sides.filter((side) => isLayers || serverOf(side) === serverOf(sides[0] ?? [])),
   );
 
   const textOf = ([run]: Side): string | undefined => (isLayers ? run?.name : run?.varied?.text);
-  const all = b.flatMap((after) => a.map((before): Pair => [after, before]));
+  const all = sidesAfter.flatMap((after) => sidesBefore.map((before): Pair => [after, before]));
   const same = all.filter(([after, before]) => textOf(after) === textOf(before));
   // A single cluster is compared with the value of a list that resembles it most.
   const closest = all.toSorted((x, y) => differencesOf(...x).length - differencesOf(...y).length);
@@ -35,8 +35,10 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
     [...x, ...y].filter(({ row }) => rowsOf(x).includes(row) && rowsOf(y).includes(row)),
   );
   if (compared.length === 0) {
+    const rowsBefore = rowsOf(sidesBefore.flat()).join("; ");
+    const rowsAfter = rowsOf(sidesAfter.flat()).join("; ");
     throw new Error(
-      `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a.flat()).join("; ")}\n${second}: ${rowsOf(b.flat()).join("; ")}`,
+      `the files have no row in common, because their settings differ\n${first}: ${rowsBefore}\n${second}: ${rowsAfter}`,
     );
   }
 
@@ -49,7 +51,7 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   }
 
   const candidates = [
-    [a, b].map(([side = []]) => serverOf(side)),
+    [sidesBefore, sidesAfter].map(([side = []]) => serverOf(side)),
     [basename(first), basename(second)],
     [first, second],
   ];
@@ -68,8 +70,9 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
 }
 
 /**
- * Rows with sized clients do not name them, but a single rate has 100, as lists had up to 0.11.0.
- * Such runs get the same names if `all` has their load with sized clients.
+ * A row omits the number of clients if that was sized to the rate. The row of a single rate names
+ * its 100 clients, as did those of a list of rates up to 0.11.0. This removes the number from such
+ * rows if `all` has the same load with sized clients, so that they can be compared.
  */
 export function matchRows(runs: Side, all = runs): Side {
   const omitRate = (row: string): string => row.replace(/\d+\/s$/, "/s");
@@ -94,13 +97,18 @@ export function readRecords<Item>(
 ): readonly Item[] {
   const bytes = namingFile("read", file, () => readFileSync(file));
   const text = decodeText(bytes, "latin1");
+
   const results = [...text.matchAll(valuePattern)].flatMap(({ 0: json, index }) => {
-    if (!/^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json)) return [];
+    const looksLikeJson = /^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json);
+    if (!looksLikeJson) return [];
+
     const values = [parsed(json)].flat();
     if (values.every(isItem)) return values;
+
     const line = text.slice(0, index).split("\n").length;
     throw new Error(`${file}:${line} is not a result written by --json`);
   });
+
   if (results.length > 0) return results;
   throw new Error(`${file} contains no result written by --json or --out`);
 }
@@ -117,9 +125,11 @@ function parsed(line: string): unknown {
 
 export function isResult(value: unknown): value is BenchResult {
   if (typeof value !== "object" || value === null) return false;
+
   const { name, row, perSec, latencyMs, buckets, warnings }: Partial<BenchResult> = value;
   const named = typeof name === "string" && typeof row === "string";
   const measured = typeof perSec === "number" && typeof latencyMs === "object";
+
   const { errors, timeline, options, machine }: Partial<BenchResult> = value;
   if (!errors || !Array.isArray(timeline?.counts) || !options || !machine) return false;
   return named && measured && Array.isArray(buckets) && Array.isArray(warnings);

@@ -11,6 +11,7 @@ export function benchCompletions(program: Command, words: readonly string[]): re
   const [first = "", ...rest] = words;
   const named = rest.length > 0 && program.commands.find((one) => one.name() === first);
   if (named) return benchCompletions(named, rest);
+
   const flags = program.options.filter(({ hidden }) => !hidden).map(flagOf);
   const commands = program.commands.map((one) => `${one.name()}\t${one.description()}`);
   return (

@@ -9,7 +9,7 @@ import { Session } from "./session.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
 const rates = [100, 1_000];
-/** Half puts and half gets. It has few keys, because writing them would warm up the servers. */
+/** This load is half puts and half gets. Writing more keys would warm up the servers. */
 const lowRate = {
   rate: 100,
   reads: 1,
@@ -33,6 +33,7 @@ export async function measureCost(
   const settings = { transport: "ws", tls: true, auth: true, client: "node", rounds: 1 } as const;
   const options = { ...base, ...settings, label };
   const report: OnResult = (result) => onResult({ ...result, section: "cost" });
+
   await using session = new Session(options);
   const targets = await session.targets();
   for (const { name, setup, startup } of targets) {

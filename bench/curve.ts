@@ -19,7 +19,7 @@ export interface Point extends RowMedians {
 }
 
 export interface Curve {
-  /** Without the settings that vary. */
+  /** The name of the row, without the settings that vary. */
   readonly load: string;
   readonly axis: Setting;
   /** The settings that vary, beginning with the axis. */
@@ -31,7 +31,7 @@ export interface Line {
   readonly server: string;
   /** The other settings, which tell the lines of one server apart. */
   readonly detail: string;
-  /** In the order of the axis. */
+  /** The points are sorted along the axis. */
   readonly points: readonly Point[];
 }
 
@@ -46,6 +46,7 @@ const rowParts: Partial<Record<Setting, RegExp>> = {
 export function pointsOf(results: Side): readonly Point[] {
   const memory = memoryFigureOf(results);
   const peers = new Set(peerPairsOf(results).flatMap(([, peer]) => peer));
+
   return rowsOf(results)
     .flatMap(sidesOf)
     .map((runs) => ({
@@ -59,7 +60,7 @@ export function pointsOf(results: Side): readonly Point[] {
     }));
 }
 
-/** The options also have the defaults for a new cluster if the run used an existing one. */
+/** Ignores the defaults for a new cluster, which are recorded even if an existing one was used. */
 function readSettings({ options, setup }: BenchResult): Variant {
   const { endpoints = [] }: Partial<BenchOptions> = options;
   const isExisting = setup ? isExistingCluster(setup) : endpoints.length > 0;
@@ -73,10 +74,7 @@ function readSettings({ options, setup }: BenchResult): Variant {
 export const textOf = ({ values }: Point, names: readonly Setting[]): string =>
   variantText(Object.fromEntries(names.map((name) => [name, values[name]])));
 
-/**
- * Undefined unless the results have one load, and a server with several values of a numeric
- * setting.
- */
+/** Returns undefined unless there is one load, and a numeric setting varies for some server. */
 export function curveOf(results: Side): Curve | undefined {
   if (results.some(({ section }) => section !== undefined)) return undefined;
 

@@ -59,12 +59,14 @@ export function normalizeArguments(
     return command !== undefined && !isValue;
   });
   const name = args[at];
+
   const closest = closestCommands.get(name ?? "");
   if (closest) throw new Error(`etcd's ${name} command is not supported; ${closest}`);
   if (name === undefined && args[0]?.startsWith("--") && !args.includes("--help")) {
     throw new Error("a command is required, such as `bench run`; --help-all lists the commands");
   }
   if (name === undefined || (at > 0 && !args[0]?.startsWith("--"))) return args;
+
   const flags = args.toSpliced(at, 1);
   if (!requestCommands.includes(name)) return [name, ...flags];
   return [name, ...flags.flatMap(translate)];
@@ -100,16 +102,19 @@ export function addEtcdSyntax(command: Command): void {
   if (command.name().startsWith("watch")) {
     add(count("--watchers-per-stream <n>", "", undefined).conflicts(["watchers", "client"]));
   }
+
   const outputFlags = "precise sample report-perfdash";
   for (const name of outputFlags.split(" ")) add(new Option(`--${name}`));
   ignores(command, outputFlags, "here; --json prints exact figures and a timeline");
+
   for (const [flags, accepted, advice] of unsupportedFlags) {
     const option = new Option(flags);
     add(option).on(`option:${option.name()}`, (value: string | null) => {
       take(option.attributeName());
-      if (value !== accepted) {
-        throw new Error(`${option.long}${value ? `=${value}` : ""} is not supported; ${advice}`);
-      }
+      if (value === accepted) return;
+
+      const given = value ? `${option.long}=${value}` : option.long;
+      throw new Error(`${given} is not supported; ${advice}`);
     });
   }
 

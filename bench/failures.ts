@@ -15,7 +15,7 @@ const stallsListedMax = 3;
 export const failedCount = ({ errors }: Pick<Run, "errors">): number =>
   Object.values(errors).reduce((sum, n) => sum + n, 0);
 
-/** Of the operations that were sent. The others only show that the rate is above the capacity. */
+/** Counts only the operations that were sent. The others just show that the rate was too high. */
 export function failedShareOf(run: Pick<Run, "errors" | "done">): number {
   const failed = failedCount(run) - (run.errors[unsentReason] ?? 0);
   return failed / Math.max(1, failed + run.done);
@@ -27,8 +27,10 @@ export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
   const { everyMs, counts } = timeline;
   // An experiment measures the delays that its event causes.
   if (everyMs === 0 || run.section === "experiment") return [];
+
   const { rate = 0 }: { rate?: number } = options;
   const usualMs = rate > 0 ? 1000 / rate : latencyMs.p50;
+
   // In files of releases before 0.4.0, the timeline ends with the last completed operation.
   // That of `apply` also does, because the rest of the run is the store's last write.
   const length = run.verb === "apply" ? counts.length : Math.floor((1000 * elapsedSec) / everyMs);
@@ -45,6 +47,7 @@ export function failuresOf(run: Run): readonly string[] {
   const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
   const clock = (ms: number): string =>
     startedAt ? ` (${new Date(Date.parse(startedAt) + ms).toISOString().slice(11, 19)} UTC)` : "";
+
   const failed = failedCount(run);
   const stalls = stallsOf(run).map(({ fromMs, toMs }) => {
     const resumed = timeline.counts.some((n, i) => n > 0 && i * timeline.everyMs >= toMs);
@@ -52,15 +55,17 @@ export function failuresOf(run: Run): readonly string[] {
     return `progress stopped at ${seconds(fromMs)}${clock(fromMs)} and ${end}`;
   });
   const omitted = stalls.length - stallsListedMax;
+  if (omitted > 0) {
+    stalls.splice(stallsListedMax - 1, omitted, `progress stopped ${omitted} more times`);
+  }
+
   const after = `after ${seconds(1000 * elapsedSec)}`;
-  return [
-    ...(stopped === interruptedReason ? [`the run was interrupted ${after}`] : []),
-    ...(failed > 0 ? [`${failed} operation${failed > 1 ? "s" : ""} failed`] : []),
-    ...(omitted > 0
-      ? stalls.toSpliced(stallsListedMax - 1, omitted, `progress stopped ${omitted} more times`)
-      : stalls),
-    ...(stopped && stopped !== interruptedReason ? [`the run ended ${after}: ${stopped}`] : []),
-  ];
+  const failures: string[] = [];
+  if (stopped === interruptedReason) failures.push(`the run was interrupted ${after}`);
+  if (failed > 0) failures.push(`${failed} operation${failed > 1 ? "s" : ""} failed`);
+  failures.push(...stalls);
+  if (stopped && stopped !== interruptedReason) failures.push(`the run ended ${after}: ${stopped}`);
+  return failures;
 }
 
 /** One word for the failures of a run; undefined if it has none. */

@@ -15,7 +15,7 @@ type Rule<Options> = readonly [
 
 const isExisting = ({ endpoints = [] }: BenchOptions): boolean => endpoints.length > 0;
 
-/** For every command that has the flags. */
+/** These rules apply to every command that has their flags. */
 const sharedRules: readonly Rule<BenchOptions>[] = [
   [
     "members transport memory durable data-dir",
@@ -44,9 +44,7 @@ const sharedRules: readonly Rule<BenchOptions>[] = [
   ["limit", "without --prefix", ({ prefix, givenRange }) => !prefix && !givenRange],
 ];
 
-/**
- * Declares the flags on which a command acts. It accepts the others of `among`, and warns of them.
- */
+/** Declares the flags on which a command acts. The others of `among` only cause a warning. */
 export function actsOn(command: Command, names: string, among: readonly Option[]): void {
   const acting = names.split(" ");
   const others = among.map((flag) => flag.name()).filter((name) => !acting.includes(name));
@@ -74,7 +72,7 @@ export function ignoresIf<Options>(command: Command, rules: readonly Rule<Option
 
 export const addSharedRules = (command: Command): void => ignoresIf(command, sharedRules);
 
-/** For flags that act on only a part of a command, and therefore keep their values. */
+/** Warns of flags but keeps their values, which a part of the command may still use. */
 export function warnIfGiven(command: Command, flags: readonly Option[], reason: string): void {
   for (const flag of flags) {
     if (command.getOptionValueSource(flag.attributeName()) === "cli") {

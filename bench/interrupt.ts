@@ -32,6 +32,7 @@ export function handleInterrupts(): Disposable {
     if (!interrupted.aborted && error.code !== "EPIPE") console.error(error);
     void exit(1);
   };
+
   for (const signal of signals) process.on(signal, onSignal);
   process.on("uncaughtException", onCrash);
   return {
@@ -45,6 +46,7 @@ export function handleInterrupts(): Disposable {
 /** Repeated signals are ignored, because npm forwards Ctrl-C a second time. The tasks time out. */
 async function exit(code: number): Promise<void> {
   if (interrupted.aborted) return;
+
   controller.abort();
   await Promise.all([...exitTasks].map((task) => task().catch(reportError)));
   process.exit(code);

@@ -6,14 +6,14 @@ import { counted } from "./targets/setup.ts";
 export type Setting = keyof Variant;
 
 interface ListFlag {
-  /** Of an axis. */
+  /** The title of a chart's axis. */
   readonly title: string;
   /** A list for the help. */
   readonly example: string;
   text(value: number | string): string;
 }
 
-/** In the order in which a chart prefers them as its horizontal axis. */
+/** The flags are in the order in which a chart prefers them as its horizontal axis. */
 export const listFlags: Readonly<Record<Setting, ListFlag>> = {
   rate: {
     title: "offered rate",
@@ -41,7 +41,7 @@ export const listFlags: Readonly<Record<Setting, ListFlag>> = {
 };
 
 export const settings = Object.keys(listFlags) as readonly Setting[];
-/** The others change only the load. */
+/** These settings change the cluster. The others change only the load. */
 export const clusterSettings: readonly Setting[] = ["members", "transport", "rtt"];
 const pointsMax = 1_000;
 
@@ -59,11 +59,13 @@ export function withLists(
     const parse = flag.parseArg?.bind(flag);
     const { example } = listFlags[flag.attributeName() as Setting];
     flag.description += `, or a list such as ${example} to compare`;
+
     flag.argParser((text) => {
       const parts = text.split(",");
       if (parts.slice(1).some((part) => /^0\d\d$/.test(part))) {
         throw new InvalidArgumentError("A comma separates values. Write 1000 instead of 1,000.");
       }
+
       const values = parts.map((value) => parse?.(value, undefined));
       if (new Set(values).size === values.length) return values;
       throw new InvalidArgumentError("Each value must occur only once.");
@@ -72,38 +74,36 @@ export function withLists(
   return flags;
 }
 
-/**
- * Replaces each list by its first value, and records the combinations as `variants` and
- * `loadVariants`.
- */
+/** Replaces each list by its first value. `variants` and `loadVariants` get the combinations. */
 export function takeLists(command: Command): void {
   const combinations: Record<"variants" | "loadVariants", readonly Variant[]> = {
     variants: [{}],
     loadVariants: [{}],
   };
+
   for (const name of new Set([...clusterSettings, ...settings.toReversed()])) {
     const values: unknown = command.getOptionValue(name);
     if (!Array.isArray(values)) continue;
     command.setOptionValueWithSource(name, values[0], "cli");
     if (values.length === 1) continue;
+
     const count = values.length * combinations.variants.length * combinations.loadVariants.length;
     if (count > pointsMax) {
       throw new Error(`lists must have at most ${pointsMax} combinations; received ${count}`);
     }
+
     const kind = clusterSettings.includes(name) ? "variants" : "loadVariants";
     combinations[kind] = combinations[kind].flatMap((one) =>
       values.map((value) => ({ ...one, [name]: value })),
     );
   }
+
   for (const [kind, all] of Object.entries(combinations)) {
     if (all.length > 1) command.setOptionValue(kind, all);
   }
 }
 
-/**
- * The options of each load, as if a command had been given only its values. They share the time
- * limit.
- */
+/** Returns the options of each load, as if it had its own command. They share the time limit. */
 export function eachLoad<Options extends Pick<BenchOptions, "loadVariants" | "timeLimit">>(
   options: Options,
 ): readonly Options[] {

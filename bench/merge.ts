@@ -24,6 +24,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const [first] = results;
   if (first === undefined) throw new Error("the files contain no result");
   rejectMismatches(parts, first);
+
   const startOf = ({ startedAt = "" }: BenchResult) => Date.parse(startedAt);
   const ends = results.map((result) => startOf(result) + 1000 * result.elapsedSec);
   const startMs = minOf(results.map(startOf));
@@ -39,6 +40,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const clients = sum((r) => r.clients);
   const conns = sum((r) => r.conns);
   const rate = total("rate");
+
   const latencies = sumOf(
     results.flatMap(({ histogram }) => (histogram ? restore(histogram) : [])),
   );
@@ -47,18 +49,20 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     .flatMap(({ name, histogram }) => (histogram ? [[name, restore(histogram)] as const] : []));
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline, startOf(result) - startMs);
+
   const stopped = results.find((result) => result.stopped)?.stopped;
   const shares = { rate, total: total("total"), generators: total("generators") };
   const excludesFinalWait = results.every((result) => result.excludesFinalWait);
   const ratedEnds = results.map((result) => startOf(result) + 1000 * ratedSeconds(result));
   const ratedMs = excludesFinalWait ? maxOf(ratedEnds) - startMs : elapsedMs;
 
+  const rateText = rate > 0 ? ` ${rate}/s` : "";
   const merged = {
     ...first,
     // These describe the requests of one generator.
     warmUp: undefined,
     explanation: undefined,
-    row: `${loadOf(first)}${rate > 0 ? ` ${rate}/s` : ""} × ${clients}`,
+    row: `${loadOf(first)}${rateText} × ${clients}`,
     mergedFrom: sum(({ mergedFrom = 1 }) => mergedFrom),
     startedAt: new Date(startMs).toISOString(),
     ...(stopped && { stopped }),
@@ -85,6 +89,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     },
     options: { ...first.options, clients, conns, ...shares },
   };
+
   const warnings = parts.flatMap(({ file, result }) =>
     result.warnings.map((text) => `${file}: ${text}`),
   );
@@ -104,6 +109,7 @@ function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
     const reject = (problem: string): never => {
       throw new Error(`${file}: ${problem}`);
     };
+
     const { histogram, startedAt, section, setup } = result;
     if (histogram === undefined || startedAt === undefined || section !== undefined) {
       reject("only results of `run` and the request commands, from release 0.4, can be merged");
@@ -114,8 +120,10 @@ function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
     if (setup?.clusterId === undefined || setup.clusterId !== first.setup?.clusterId) {
       reject("every result must come from the same existing cluster (--endpoints)");
     }
+
     const other = differencesOf([first], [result]).find(({ name }) => !ownSettings.test(name));
     if (other) reject(`${other.name} must be ${other.first}; received ${other.second}`);
+
     const identity = JSON.stringify([startedAt, histogram]);
     if (seen.has(identity)) reject("this result occurs twice");
     seen.add(identity);

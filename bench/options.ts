@@ -22,29 +22,32 @@ export type LoadKind = keyof typeof requestCommands | "run";
 
 /** Defines the operations. The flags' help describes each field. */
 export interface ScenarioOptions {
-  /** Replaces all other fields. */
+  /** A workload replaces all other fields. */
   readonly workload?: Workload;
   /** The user's keys, which `range` reads instead of its own. A limit of 0 reads all. */
   readonly givenRange?: { readonly key: string; readonly end: string; readonly limit: number };
+
   readonly keySize: number;
   readonly valSize: number;
   /** Gives each put of the request commands another value, which compresses to three quarters. */
   readonly randomValues?: boolean;
   readonly keySpace: number;
   readonly sequential: boolean;
+
   readonly serializable: boolean;
   readonly prefix: boolean;
   readonly limit: number;
   readonly reads: number;
   readonly txnOps: number;
   readonly compare: boolean;
+
   readonly watchers: number;
   readonly streams: number;
   /** Replaces `streams`, which counts per connection. */
   readonly totalStreams?: number;
 }
 
-/** For a cluster that the benchmark starts. */
+/** The settings of a cluster that the benchmark starts. */
 export interface ClusterOptions extends ConditionOptions {
   readonly members: number;
   readonly memory?: boolean;
@@ -64,14 +67,14 @@ export type Variant = Partial<
     Pick<ApplyOptions, "batch">
 >;
 
-/** The hardware that such a cluster appears to run on. The flags' help describes each field. */
+/** The hardware that a new cluster appears to run on. The flags' help describes each field. */
 interface ConditionOptions {
-  /** Milliseconds. */
+  /** The round-trip time in milliseconds. */
   readonly rtt?: number;
-  /** Milliseconds. */
+  /** The delay of each sync in milliseconds. */
   readonly syncDelay?: number;
   readonly cpuLimit?: number;
-  /** MiB. */
+  /** The memory of each member in MiB. */
   readonly memoryLimit?: number;
   readonly uncached?: boolean;
   readonly readIops?: number;
@@ -88,17 +91,19 @@ export interface TargetOptions extends ClusterOptions {
   readonly embedded?: boolean;
   readonly client?: "node" | "ws" | "go";
   readonly label?: string;
-  /** Of an existing cluster. */
+
+  /** The endpoints of an existing cluster. */
   readonly endpoints?: readonly string[];
   readonly connection: ConnectionSettings;
   readonly pids?: readonly number[];
   readonly keyPrefix?: string;
   readonly compact?: boolean;
+
   readonly peer?: string;
   readonly against?: readonly string[];
   readonly againstPids?: readonly number[];
   readonly againstLabel?: string;
-  /** Only if a setting of the cluster has several values. Each replaces those options. */
+  /** The combinations of the cluster settings that have several values. Each overrides those. */
   readonly variants?: readonly Variant[];
 }
 
@@ -110,7 +115,7 @@ export interface OutputOptions {
 }
 
 export interface Thresholds {
-  /** Milliseconds. */
+  /** The latency limit in milliseconds. */
   readonly p99?: number;
   readonly minRate?: number;
   readonly lossMax?: number;
@@ -121,36 +126,32 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   /** The session raises `clients` to what this rate needs. */
   readonly clientsForRate?: number;
   readonly conns: number;
-  /** Operations, unless the corresponding duration in milliseconds is set. */
+
+  /** These numbers of operations apply unless `duration` or `warmupTime` gives milliseconds. */
   readonly total: number;
   readonly warmup: number;
   readonly duration?: number | undefined;
   /** Extends the default duration on a slow cluster. */
   readonly totalMin?: number;
   readonly warmupTime?: number | undefined;
-  /**
-   * Warms up until the speed is steady. An explicit --total limits its writes to an existing
-   * cluster.
-   */
+  /** Warms up until steady. An explicit --total limits its writes to an existing cluster. */
   readonly autoWarmup?: { readonly givenTotal?: number };
-  /** Operations per second; 0: closed loop. */
+
+  /** The operations per second, or 0 for a closed loop. */
   readonly rate: number;
   readonly seed: number;
   readonly generators: number;
   readonly targetLeader?: boolean;
   readonly goClient?: string;
+
   readonly rounds: number;
-  /**
-   * Milliseconds. Sets of `rounds` rounds are measured until --loss-max is decided or this time has
-   * passed.
-   */
+  /** The milliseconds for which sets of `rounds` rounds are added to decide --loss-max. */
   readonly timeLimit?: number | undefined;
-  /**
-   * Whether two builds run at the same time, so that changes of the machine's speed affect both.
-   */
+  /** Whether two builds run at once, so that changes of the machine's speed affect both. */
   readonly isSimultaneous?: true;
-  /** Only if a setting of the load has several values. Each replaces those options. */
+  /** The combinations of the load settings that have several values. Each overrides those. */
   readonly loadVariants?: readonly Variant[] | undefined;
+
   /** Unix time in milliseconds at which the measurement starts. */
   readonly startAt?: number;
   /** Whether the run is a fixed number of first requests, which a longer run would not measure. */
@@ -160,7 +161,7 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly profile?: boolean;
 }
 
-/** Of the commands that measure a part of a member. */
+/** The options of the commands that measure a part of a member. */
 type PathOptions = OutputOptions &
   Thresholds &
   Pick<ScenarioOptions, "keySize" | "valSize" | "keySpace"> &
@@ -352,13 +353,15 @@ export const defaultsOf = (flags: readonly Option[] = [...loadFlags("put"), ...r
   Object.fromEntries(flags.map((flag) => [flag.attributeName(), flag.defaultValue]));
 
 /** The flag of an option: `--key-size` for `keySize`. */
-export const flagOf = (name: string): string =>
-  `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+export function flagOf(name: string): string {
+  const dashed = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  return `--${dashed}`;
+}
 
 export const inGroup = (heading: string, flags: readonly Option[]): readonly Option[] =>
   flags.map((flag) => flag.helpGroup(heading));
 
-/** @param names separated by spaces. */
+/** Selects flags by their names, which are separated by spaces. */
 export const only = (flags: readonly Option[], names: string): readonly Option[] =>
   flags.filter((flag) => names.split(" ").includes(flag.name()));
 
@@ -372,7 +375,7 @@ export function count(
   return new Option(flags, text).default(preset).argParser((value) => integer(value, min, max));
 }
 
-/** Its value is in milliseconds. */
+/** Creates a flag whose value is parsed to milliseconds. */
 export function duration(flags: string, text: string, minMs = 0.001): Option {
   return new Option(flags, text).argParser((value) => {
     const ms = parseDuration(value);
@@ -415,7 +418,7 @@ function futureTime(text: string): number {
 function integer(text: string, min: number, max: number): number {
   const value = text.trim() === "" ? Number.NaN : Number(text.replaceAll("_", ""));
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  throw new InvalidArgumentError(
-    `It must be an integer ${max < Infinity ? `from ${min} to ${max}` : `of at least ${min}`}.`,
-  );
+
+  const range = max < Infinity ? `from ${min} to ${max}` : `of at least ${min}`;
+  throw new InvalidArgumentError(`It must be an integer ${range}.`);
 }

@@ -8,15 +8,17 @@ import { isExistingCluster } from "./targets/setup.ts";
 export interface RowComparison {
   readonly row: string;
   readonly pairs: number;
-  /** Of the first run of either side that has one. */
+  /** The verdict of the first run, of either side, that has one. */
   readonly verdict: ReturnType<typeof verdictOf>;
   readonly hasWarnings: boolean;
   /** Whether all rounds of a side ran on one cluster that the benchmark started. */
   readonly hasOneCluster: boolean;
   readonly differences: readonly Difference[];
+
   readonly first: RowMedians;
   readonly second: RowMedians;
-  /** First in proportion to second; undefined where one side lacks the figure. */
+
+  /** The ratios divide the first side by the second, and are undefined if one lacks the figure. */
   readonly perSec: Ratio | undefined;
   readonly p50: Ratio | undefined;
   readonly p99: Ratio | undefined;
@@ -33,7 +35,7 @@ export interface RowMedians {
   readonly cpuUs: number | undefined;
   readonly memoryMiB: number | undefined;
   readonly writtenBytes: number | undefined;
-  /** Of a specialized command. */
+  /** The figures of a specialized command. */
   readonly figures: Readonly<Record<string, number | undefined>>;
 }
 
@@ -53,10 +55,7 @@ export const figures = {
       : server?.writtenBytes,
 };
 
-/**
- * Rows that both sides have, in the order of the first; the n-th run of one meets the n-th of the
- * other.
- */
+/** Compares the rows that both sides have, in the order of the first. Runs are paired by index. */
 export function comparisons(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
@@ -109,7 +108,7 @@ function sharesCluster(runs: readonly BenchResult[]): boolean {
   return isStarted && clusters.size === 1;
 }
 
-/** Undefined if a run lacks the figure. */
+/** Returns undefined if a run lacks the figure. */
 export function ratioOf(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
@@ -119,6 +118,7 @@ export function ratioOf(
     side.flatMap((result) => figure(result) ?? []),
   );
   if (dividends.length < first.length || divisors.length < second.length) return undefined;
+
   // All results of a command have the same date.
   const tookTurns = ({ row, round, machine }: BenchResult, at: number): boolean =>
     row === second[at]?.row &&
@@ -130,6 +130,7 @@ export function ratioOf(
   if (!isPaired || [...dividends, ...divisors].includes(0)) {
     return unpairedRatio(dividends, divisors);
   }
+
   const ratios = dividends.map((dividend, at) => dividend / (divisors[at] ?? 0));
   const sets = [...new Set(first.map(({ set }) => set))];
   return pairedRatio(
@@ -149,6 +150,7 @@ export function mediansOf(
   };
   const names = new Set(results.flatMap((run) => Object.keys(run.figures ?? {})));
   const ownMedian = (name: string) => spreadOf(results.flatMap((run) => run.figures?.[name] ?? []));
+
   return {
     name: results[0]?.name ?? "",
     perSec: median(figures.perSec),

@@ -34,10 +34,12 @@ const workloadKeyBytes = 64;
 
 const readsKeys = (verb: LoadKind): boolean => ["range", "mixed", "txn-mixed"].includes(verb);
 
-/** Including the warm-up. Infinite for a closed loop with a duration. */
+/** The count includes the warm-up. It is infinite for a closed loop with a duration. */
 function operationsOf({ total, duration, warmup, warmupTime, rate }: BenchOptions): number {
-  const count = (operations: number, ms: number | undefined): number =>
-    ms === undefined ? operations : ms && Math.ceil(((rate || Infinity) * ms) / 1000);
+  const count = (operations: number, ms: number | undefined): number => {
+    if (ms === undefined) return operations;
+    return ms === 0 ? 0 : Math.ceil(((rate || Infinity) * ms) / 1000);
+  };
   return count(total, duration) + count(warmup, warmupTime);
 }
 
@@ -72,6 +74,7 @@ export function plannedWrites(
   const { fill, each, creating, creatingMax } = footprintsOf(verb, options, cluster);
   const compacts = cluster.mayCompact && (options.workload?.compactEvery ?? 0) > 0;
   const isOpenEnded = (each.storeBytes > 0 && operationsOf(options) === Infinity) || compacts;
+
   const count = isOpenEnded ? 0 : operationsOf(options);
   const created = Math.min(count, creatingMax);
   const parts = [
@@ -83,9 +86,7 @@ export function plannedWrites(
   return { footprint: parts.reduce(plus), isOpenEnded };
 }
 
-/**
- * The sum of several runs. They use the same keys, which are written again when their size changes.
- */
+/** Sums several runs. They use the same keys, which are written again when their size changes. */
 export function writesOfRuns(
   verb: LoadKind,
   runs: readonly BenchOptions[],
@@ -96,6 +97,7 @@ export function writesOfRuns(
     const isFilled = !isNeeded || keysOf(runs[at - 1]) === keysOf(options);
     return plannedWrites(verb, options, { ...scope, isFilled });
   });
+
   const parts = plans.map(({ footprint }) => footprint);
   const sum = parts.reduce(plus);
   const keys = runs[0]?.workload
@@ -119,6 +121,7 @@ export function warmUpWrites(
 ): { readonly operations: number; readonly bytes: number } {
   const { each, creating, creatingMax } = footprintsOf(verb, options, cluster);
   if (each.storeBytes === 0) return { operations: Infinity, bytes: 0 };
+
   const { newBytes, existingBytes, freeShare } = warmUpWritesMax;
   let limit = newBytes / each.storeBytes;
   if (cluster.free.length > 0) {
@@ -134,6 +137,7 @@ export function warmUpWrites(
       isFilled,
       mayCompact: false,
     }).footprint;
+
     const fitting = cluster.free.flatMap((free) =>
       resources.map((name) => {
         const spare = Math.max(0, freeShare * (free[name] - needed[name]));
@@ -149,16 +153,17 @@ export function warmUpWrites(
       ((rate || Infinity) * warmUpMsMax) / 1000,
     );
   }
+
   const operations = Math.max(1, Math.floor(limit));
   return { operations, bytes: operations * each.storeBytes };
 }
 
 interface Footprints {
-  /** Of the initial keys. */
+  /** The footprint of the initial keys. */
   readonly fill: Footprint;
-  /** Of the average operation. */
+  /** The footprint of the average operation. */
   readonly each: Footprint;
-  /** The same while the key space is incomplete, which lasts for `creatingMax` operations. */
+  /** Replaces `each` while the key space is incomplete, which is for `creatingMax` operations. */
   readonly creating: Footprint;
   readonly creatingMax: number;
 }
@@ -166,11 +171,14 @@ interface Footprints {
 function footprintsOf(verb: LoadKind, options: BenchOptions, { prefix, meter }: Keys): Footprints {
   const { workload, keySize, valSize, keySpace, txnOps, reads } = options;
   if (workload) return workloadFootprints(workload);
+
   const put = (isNew: boolean): Footprint =>
     putFootprint(Buffer.byteLength(prefix) + keySize, valSize, isNew);
   const isReadOnly = verb === "range" || verb === "lease-keepalive";
-  const revisions = isReadOnly ? 0 : readsKeys(verb) ? 1 / (reads + 1) : 1;
+  const writeShare = readsKeys(verb) ? 1 / (reads + 1) : 1;
+  const revisions = isReadOnly ? 0 : writeShare;
   const puts = revisions * (verb.startsWith("txn") || verb === "stm" ? txnOps : 1);
+
   // Earlier rounds have written some of the keys.
   const missing = Math.max(0, keySpace - (meter ? spentOf(meter.allowance).keys : 0));
   const createsKeys = !isReadOnly && !verb.startsWith("watch") && !needsKeys(verb, options);
@@ -190,6 +198,7 @@ function workloadFootprints({ keys, operations }: Workload): Footprints {
     const put = (isNew: boolean): Footprint =>
       putFootprint(workloadKeyBytes, (valueSize[0] + valueSize[1]) / 2, isNew);
     fill = plus(fill, times(count, put(true)));
+
     for (const { type, weight } of operations.filter((operation) => operation.keys === name)) {
       weights += weight;
       if (!readOnlyTypes.includes(type)) {
@@ -197,5 +206,6 @@ function workloadFootprints({ keys, operations }: Workload): Footprints {
       }
     }
   }
+
   return { fill, each: times(1 / weights, weighted), creating: noFootprint, creatingMax: 0 };
 }

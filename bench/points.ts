@@ -9,7 +9,7 @@ import { measureUntilDecided } from "./rounds.ts";
 import { Session } from "./session.ts";
 import { usesExisting } from "./targets/openTarget.ts";
 
-/** For the estimate of the time. */
+/** Typical figures, from which the duration of a command is estimated. */
 const typical = { startMs: 2_000, warmUpMs: 9_000, betweenRunsMs: 400, latencyMs: 1, perSec: 1e4 };
 
 /**
@@ -25,6 +25,7 @@ export async function measurePoints(
   const { variants = [{}], peer, against } = given;
   const groups = usesExisting(given) ? [loads] : loads.map((load) => [load]);
   const clusters = variants.length * (peer || against ? 2 : 1);
+
   const steps = groups.map((group, at) => {
     const [options = given] = group;
     const runsMs = group.reduce((sum, load) => sum + load.rounds * runMsOf(load), 0);
@@ -33,12 +34,14 @@ export async function measurePoints(
       await using session = new Session(options, first);
       await session.alternateLoads(verb, group, report, hasLists(given));
     };
+
     return {
       title: (group.length === 1 && variantText(given.loadVariants?.[at] ?? {})) || verb,
       plannedMs: Math.max(options.timeLimit ?? 0, clusters * (typical.startMs + warmUpMs + runsMs)),
       run: () => measureUntilDecided(options, onResult, measure),
     };
   });
+
   await runPoints(loads.length * variants.length, steps);
 }
 

@@ -9,7 +9,7 @@ export interface Spread {
 
 export interface Ratio {
   readonly estimate: number;
-  /** Undefined for single runs. */
+  /** Single runs have no interval. */
   readonly interval: readonly [low: number, high: number] | undefined;
   /** Whether the interval includes 1. */
   readonly isNoise: boolean;
@@ -18,7 +18,7 @@ export interface Ratio {
 /** Fewer rounds give too few degrees of freedom for a paired interval. */
 export const pairedRoundsMin = 5;
 const trimmedShare = 0.2;
-/** The standard error of a median, in those of a mean, for normally distributed values. */
+/** The standard error of a median divided by that of a mean, for normally distributed values. */
 const medianErrorFactor = Math.sqrt(Math.PI / 2);
 
 /** The ratio of the medians, with Student's two-sample interval of the logarithms. */
@@ -29,6 +29,7 @@ export function unpairedRatio(
   const dividend = spreadOf(dividends);
   const divisor = spreadOf(divisors);
   if (!dividend || !divisor || divisor.min === 0) return undefined;
+
   const m = dividends.length;
   const n = divisors.length;
   const squares = squaresOf(dividends.map(Math.log)) + squaresOf(divisors.map(Math.log));
@@ -38,9 +39,9 @@ export function unpairedRatio(
 }
 
 /**
- * From the ratios of rounds in which the sides took turns, which cancels changes of the machine's
- * speed. The estimate is a trimmed geometric mean, so that one disturbed round only widens the
- * interval.
+ * Combines the ratios of rounds in which the sides took turns, which cancels changes of the
+ * machine's speed. The estimate is a trimmed geometric mean, so that one disturbed round only
+ * widens the interval.
  *
  * @param groups the ratios that share an error, because the same processes served their rounds.
  */
@@ -48,6 +49,7 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   const logs = groups.map((ratios) => ratios.map(Math.log));
   const sorted = logs.flat().sort((a, b) => a - b);
   const trimmed = Math.floor(trimmedShare * sorted.length);
+
   // A few groups can agree by chance, although their rounds do not.
   const [ofGroups = 0, ofRounds = 0] = [logs.map(meanOf), sorted].map(
     (values) => quantileOf(values.length - 1) * standardErrorOf(values),
@@ -56,9 +58,7 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   return ratioWithin(estimate, Math.max(ofGroups, ofRounds));
 }
 
-/**
- * Whether the interval lies on one side of the limit, even if it is widened by the given factor.
- */
+/** Whether the interval lies on one side of the limit, even if it is widened by this factor. */
 export function decides({ estimate, interval }: Ratio, limit: number, widening = 1): boolean {
   if (interval === undefined) return false;
   return Math.abs(Math.log(estimate / limit)) > widening * Math.log(interval[1] / estimate);
@@ -71,12 +71,13 @@ const quantileOf = (degrees: number): number =>
 function ratioWithin(estimate: number, logMargin: number): Ratio {
   const factor = Math.exp(logMargin);
   if (!Number.isFinite(factor)) return { estimate, interval: undefined, isNoise: false };
+
   const low = estimate / factor;
   const high = estimate * factor;
   return { estimate, interval: [low, high], isNoise: low <= 1 && high >= 1 };
 }
 
-/** Of the mean; NaN for fewer than two values. */
+/** Returns the standard error of the mean, or NaN for fewer than two values. */
 export const standardErrorOf = (values: readonly number[]): number =>
   Math.sqrt(squaresOf(values) / (values.length - 1) / values.length);
 
@@ -88,12 +89,14 @@ function squaresOf(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
 }
 
-/** Of the two in the middle the mean; undefined for nothing. */
+/** Returns undefined for no values. An even count has the mean of the middle two as its median. */
 export function spreadOf(values: readonly number[]): Spread | undefined {
   const sorted = values.toSorted((a, b) => a - b);
   const min = sorted[0];
   const max = sorted.at(-1);
   if (min === undefined || max === undefined) return undefined;
-  const [low = min, high = min] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]];
+
+  const low = sorted[(sorted.length - 1) >> 1] ?? min;
+  const high = sorted[sorted.length >> 1] ?? min;
   return { median: (low + high) / 2, min, max };
 }

@@ -17,18 +17,16 @@ export interface BenchResult {
   /** The load; the same for both sides of a comparison. */
   readonly row: string;
   readonly verb: LoadKind | "apply" | "pipeline" | "start" | "idle";
-  /** Absent for throughput rows. */
+  /** Throughput rows have no section. */
   readonly section?: "cost" | "capacity" | "layers" | "experiment" | undefined;
   /** What an experiment measures. Each name ends with its unit, after a comma. */
   readonly figures?: Readonly<Record<string, number>>;
   /** The names of the figures that a verdict compares. Lower is better. */
   readonly costs?: readonly string[];
-  /**
-   * The settings in which sides differ deliberately, and the part of the name that gives their
-   * values.
-   */
+  /** The settings in which sides differ on purpose, and the part of the name with their values. */
   readonly varied?: { readonly settings: readonly string[]; readonly text: string };
   readonly step?: CapacityStep;
+
   readonly command?: string;
   readonly setup?: Setup;
   /** When the measurement started, in ISO 8601. */
@@ -39,14 +37,16 @@ export interface BenchResult {
   readonly isPartial?: boolean;
   /** The number of results that `bench merge` combined. */
   readonly mergedFrom?: number;
+
   readonly histogram?: StoredLatencies;
   readonly operations?: readonly OperationResult[];
-  /** From 0. */
+  /** Rounds count from 0. */
   readonly round: number;
-  /** From 0, if rounds were added in sets, each on new clusters. */
+  /** If rounds were added in sets, each on new clusters, this is the set's number from 0. */
   readonly set?: number;
   readonly clients: number;
   readonly conns: number;
+
   readonly done: number;
   /** Failed calls by reason; they count in no other figure. */
   readonly errors: Readonly<Record<string, number>>;
@@ -55,20 +55,22 @@ export interface BenchResult {
   /** Without it, `perSec` is `done` divided by `elapsedSec`, as in all files up to 0.11.0. */
   readonly excludesFinalWait?: boolean;
   readonly latencyMs: LatencyMs;
-  /** Lower bound in ms and count; empty where only percentiles are known. */
+  /** Each bucket's lower bound in ms and its count; empty if only percentiles are known. */
   readonly buckets: readonly (readonly [number, number])[];
   readonly timeline: Timeline;
-  /** Of all servers together; undefined when their processes are unknown. */
+
+  /** The totals of all servers; undefined if their processes are unknown. */
   readonly server: ServerFigures | undefined;
   /** The highest anonymous memory of any one member; only from `conditions`, on Linux. */
   readonly peakMemoryMiB?: number;
-  /** Of the servers' CPU time; only with --profile. */
+  /** How the servers' CPU time is divided, according to --profile. */
   readonly shares?: Shares;
-  /** Only with --explain. */
+  /** The findings of --explain. */
   readonly explanation?: Explanation | undefined;
-  /** The first seconds of the load, which are in no other figure. Only without warm-up flags. */
+  /** The first seconds of the load, which are in no other figure. Warm-up flags disable this. */
   readonly warmUp?: WarmUp | undefined;
   readonly load: LoadFigures;
+
   /** Cores busy with anything but servers and load; undefined when the servers are unknown. */
   readonly foreignCores: number | undefined;
   readonly stealCores: number | undefined;
@@ -144,35 +146,34 @@ export interface ServerFigures {
   /** CPU time for one operation, system time included. */
   readonly cpuUs: number;
   readonly systemUs: number;
-  /** After the run. */
+  /** The resident memory after the run. */
   readonly rssMiB: number;
   /** The part of it that is not mapped from files. */
   readonly anonMiB?: number | undefined;
-  /** To the members' block device by any process, for one operation. */
+  /** The bytes per operation that any process wrote to the members' block device. */
   readonly writtenBytes?: number | undefined;
-  /**
-   * Syncs of the log, operations in a raft entry, collector time, event loop: where servers count
-   * them.
-   */
+
+  // The following figures are present only if the servers count them.
+  /** The number of syncs of the log. */
   readonly syncs?: number;
   readonly opsPerSync?: number;
   readonly opsPerEntry?: number;
   readonly gcMs?: number;
   readonly loopDelayP99Ms?: number;
-  /** Those that the watchers of `apply --workload` received. */
+  /** The number of events that the watchers of `apply --workload` received. */
   readonly events?: number;
 }
 
 interface LoadFigures {
   /** CPU time of the generators for one operation. */
   readonly cpuUs: number;
-  /** Of the busiest generator: 1 is a thread that never waits. */
+  /** The CPU share of the busiest generator, where 1 is a thread that never waits. */
   readonly busy: number;
   /** The highest share of the time in which a generator waited for a processor. Only on Linux. */
   readonly waiting?: number;
   readonly gcMs?: number;
   readonly loopDelayP99Ms?: number;
-  /** Open loop: the delay in sending a request for which a client was idle. */
+  /** The delay of an open loop in sending a request for which a client was idle. */
   readonly lateMsMax?: number;
   readonly lateP99Ms?: number;
   /** Whether requests waited because the server allows a connection no more HTTP/2 streams. */
@@ -180,12 +181,9 @@ interface LoadFigures {
 }
 
 export const generatorBusyMax = 0.85;
-/** With fewer, the start and the end of a run distort its rate. */
+/** With fewer operations, the start and the end of a run distort its rate. */
 export const operationsPerClientMin = 20;
-/**
- * A capacity search ends when the lowest failed rate is within this factor of the highest passed
- * one.
- */
+/** A capacity search ends when a failed rate is within this factor of the highest passed one. */
 export const capacityResolution = 1.05;
 /** The share of the offered rate that a capacity step must achieve. */
 export const achievedShareMin = 0.98;
@@ -198,17 +196,18 @@ export function rowName(verb: LoadKind, options: BenchOptions): string {
   const { clients, serializable, prefix, limit, compare, watchers, rate, valSize } = options;
   const { givenRange } = options;
   const isRead = verb === "range" || verb === "mixed" || verb === "txn-mixed";
-  return [
-    options.workload?.name ?? verb,
-    ...(givenRange ? [givenRange.key + (givenRange.end && ` to ${givenRange.end}`)] : []),
-    ...(isRead && serializable ? ["serializable"] : []),
-    ...(isRead && prefix ? [`of ${limit}`] : []),
-    ...(verb === "txn-put" && compare ? ["compared"] : []),
-    ...(verb.startsWith("watch") ? [`${watchers} watchers`] : []),
-    ...(valSize === 256 ? [] : [`${valSize} B`]),
-    ...(rate > 0 ? [`${rate}/s`] : []),
-    ...(options.clientsForRate === undefined ? [`× ${clients}`] : []),
-  ].join(" ");
+
+  const parts = [options.workload?.name ?? verb];
+  if (givenRange) parts.push(givenRange.key);
+  if (givenRange?.end) parts.push(`to ${givenRange.end}`);
+  if (isRead && serializable) parts.push("serializable");
+  if (isRead && prefix) parts.push(`of ${limit}`);
+  if (verb === "txn-put" && compare) parts.push("compared");
+  if (verb.startsWith("watch")) parts.push(`${watchers} watchers`);
+  if (valSize !== 256) parts.push(`${valSize} B`);
+  if (rate > 0) parts.push(`${rate}/s`);
+  if (options.clientsForRate === undefined) parts.push(`× ${clients}`);
+  return parts.join(" ");
 }
 
 /** The result of a period without requests. CPU time is divided by `done`. */
@@ -246,8 +245,6 @@ export function usageResult(
 
 export type MemoryFigure = "anonMiB" | "rssMiB";
 
-/**
- * The memory figure that all these results have. Files from before 0.9.0 lack the anonymous memory.
- */
+/** Chooses a figure that all results have. Files from before 0.9.0 lack the anonymous memory. */
 export const memoryFigureOf = (results: readonly BenchResult[]): MemoryFigure =>
   results.every(({ server }) => !server || server.anonMiB) ? "anonMiB" : "rssMiB";

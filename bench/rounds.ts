@@ -13,11 +13,9 @@ type MeasureSet = (first: number, onResult: OnResult) => Promise<void>;
 export const roundsMax = 24;
 /** The interval of fewer sets is itself too uncertain for an early end. */
 const setsMin = 3;
-/**
- * Each look at the interval is another chance of an error, so an early end requires a wider one.
- */
+/** Each look at the interval is another chance of an error, so an early end needs a wider one. */
 const earlyWidening = 1.5;
-/** Of a run. */
+/** A run with less CPU time is too short to trust. */
 const cpuMsMin = 200;
 /** A set may take longer than those before it. */
 const setTimeFactor = 1.1;
@@ -25,10 +23,7 @@ const setTimeFactor = 1.1;
 /** The defaults for two clusters that run at once. Both are equally warm at any time. */
 export const simultaneousMs = { warmUp: 6_000, run: 2_000 };
 
-/**
- * Fixed rates, limits on the speed, profiles, lists of clusters and limited hardware need the whole
- * machine.
- */
+/** Fixed rates, thresholds, profiles, lists of clusters and conditions need the whole machine. */
 export function canRunAtOnce(options: BenchOptions): boolean {
   const { peer = "", client, rate, loadVariants, p99, minRate, workload } = options;
   if (!isBuild(peer) || client === "go") return false;
@@ -41,11 +36,12 @@ export function canRunAtOnce(options: BenchOptions): boolean {
 }
 
 /**
- * In turns, an even number gives each side the same positions. If six exceed the time limit, a set
- * has three.
+ * If the sides take turns, an even number of rounds gives each the same positions. If six rounds
+ * exceed the time limit, a set has three.
  */
 export function roundsPerSet(options: Partial<BenchOptions>, hasProcessPerRun = false): number {
   if (hasProcessPerRun) return options.isSimultaneous ? 1 : 2;
+
   const { duration = 0, timeLimit = 0, variants = [{}], loadVariants = [{}] } = options;
   const roundMs = 2 * duration * variants.length * loadVariants.length;
   return !options.isSimultaneous && 6 * roundMs <= timeLimit ? 6 : 3;
@@ -59,6 +55,7 @@ export async function measureUntilDecided(
   nowMs = (): number => performance.now(),
 ): Promise<void> {
   if (timeLimit === undefined) return await measure(0, onResult);
+
   const results: BenchResult[] = [];
   const startMs = nowMs();
   for (let sets = 1; sets * rounds <= roundsMax; sets++) {
@@ -66,12 +63,14 @@ export async function measureUntilDecided(
       results.push(result);
       onResult(result);
     });
+
     const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
     const isOpen = rows.some(
       ({ cpu }) => cpu && (sets < setsMin || !decides(cpu, 1 + lossMax / 100, earlyWidening)),
     );
     const hasTime = (nowMs() - startMs) * (1 + setTimeFactor / sets) <= timeLimit;
     if (results.some((run) => verdictOf(run) === "FAILED")) return;
+
     // More rounds would not make such runs trustworthy.
     const isTooShort = results.every(
       ({ server, done }) => (server?.cpuUs ?? 0) * done < 1000 * cpuMsMin,

@@ -30,7 +30,7 @@ export interface RunPlan {
   readonly pool: LoadPool | undefined;
   /** The processes of the clusters that wait for their turn. */
   readonly waitingPids?: readonly number[];
-  /** With --explain. */
+  /** A run is observed only with --explain. */
   readonly observation?: Observation | undefined;
 }
 
@@ -79,12 +79,14 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     ms === undefined
       ? { total: operations, durationMs: Infinity }
       : { total: Infinity, durationMs: ms };
+
   const notes = await checkGivenRange(plan);
   await writeKeys(plan, access);
   if ((warmupTime ?? warmup) > 0) {
     const ratePerSec = warmupTime === undefined ? 0 : rate;
     await warmUp(plan, { access, ratePerSec, ...limit(warmup, warmupTime) });
   }
+
   const before = await countersOf(target.endpoints, access);
   const eviction = await target.evict?.();
   const results = await runObserved(plan, "measuring", {
@@ -101,6 +103,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     ...limit(total, duration),
   }).finally(() => eviction?.[Symbol.asyncDispose]());
   if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();
+
   const hasStopped = results.some(({ stopped }) => stopped !== undefined);
   const after = hasStopped ? undefined : await countersOf(target.endpoints, access);
   const result = summarize(plan, results, { before, after });
@@ -108,9 +111,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   return plan.observation?.explain(noted, results) ?? noted;
 }
 
-/**
- * Runs the load for as long as `event` takes, which can ask for the number of completed operations.
- */
+/** Runs the load for as long as `event` takes. That can ask how many operations have completed. */
 export async function runDuring<Outcome>(
   plan: RunPlan,
   event: (completed: () => number) => Promise<Outcome>,
@@ -132,6 +133,7 @@ export async function runDuring<Outcome>(
     seed: options.sequential ? undefined : options.seed,
     related: { support: kernelThreads(), waiting: [] },
   };
+
   const running = runPhase(plan, "running", phase);
   await untilReady(gate, generators, phase, running);
   openGate(gate);
@@ -144,9 +146,7 @@ export async function runDuring<Outcome>(
 const newProgress = (generators: number): Float64Array =>
   new Float64Array(new SharedArrayBuffer(8 * generators));
 
-/**
- * One interval of the default warm-up. It ends at the total or the duration, whichever comes first.
- */
+/** Runs one interval of the default warm-up, until it reaches the total or the duration. */
 export async function runWarmUpInterval(plan: RunPlan): Promise<BenchResult> {
   const { total, duration: durationMs = Infinity, rate: ratePerSec } = plan.options;
   const access = await plan.target.access();
@@ -179,6 +179,7 @@ async function prepare(
   const observation = plan.observation?.forWarmUp();
   const results = await runObserved({ ...plan, observation }, title, { ...phase, isWarmUp: true });
   interrupted.throwIfAborted();
+
   const reason =
     results.find(({ stopped }) => stopped)?.stopped ??
     results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
@@ -196,6 +197,7 @@ async function runObserved(
 ): Promise<readonly LoadResult[]> {
   const { observation } = plan;
   if (observation === undefined) return await runPhase(plan, title, phase);
+
   const gate = newStartGate();
   const running = runPhase(plan, title, { ...phase, gate, recording: observation.marks });
   try {
@@ -222,6 +224,7 @@ async function untilReady(
   running.catch((error: unknown) => {
     failure = { error };
   });
+
   while (!isReady() && !interrupted.aborted && failure === undefined) await delay(2);
   if (failure !== undefined) throw failure.error;
 }
@@ -232,6 +235,7 @@ const generatorsOf = ({ pool, options }: RunPlan): number =>
 /** A read of a missing key is cheaper than a real one. */
 async function checkGivenRange({ options, target }: RunPlan): Promise<readonly string[]> {
   if (options.givenRange === undefined) return [];
+
   const { key, end } = options.givenRange;
   using connection = await GrpcConnection.open(target.endpoints[0] ?? "", await target.access());
   const request = { key: Buffer.from(key), rangeEnd: Buffer.from(end), countOnly: true };
@@ -280,11 +284,13 @@ async function runPhase(
       firstKey: start(total < Infinity ? total : keySpace),
     };
   });
+
   using _ = showProgress(`${title} ${rowName(verb, options)} on ${target.name}`, {
     completed: () => progress.reduce((sum, n) => sum + n),
     total: total * (phase.verb.startsWith("watch") ? options.watchers : 1),
     durationMs: phase.durationMs + Math.max(0, (phase.startAtMs ?? 0) - Date.now()),
   });
+
   interrupted.throwIfAborted();
   const running = Promise.all(tasks.map((task) => pool?.run(task) ?? runEmbedded(task, target)));
   const stop = async (): Promise<void> => {
@@ -300,6 +306,7 @@ async function runPhase(
 async function runEmbedded(task: LoadTask, target: Target): Promise<LoadResult> {
   const caller = target.embedded?.();
   if (caller === undefined) throw new Error("--embedded requires a cluster in this process");
+
   try {
     return await runLoad(task, [caller]);
   } finally {

@@ -47,13 +47,11 @@ export class Session implements AsyncDisposable {
   readonly #filled = new WeakMap<Target, string>();
   /** The targets that get no further runs. */
   readonly #failed = new Set<Target>();
+
   #warmUps: ReadonlyMap<Target, WarmUp | undefined> | undefined;
   #repeatsLeft: number;
   readonly #firstRound: number;
-  /**
-   * Whether the targets start, warm up and run in reverse order, so that no side is always the
-   * first.
-   */
+  /** Whether the targets start, warm up and run in reverse, so that no side is always first. */
   readonly #isReversed: boolean;
   /** The writes of all runs, if several loads share the targets. */
   #plan: PlannedWrites | undefined;
@@ -67,6 +65,7 @@ export class Session implements AsyncDisposable {
     if (options.workload?.compactEvery && usesExisting(options) && !options.compact) {
       console.error("Compaction is disabled on an existing cluster; --compact enables it.");
     }
+
     // The ports of an embedded cluster belong to this thread.
     const threads = options.generators * (options.isSimultaneous ? this.openers.length : 1);
     this.#pool = options.embedded ? undefined : loadPool(threads);
@@ -208,16 +207,14 @@ export class Session implements AsyncDisposable {
     return this.#targets.filter((target) => !this.#failed.has(target));
   }
 
-  /**
-   * Checks the limits for the sum of the runs, and warms up with a load that their order does not
-   * select.
-   */
+  /** Checks the limits for all runs, and warms up with a load that is the same in any order. */
   async #prepareLoads(verb: LoadKind, loads: readonly BenchOptions[]): Promise<void> {
     const runs = [...alternating(loads, loads[0]?.rounds ?? 0)].map(([, load]) => load);
     for (const target of this.#targets) {
       this.#plan = writesOfRuns(verb, runs, target.scope);
       await target.admit?.(this.#plan);
     }
+
     const rateOf = ({ rate }: BenchOptions): number => rate || Number.MAX_VALUE;
     const [options] = loads.toSorted(
       (a, b) => rateOf(b) - rateOf(a) || b.clients - a.clients || a.valSize - b.valSize,
@@ -227,7 +224,9 @@ export class Session implements AsyncDisposable {
 
   /** Decides whether to repeat a run that other work disturbed. A failure is never discarded. */
   repeats(result: BenchResult): boolean {
-    if (!wasDisturbed(result) || verdictOf(result) || this.#repeatsLeft-- <= 0) return false;
+    if (!wasDisturbed(result) || verdictOf(result) || this.#repeatsLeft <= 0) return false;
+
+    this.#repeatsLeft--;
     console.error(`${result.name}: ${result.row}: repeating the run, because the machine was busy`);
     return true;
   }
@@ -240,9 +239,11 @@ export class Session implements AsyncDisposable {
 
   async #run(request: RunRequest): Promise<BenchResult> {
     if (!request.options.autoWarmup) return await this.#measure(request);
+
     this.#warmUps ??= await this.#warmUp(request.verb, request.options);
     const warmUp = this.#warmUps.get(request.target);
     const result = await this.#measure(request);
+
     const isUnsteady = warmUp?.outcome === "time limit" && request.round === 0;
     const warnings = isUnsteady ? ["the speed was not steady after the warm-up"] : [];
     return { ...result, warmUp, warnings: [...result.warnings, ...warnings] };
@@ -255,12 +256,14 @@ export class Session implements AsyncDisposable {
     await this.targets();
     const targets = this.#workingTargets();
     const scope = targets[0]?.scope ?? { prefix: "" };
-    const free = (await Promise.all(targets.flatMap((target) => target.free?.() ?? []))).map(
-      (all) => (this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all),
+
+    const available = await Promise.all(targets.flatMap((target) => target.free?.() ?? []));
+    const free = available.map((all) =>
+      this.#plan ? plus(all, times(-1, this.#plan.footprint)) : all,
     );
     const writes = warmUpWrites(verb, options, { ...scope, free });
-    // A low rate would take minutes to warm up a server, but it protects the users of an existing
-    // one.
+
+    // A low rate would take minutes to warm up a server, but it protects an existing one's users.
     const rate = usesExisting(options) ? options.rate : 0;
     const donePerOperation = verb.startsWith("watch") ? options.watchers : 1;
     let leftMs = warmUpMsMax * targets.length;
@@ -279,17 +282,20 @@ export class Session implements AsyncDisposable {
           },
           last && last.perSec / donePerOperation,
         );
+
         // The time for writing the keys does not count.
         leftMs -= last ? performance.now() - startMs : 1000 * result.elapsedSec;
         return result;
       });
     }
+
     const warmUps = await warmUpEqually(runs, {
       operationsMax: writes.operations,
       donePerOperation,
       isFixedRate: rate > 0,
       isTimeUp: () => leftMs <= 0 || Date.now() > (options.startAt ?? Infinity) - startLeadMs,
     });
+
     if (rate !== options.rate) await untilIdle(targets.flatMap(({ pids }) => pids));
     return new Map(targets.map((target, at) => [target, warmUps[at]]));
   }
@@ -301,14 +307,20 @@ export class Session implements AsyncDisposable {
     const keys = keysOf(options);
     const isNeeded = workload !== undefined || needsKeys(verb, options);
     const isFilled = request.isFilled ?? (!isNeeded || this.#filled.get(target) === keys);
+
     await target.admit?.({
       ...plannedWrites(verb, options, { ...target.scope, isFilled }),
       warmUpBytes,
       isAnnounced: this.#plan !== undefined,
     });
-    if (isNeeded) this.#filled.set(target, keys);
-    // The run may overwrite the keys with values of another size.
-    else if (this.#filled.get(target) !== keys) this.#filled.delete(target);
+
+    if (isNeeded) {
+      this.#filled.set(target, keys);
+    } else if (this.#filled.get(target) !== keys) {
+      // The run may overwrite the keys with values of another size.
+      this.#filled.delete(target);
+    }
+
     // A workload writes its own keys.
     return {
       ...request,
@@ -323,6 +335,7 @@ export class Session implements AsyncDisposable {
     const waitingPids = others.flatMap((other) => (other === target ? [] : other.pids));
     const plan = { ...(await this.#admit(request)), waitingPids };
     await untilIdle(waitingPids);
+
     const isExternal = hasExternalGenerator(plan);
     const run = (one: RunPlan): Promise<BenchResult> =>
       isExternal ? runGoClient(one) : attributeTo(target.name, runBench(one));
@@ -330,6 +343,7 @@ export class Session implements AsyncDisposable {
     if (!options.profile && !(isExternal && observation)) {
       return await run({ ...plan, observation });
     }
+
     // An extra run keeps the fill and the warm-up out of the profile.
     if (!plan.isFilled || (options.warmupTime ?? options.warmup) > 0) await run(plan);
     const warm = {
@@ -337,7 +351,8 @@ export class Session implements AsyncDisposable {
       options: { ...options, warmup: 0, warmupTime: undefined },
       isFilled: true,
     };
-    return await (observation?.around(() => run(warm)) ?? profiled(target.pids, () => run(warm)));
+    if (observation) return await observation.around(() => run(warm));
+    return await profiled(target.pids, () => run(warm));
   }
 
   async closeTargets(): Promise<void> {
@@ -365,6 +380,7 @@ function runInterval(plan: RunPlan, lastPerSec: number | undefined): Promise<Ben
     const total = Math.min(options.total, Math.ceil((perSec * warmUpIntervalMs) / 1000));
     return runGoClient({ ...plan, options: { ...options, total, warmup: 0 } });
   }
+
   const observation = options.explain ? new Observation(target, options) : undefined;
   const running = runWarmUpInterval({
     ...plan,

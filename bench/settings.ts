@@ -11,10 +11,7 @@ export interface Difference {
 
 type Recorded = Partial<BenchOptions> & { readonly batch?: number; readonly store?: string };
 
-/**
- * A setting that one side did not record is not a difference, nor is one that the names of both
- * give.
- */
+/** Ignores the settings that one side did not record, and those that both sides' names give. */
 export function differencesOf(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
@@ -23,6 +20,7 @@ export function differencesOf(
   const [ours = [], theirs = []] = [first, second].map((side) =>
     side.map((result) => settingsOf(result, hasSetups)),
   );
+
   const valuesOf = (side: typeof ours, name: string): string =>
     [...new Set(side.map((settings) => `${settings[name] ?? ""}`))].sort().join(" and ");
   const isVaried = (name: string): boolean =>
@@ -44,12 +42,13 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
     // The rate and the clients of a capacity search are its result.
     ...(step && { "--rate": undefined, "--clients": undefined, "--p99": `${step.targetMs}ms` }),
     ...(hasSizedClients(result) && { "--clients": "as needed" }),
-    // It can select another disk.
+    // The data directory can select another disk.
     "--data-dir": Reflect.get(result.options, "dataDir") ?? "unset",
     version: setup?.version,
     commit: machine.commit || undefined,
     "cluster ID": setup?.clusterId,
   };
+
   return new Map(
     Object.entries(identity).flatMap(([name, value]) =>
       value === undefined ? [] : [[name, `${value}`]],
@@ -57,10 +56,7 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
   );
 }
 
-/**
- * Releases before 0.10.0 measured these commands with another setup, and recorded no latency over
- * time.
- */
+/** Before 0.10.0, these commands had another setup, and recorded no latency over time. */
 function harnessOf({ verb, timeline }: BenchResult): string | undefined {
   if (verb !== "apply" && verb !== "pipeline") return undefined;
   if (timeline.latency !== undefined) return "a member's setup";
@@ -80,26 +76,35 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     Object.fromEntries(
       names.split(" ").map((name) => [flagOf(name), Reflect.get(options, name) ?? fallback]),
     );
+
   const isExisting = (options.endpoints?.length ?? 0) > 0;
-  return {
-    ...(hasSetups
-      ? { topology: setup?.topology, settings: setup?.settings }
+  const clusterFromFlags = () =>
+    isExisting
+      ? { cluster: "existing" }
       : {
-          cluster: isExisting ? "existing" : "new",
-          ...(!isExisting && flags("members transport memory embedded")),
-          ...(!isExisting &&
-            flags(
-              "tls auth rtt syncDelay cpuLimit memoryLimit uncached readIops readMbps writeMbps",
-              false,
-            )),
-        }),
+          cluster: "new",
+          ...flags("members transport memory embedded"),
+          ...flags(
+            "tls auth rtt syncDelay cpuLimit memoryLimit uncached readIops readMbps writeMbps",
+            false,
+          ),
+        };
+  const cluster = hasSetups
+    ? { topology: setup?.topology, settings: setup?.settings }
+    : clusterFromFlags();
+
+  // Only the first round has a timed warm-up, so its length is not compared.
+  const givenWarmUp = warmupTime === undefined ? warmup : "timed";
+  const popularShare = setup ? "3.8%" : "about 10% (release 0.3)";
+
+  return {
+    ...cluster,
     harness: harnessOf(result),
     "both builds at once": ranAtOnce(result),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,
     "--total": duration === undefined ? total : undefined,
-    // Only the first round has a timed warm-up.
-    "warm-up": options.autoWarmup ? "until steady" : warmupTime === undefined ? warmup : "timed",
+    "warm-up": options.autoWarmup ? "until steady" : givenWarmUp,
     ...flags("clients conns rate generators client batch store"),
     ...flags("targetLeader compact profile explain", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
@@ -108,11 +113,11 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     ...(result.figures && flags("ms floodMs after settle shuffled orderly", false)),
     "workload definition":
       workload && digest([...workload.keys, ...workload.operations, workload.compactEvery]),
-    "most popular key": isZipfian ? (setup ? "3.8%" : "about 10% (release 0.3)") : undefined,
+    "most popular key": isZipfian ? popularShare : undefined,
   };
 }
 
-/** Independent of the order of the parts and of their fields, which editors and `jq -S` change. */
+/** The digest ignores the order of the parts and their fields, which editors and `jq -S` change. */
 function digest(parts: readonly unknown[]): string {
   const texts = parts.map((part) => JSON.stringify(part, Object.keys(part ?? {}).sort()));
   return createHash("sha256").update(texts.sort().join()).digest("hex").slice(0, 8);

@@ -13,6 +13,7 @@ export type Label = Pick<BenchResult, "name" | "varied">;
 export function labelOf(name: string, variant: Variant | undefined): Label {
   const text = variantText(variant ?? {});
   if (variant === undefined || text === "") return { name };
+
   const settings = ["topology", ...Object.keys(variant).map(flagOf)];
   if (variant.rtt !== undefined) settings.push("settings");
   return { name: `${name} (${text})`, varied: { settings, text } };
@@ -39,9 +40,7 @@ export const variantsOf = (results: Side): readonly (readonly Side[])[] =>
 export const serverOf = ([run]: Side): string | undefined =>
   run?.varied ? run.name.slice(0, -` (${run.varied.text})`.length) : run?.name;
 
-/**
- * Whether one side has all varied settings of the other, and more, such as its server's version.
- */
+/** Whether one side has all varied settings of the other, and more, such as a server version. */
 function variesOnOneSide(pair: Pair): boolean {
   const [ours = [], theirs = []] = pair.map(([run]) => run?.varied?.text.split(", "));
   return ours.every((one) => theirs.includes(one)) || theirs.every((one) => ours.includes(one));
@@ -64,6 +63,7 @@ export function peerPairsOf(results: Side): readonly Pair[] {
   const ofVariants = variantsOf(results).flatMap(([own = [], ...others]) =>
     isPeer(own) ? [] : others.map((other): Pair => [own, other]),
   );
+
   const wanted = [...measured, ...ofVariants];
   const sides = sidesOf(results);
   return sides
@@ -76,11 +76,12 @@ export function peerPairsOf(results: Side): readonly Pair[] {
 export function pairsOf(results: Side): readonly Pair[] {
   const pairs = peerPairsOf(results);
   if (pairs.length > 0) return pairs;
+
   const [first = [], ...others] = sidesOf(results);
   return others.map((side): Pair => [side, first]).filter(sharesRow);
 }
 
-/** Undefined unless the results are a comparison of one cluster with one peer. */
+/** Returns undefined unless the results compare one cluster with one peer. */
 export function onlyPairOf(results: Side): Pair | undefined {
   const [pair, ...others] = pairsOf(results);
   return others.length > 0 || results.some(({ varied }) => varied) ? undefined : pair;
@@ -104,14 +105,17 @@ function labelsOf(side: Side): readonly (readonly [BenchResult, Label])[] {
   const valuesOf = (runs: Side, setting: string): readonly string[] => [
     ...new Set(runs.flatMap((run) => identities.get(run)?.get(setting) ?? [])),
   ];
+
   const all = new Set([...identities.values()].flatMap((identity) => [...identity.keys()]));
   const rows = rowsOf(side);
   const settings = [...all].filter((name) => rows.some((runs) => valuesOf(runs, name).length > 1));
+
   return side.flatMap((result) => {
     const parts = settings.flatMap((setting) =>
       valuesOf([result], setting).map((value) => textOf(setting, value, valuesOf(side, setting))),
     );
     if (parts.length === 0) return [];
+
     const { varied } = result;
     const text = [varied?.text ?? [], parts].flat().join(", ");
     const label = {
@@ -131,11 +135,8 @@ function textOf(setting: string, value: string, values: readonly string[]): stri
     return new Set(values.map(sizeOf)).size === values.length ? sizeOf(value) : value;
   }
   if (setting !== "settings") return `${setting} ${value}`;
+
   const isCommon = (part: string): boolean => values.every((one) => one.split(", ").includes(part));
-  return (
-    value
-      .split(", ")
-      .filter((part) => !isCommon(part))
-      .join(", ") || "default settings"
-  );
+  const ownParts = value.split(", ").filter((part) => !isCommon(part));
+  return ownParts.join(", ") || "default settings";
 }

@@ -32,11 +32,9 @@ const atOnce: ColdStart = { when: "first calls", idleMs: 0, verbs: ["put", "rang
 const afterIdle: ColdStart = { ...atOnce, when: "first calls after 10 s", idleMs: 10_000 };
 
 const defaultDurationMs = 5_000;
-/**
- * Typical durations of the work that has no fixed length, for the estimate of the remaining time.
- */
+/** Typical durations of work without a fixed length, used to estimate the remaining time. */
 const typicalMs = { clusterStart: 2_000, betweenRuns: 400, coldRun: 1_000, restartPerKey: 0.02 };
-/** In multiples of a run's duration. The first row also warms up the code that all rows share. */
+/** The warm-ups in multiples of a run. The first row also warms up the code that all share. */
 const warmUps = { full: { first: 1.6, later: 0.4 }, quick: { first: 4, later: 1.5 } };
 
 const quickNotice =
@@ -61,7 +59,7 @@ const quickRows: readonly Row[] = [
 ];
 
 const headlineRows = (): readonly Row[] => [
-  // First, so that its compactions do not have to remove the history of other rows.
+  // This row is first, so that its compactions need not remove the history of other rows.
   workloadRow("kubernetes"),
   workloadRow("ycsb-a"),
   ...quickRows,
@@ -80,7 +78,7 @@ const additionalRows = (): readonly Row[] => [
   row("lease-keepalive", 100, 160_000),
   row("watch", 1, 3_000, { conns: 10 }),
   row("put", 100, 15_000, { rate: 3_000 }),
-  // Last, because it overwrites the keys of other rows.
+  // This row is last, because it overwrites the keys of other rows.
   row("range", 10, 4_000, { conns: 10, valSize: 1 << 20, keySpace: 20 }),
 ];
 
@@ -89,6 +87,7 @@ export async function runHeadline(options: SuiteOptions, onResult: OnResult): Pr
     console.error(wrap(quickNotice).join("\n"));
     return await runRows(quickRows, options, onResult, []);
   }
+
   await runRows(headlineRows(), options, onResult, [
     ...coldStartSteps(options, { ...atOnce, verbs: ["put"] }, onResult),
     ...costSteps(options, onResult),
@@ -120,12 +119,14 @@ async function runRows(
   if (peer?.startsWith("zookeeper")) {
     throw new Error("--peer zookeeper supports only put and range");
   }
+
   const duration = durationOf(options);
   const warmUp = quick ? warmUps.quick : warmUps.full;
   const titleOf = (one: Row): string => rowName(one.verb, { ...options, ...one });
   const selected = rows.filter(
     (one) => titleOf(one).includes(only) && !(client === "go" && one.verb === "run"),
   );
+
   await using session = new Session(options);
   const steps = selected.map((one, at): Step => {
     const { verb, ...own } = one;
@@ -142,6 +143,7 @@ async function runRows(
       },
     };
   });
+
   await runSteps([...steps, ...later]);
 }
 
@@ -149,6 +151,7 @@ function costSteps(options: SuiteOptions, onResult: OnResult): readonly Step[] {
   const { only = "", memory, embedded, peer } = options;
   const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
   if (!canStart || !"cost".includes(only)) return [];
+
   const duration = durationOf(options);
   const clusters = clustersOf(options);
   const plannedMs = timedCostMs(duration, clusters) + 4 * clusters * typicalMs.clusterStart;
@@ -160,6 +163,7 @@ function restartSteps(options: SuiteOptions, onResult: OnResult): readonly Step[
   const { only = "", memory, peer, dataDir, startKeys: keys = 0 } = options;
   const canRestart = !usesExisting(options) && !memory && (peer?.startsWith("etcd") ?? true);
   if (!canRestart || keys === 0 || !"start".includes(only)) return [];
+
   const plannedMs = clustersOf(options) * (typicalMs.clusterStart + keys * typicalMs.restartPerKey);
   const run = async (): Promise<void> => {
     for await (const result of startResults({ keys, peer, dataDir })) onResult(result);
@@ -174,6 +178,7 @@ function coldStartSteps(
 ): readonly Step[] {
   const { when, idleMs, verbs } = coldStart;
   if (usesExisting(options) || !when.includes(options.only ?? "")) return [];
+
   const eachMs = typicalMs.clusterStart + idleMs + verbs.length * typicalMs.coldRun;
   const plannedMs = clustersOf(options) * options.rounds * eachMs;
   return [{ title: when, plannedMs, run: () => measureColdStart(options, coldStart, onResult) }];
@@ -196,11 +201,14 @@ async function measureColdStart(
     duration: undefined,
     warmupTime: undefined,
   };
+
   for (const [round, open] of alternating(session.openers, options.rounds)) {
     // Only a new cluster is cold, so a disturbed run is repeated on another one.
-    for (let isRepeated = true; isRepeated; ) {
+    let isRepeated = true;
+    while (isRepeated) {
       await using target = await open();
       await delay(idleMs);
+
       for (const verb of verbs) {
         const result = await session.run({ verb, options: cold, target, round, isFilled: true });
         isRepeated = verb === verbs[0] && session.repeats(result);

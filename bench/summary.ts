@@ -170,6 +170,7 @@ function counterFigures(
     return from === undefined || to === undefined ? undefined : to - from;
   });
   const { loopDelayP99Ms } = after ?? {};
+
   return {
     // A log in memory counts its syncs too, although they do nothing.
     ...(!isInMemory && syncs !== undefined && { syncs }),

@@ -10,12 +10,10 @@ import { counted } from "./targets/setup.ts";
 
 export type Limits = Thresholds & Pick<ScenarioOptions, "workload">;
 
-/**
- * Limits apply to the first cluster of a comparison, with each value of a list. Errors count for
- * all.
- */
+/** Limits apply to a comparison's first cluster, in each variant. Errors count for all sides. */
 export function violations(results: readonly BenchResult[], limits: Limits): readonly string[] {
   const { minRate = 0, lossMax = 0 } = limits;
+
   // A capacity search causes overload errors deliberately.
   const failed = results.filter(({ errors, step }) =>
     Object.keys(errors).some((reason) => !step || reason.startsWith(verificationFailed)),
@@ -23,6 +21,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
   const found = failed.map(
     ({ name, row, stopped }) => `${name}: ${row}: ${stopped ?? "operations failed"}`,
   );
+
   const loads = results.filter(({ section }) => section !== "cost");
   const checkRate = (what: string, rate: number): void => {
     if (rate < minRate) {
@@ -31,6 +30,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
       );
     }
   };
+
   for (const [own = []] of variantsOf(loads)) {
     const side = own[0]?.varied ? `${own[0].name}: ` : "";
     if (own[0]?.step) {
@@ -44,6 +44,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
       }
     }
   }
+
   const losses = lossesOf(results, limits);
   if (lossMax > 0 && losses.length === 0) {
     found.push("--loss-max has nothing to compare with: add --peer");
@@ -70,6 +71,7 @@ function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits): rea
   const limit = 1 + lossMax / 100;
   const percent = (ratio: number): string => (100 * (ratio - 1)).toFixed(1);
   const pairs = peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"));
+
   return pairs
     .flatMap((pair) => comparisons(...pair))
     .map(({ row, cpu, second, pairs }) => {
@@ -96,6 +98,7 @@ export function latencyViolations(
   };
   const p99Of = (name: string) =>
     result.operations?.find((one) => one.name === name)?.latencyMs.p99;
+
   return [
     ...check(result.row, result.done > 0 ? result.latencyMs.p99 : undefined, p99),
     ...(workload?.operations ?? []).flatMap(({ name, p99Ms }) => check(name, p99Of(name), p99Ms)),

@@ -36,7 +36,8 @@ export function describeTrends({ axis, lines }: Curve): string {
   const sentences = groupsOf(findings, ({ kind }) => kind).map((ofKind) => {
     const details = groupsOf(ofKind, ({ detail }) => detail).map((group) => {
       const names = group.map(({ line }) => line).join("; ");
-      return `${group[0]?.detail}${group.length < own.length ? ` (${names})` : ""}`;
+      const scope = group.length < own.length ? ` (${names})` : "";
+      return `${group[0]?.detail}${scope}`;
     });
     return writeSentence(ofKind[0]?.kind ?? "unclear", details.join(" and "));
   });

@@ -23,9 +23,7 @@ export function turnsOf<Side>(
   return runs.flatMap((_, at) => (at % size === 0 ? [runs.slice(at, at + size)] : []));
 }
 
-/**
- * Marks the results of sides that ran at once, and removes the figures that include the other side.
- */
+/** Marks the results of sides that ran at once, and removes figures that include the other side. */
 export function ofOneTurn(results: readonly BenchResult[]): readonly BenchResult[] {
   if (results.length === 1) return results;
   return results.map((run) => ({

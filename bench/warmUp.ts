@@ -3,7 +3,7 @@
 import type { BenchResult, WarmUp, WarmUpInterval } from "./result.ts";
 
 export interface WarmUpLimits {
-  /** Of each target. */
+  /** The most operations that each target may receive. */
   readonly operationsMax: number;
   /** What one operation adds to `done`, which counts the events of a watch. */
   readonly donePerOperation: number;
@@ -18,12 +18,9 @@ export type RunInterval = (
 ) => Promise<BenchResult>;
 
 export const warmUpIntervalMs = 1_000;
-/** Of each target. */
+/** The longest warm-up of each target. */
 export const warmUpMsMax = 12_000;
-/**
- * Single seconds of a warm server differ by 15% on a small virtual machine, so several are
- * compared.
- */
+/** Several seconds are compared, because single ones vary by 15% on a small virtual machine. */
 const steadiness = { intervals: 3, factorMax: 1.1 };
 
 /** Every target runs the same number of intervals, even if it is steady earlier. */
@@ -38,6 +35,7 @@ export async function warmUpEqually(
   const speedOf = ({ perSec, latencyMs }: WarmUpInterval): number =>
     isFixedRate ? 1 / latencyMs.p50 : perSec;
   const mayWrite = (): boolean => states.every(({ left }) => left > 0);
+
   do {
     for (const state of states) {
       const { run, left, intervals } = state;
@@ -48,6 +46,7 @@ export async function warmUpEqually(
       state.isSteady ||= isSteady(intervals.map(speedOf)) && !isCpuFalling(intervals);
     }
   } while (states.some((state) => !state.isSteady) && mayWrite() && !isTimeUp());
+
   const limit = mayWrite() ? "time limit" : "write limit";
   return states.map(({ intervals, isSteady }) => ({
     outcome: isSteady ? "steady" : limit,
@@ -60,9 +59,7 @@ function isSteady(speeds: readonly number[]): boolean {
   return factor <= steadiness.factorMax && factor >= 1 / steadiness.factorMax;
 }
 
-/**
- * If a disk or a network limits the speed, only this shows that the servers are still compiling.
- */
+/** If a disk or network limits the speed, only this shows that the servers are still compiling. */
 const isCpuFalling = (intervals: readonly WarmUpInterval[]): boolean =>
   changeOf(intervals.flatMap(({ cpuUs }) => cpuUs ?? [])) < 1 / steadiness.factorMax;
 

@@ -20,9 +20,7 @@ const waitingShareMax = 0.2;
 const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
 
-/**
- * The warnings about CPU time that other work on the machine, or the hypervisor, took from the run.
- */
+/** The warnings about CPU time that other processes or the hypervisor took from the run. */
 export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
   const { foreignCores = 0, stealCores = 0, machine } = result;
   const warnings: string[] = [];
@@ -52,6 +50,7 @@ export async function warnIfBusy(): Promise<boolean> {
     busyCores = Math.min(busyCores, foreignMs / (atMs - before.atMs));
     if (busyCores <= foreignShareMax * cores) return false;
   }
+
   const text = `Warning: this machine is too busy for a reliable result. Other processes use ${busyCores.toFixed(1)} of its ${cores} cores, so runs will take longer and may fail. Press Ctrl-C, and repeat the command when the machine is idle.`;
   console.error(wrap(text).join("\n"));
   return true;
@@ -63,6 +62,7 @@ export function groupWarnings(
 ): readonly { readonly runs: readonly string[]; readonly text: string }[] {
   const number = /\d+(?:\.\d+)?/g;
   const patternOf = ({ text }: { readonly text: string }): string => text.replace(number, "0");
+
   return [...new Set(warnings.map(patternOf))].map((pattern) => {
     const group = warnings.filter((warning) => patternOf(warning) === pattern);
     const numbers = group.map(({ text }) => [...(text.match(number) ?? [])]);
@@ -88,43 +88,47 @@ export function warningsOf(
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
   // An experiment has no flags for its generators, and its event determines the length of the run.
   const isAdjustable = result.section !== "experiment";
-  const rows: readonly (readonly [boolean, string])[] = [
-    [lateMs > startLateMsMax, `the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`],
-    [
-      isAdjustable && elapsedSec < 1 && !isColdStart,
-      `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
-    ],
-    [
-      isAdjustable && rate === 0 && done < operationsPerClientMin * result.clients,
-      `fewer than ${operationsPerClientMin} operations per client`,
-    ],
-    ...disturbancesOf(result).map((text) => [true, text] as const),
-    [
-      load.busy > generatorBusyMax,
-      `a generator was ${percent(load.busy)} busy: it limited the result${isAdjustable ? "; increase --generators" : ""}`,
-    ],
-    [
-      load.reachedStreamLimit === true,
-      `requests waited at the server's limit of streams per connection${isAdjustable ? "; increase --conns" : ""}`,
-    ],
-    [
-      isExisting && waiting > waitingShareMax,
+
+  const warnings = [...failuresOf(result)];
+  if (lateMs > startLateMsMax) {
+    warnings.push(`the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`);
+  }
+  if (isAdjustable && elapsedSec < 1 && !isColdStart) {
+    warnings.push(`the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`);
+  }
+  if (isAdjustable && rate === 0 && done < operationsPerClientMin * result.clients) {
+    warnings.push(`fewer than ${operationsPerClientMin} operations per client`);
+  }
+  warnings.push(...disturbancesOf(result));
+
+  if (load.busy > generatorBusyMax) {
+    const advice = isAdjustable ? "; increase --generators" : "";
+    warnings.push(`a generator was ${percent(load.busy)} busy: it limited the result${advice}`);
+  }
+  if (load.reachedStreamLimit === true) {
+    const advice = isAdjustable ? "; increase --conns" : "";
+    warnings.push(`requests waited at the server's limit of streams per connection${advice}`);
+  }
+  if (isExisting && waiting > waitingShareMax) {
+    warnings.push(
       `a generator waited for a processor ${percent(waiting)} of the time, which counts as latency; run it on an idle machine`,
-    ],
-    [
-      rate > 0 && result.perSec < rateShareMin * rate,
+    );
+  }
+
+  if (rate > 0 && result.perSec < rateShareMin * rate) {
+    warnings.push(
       `the rate of ${rate} per second was not reached with --clients ${result.clients}`,
-    ],
-    [
-      lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2,
-      `the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`,
-    ],
-    [
-      isAdjustable && serverMs < 200,
+    );
+  }
+  if (lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2) {
+    warnings.push(`the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`);
+  }
+  if (isAdjustable && serverMs < 200) {
+    warnings.push(
       `only ${serverMs.toFixed(0)} ms of server CPU, which is measured in steps of 10 ms`,
-    ],
-  ];
-  return [...failuresOf(result), ...rows.filter(([applies]) => applies).map(([, text]) => text)];
+    );
+  }
+  return warnings;
 }
 
 const percent = (share: number): string => `${(share * 100).toFixed(0)} %`;
